@@ -1,13 +1,17 @@
+internal import Bytes
+
 /// Decides which nodes hold which group: as many as `replicationFactor` says, in different zones if possible, and
-/// every node about as many groups as the others.
+/// every node about as much to carry as the others (`Burden`).
 ///
-/// It makes one decision at a time, from the map alone, in which moves under way count as done. So it comes to the
-/// same result whoever asks, however often, and whatever happened in between.
+/// It makes one decision at a time, from the map and the present conditions, and counts moves under way as done. So it
+/// needs no memory of its own, and another node can take its place at any time.
 public struct PlacementPlanner {
     /// Replicas that one node may be receiving at a time.
     public static let arrivalsMax = 2
+    /// Replicas that one node may be sending at a time.
+    public static let departuresMax = 2
 
-    /// Why a replica moves: for the log and for operators.
+    /// Why a replica or a leadership moves: for the log and for operators.
     public enum Reason: String, Sendable {
         /// One of the group's nodes is leaving, drained, or gone for long.
         case nodeGoes = "node-goes"
@@ -16,6 +20,10 @@ public struct PlacementPlanner {
         case sharedZone = "shared-zone"
         /// One node has more groups than another.
         case balance
+        /// One node has more data than another.
+        case bytes
+        /// One node is busier than another.
+        case load
     }
 
     /// A group shall be on these nodes.
@@ -36,71 +44,115 @@ public struct PlacementPlanner {
         public let leaving: [UInt16]
     }
 
-    private let map: ClusterMap
+    private let members: [UInt16: ClusterMap.Member]
     /// The nodes that can hold a group.
     private let candidates: [ClusterMap.Member]
-    private var loads: [UInt16: Int] = [:]
-    private var arrivals: [UInt16: Int] = [:]
+    private let candidateIDs: Set<UInt16>
+    private let replicationFactor: Int
+    private var groups: [ClusterMap.Group]
     /// Groups that must not move now.
     private let splitting: Set<UInt32>
+    private let conditions: Conditions
 
-    private init(_ map: ClusterMap) {
-        self.map = map
-        candidates = map.holders
-        splitting = map.splittingGroups
-        for group in map.groups {
+    /// What a replica of each of `groups` weighs.
+    private let weights: [Burden]
+    /// For each node: the positions in `groups` of what it is to hold, and the sum of their weights.
+    private var held: [UInt16: [Int]] = [:]
+    private var burdens: [UInt16: Burden] = [:]
+    private var arrivals: [UInt16: Int] = [:]
+    private var departures: [UInt16: Int] = [:]
+
+    private init(_ map: ClusterMap, _ conditions: Conditions) {
+        self.init(
+            members: map.members, candidates: map.holders, groups: map.groups,
+            splitting: map.splittingGroups, replicationFactor: map.replicationFactor, conditions)
+    }
+
+    /// The planner itself is not bound by the limits of a map.
+    init(
+        members: [ClusterMap.Member], candidates: [ClusterMap.Member], groups: [ClusterMap.Group],
+        splitting: Set<UInt32> = [], replicationFactor: Int, _ conditions: Conditions
+    ) {
+        self.members = Dictionary(uniqueKeysWithValues: members.map { ($0.id, $0) })
+        self.candidates = candidates
+        candidateIDs = Set(candidates.map(\.id))
+        self.groups = groups
+        self.splitting = splitting
+        self.replicationFactor = replicationFactor
+        self.conditions = conditions
+        let mean = conditions.mean(of: groups)
+        weights = groups.map { Burden(replica: conditions.loads[$0.id] ?? GroupLoad(), mean: mean) }
+        for (at, group) in groups.enumerated() {
             guard let placement = group.placement else { continue }
             for node in placement.target {
-                loads[node, default: 0] += 1
-                if !placement.voters.contains(node) { arrivals[node, default: 0] += 1 }
+                give(at, to: node)
+                guard !placement.voters.contains(node) else { continue }
+                arrivals[node, default: 0] += 1
+                // Nothing is sent to a node that is down.
+                if !conditions.unavailable.contains(node),
+                    let sender = sender(of: group, to: placement.target)
+                {
+                    departures[sender, default: 0] += 1
+                }
             }
         }
     }
 
-    /// The next change of a group's `target`; nil if nothing is to be done, or if moves under way must end first.
-    public static func next(_ map: ClusterMap) -> Decision? {
-        guard map.clusterVersion >= ClusterMap.placementVersion else { return nil }
-        let planner = PlacementPlanner(map)
-        for group in map.groups where !planner.splitting.contains(group.id) {
-            guard let placement = group.placement, let reason = planner.flaw(of: placement),
-                let target = planner.mended(placement, reason)
-            else { continue }
-            return Decision(group: group.id, target: target, reason: reason)
-        }
-        return planner.balance()
+    /// The next change of a group's `target`; nil if nothing is to be done, or not now.
+    public static func next(_ map: ClusterMap, _ conditions: Conditions = Conditions()) -> Decision?
+    {
+        PlacementPlanner(map, conditions).next()
     }
 
     /// What will move once all moves under way have ended, in this order.
-    public static func plan(_ map: ClusterMap, atMost most: Int) -> [Step] {
-        var map = map
-        var steps: [Step] = []
-        func arrive(_ group: ClusterMap.Group) {
-            guard let placement = group.placement, placement.isMoving else { return }
-            let arrived = NodeChange.settled(
-                group: group.id, voters: placement.target, since: placement.since + 1,
-                term: placement.term)
-            map = map.applying(arrived) ?? map
-        }
-        for group in map.groups { arrive(group) }
-        while steps.count < most, let decision = next(map),
-            let before = map.placement(of: decision.group)?.target,
-            let after = map.applying(decision.change)
-        {
-            steps.append(
-                Step(
-                    decision: decision,
-                    arriving: decision.target.filter { !before.contains($0) },
-                    leaving: before.filter { !decision.target.contains($0) }))
-            map = after
-            if let group = map.groups.first(where: { $0.id == decision.group }) { arrive(group) }
-        }
-        return steps
+    public static func plan(
+        _ map: ClusterMap, _ conditions: Conditions = Conditions(), atMost most: Int
+    ) -> [Step] {
+        var planner = PlacementPlanner(map, conditions)
+        return planner.plan(atMost: most)
     }
 
     /// The nodes that the next decisions will give more replicas to, once all moves under way have ended.
-    public static func recipients(_ map: ClusterMap) -> Set<UInt16> {
-        // Decisions go to the emptiest node first, so a few of them name every node that is short of groups.
-        Set(plan(map, atMost: 4 * arrivalsMax).flatMap(\.arriving))
+    public static func recipients(_ map: ClusterMap, _ conditions: Conditions = Conditions())
+        -> Set<UInt16>
+    {
+        // Decisions go to the emptiest node first, so a few of them name every node that is short of groups. A node that
+        // has enough of them does not lack what bytes or load may bring.
+        let steps = plan(map, conditions, atMost: 4 * arrivalsMax)
+        return Set(
+            steps.filter { ![.bytes, .load].contains($0.decision.reason) }.flatMap(\.arriving))
+    }
+
+    func next() -> Decision? {
+        for group in groups where !splitting.contains(group.id) {
+            guard let placement = group.placement, let reason = flaw(of: placement),
+                let target = mended(placement, reason),
+                placement.isMoving || canSend(group, to: target)
+            else { continue }
+            return Decision(group: group.id, target: target, reason: reason)
+        }
+        return conditions.awaitsLoads ? nil : balance()
+    }
+
+    mutating func plan(atMost most: Int) -> [Step] {
+        (arrivals, departures) = ([:], [:])
+        for at in groups.indices {
+            groups[at].placement = groups[at].placement.map { Placement(founders: $0.target) }
+        }
+        var steps: [Step] = []
+        while steps.count < most, let decision = next(),
+            let at = groups.firstIndex(where: { $0.id == decision.group }),
+            let before = groups[at].placement?.target
+        {
+            let step = Step(
+                decision: decision, arriving: decision.target.filter { !before.contains($0) },
+                leaving: before.filter { !decision.target.contains($0) })
+            for node in step.arriving { give(at, to: node) }
+            for node in step.leaving { take(at, from: node) }
+            groups[at].placement = Placement(founders: decision.target)
+            steps.append(step)
+        }
+        return steps
     }
 
     /// The groups of a new cluster.
@@ -125,6 +177,38 @@ public struct PlacementPlanner {
         }
     }
 
+    // MARK: What each node carries
+
+    func burden(of node: UInt16) -> Burden { burdens[node] ?? Burden() }
+
+    private mutating func give(_ at: Int, to node: UInt16) {
+        held[node, default: []].append(at)
+        burdens[node, default: Burden()].add(weights[at])
+    }
+
+    private mutating func take(_ at: Int, from node: UInt16) {
+        held[node]?.removeAll { $0 == at }
+        burdens[node]?.add(weights[at], times: -1)
+    }
+
+    /// The node that sends a group to its new replicas: the leader, which first hands over if it is to leave.
+    private func sender(of group: ClusterMap.Group, to target: [UInt16]) -> UInt16? {
+        guard let leader = conditions.leaders[group.id], let voters = group.placement?.voters else {
+            return nil
+        }
+        return target.contains(leader) ? leader : target.first(where: voters.contains) ?? leader
+    }
+
+    /// Whether the sender has time for the replicas that a new target needs. A node that comes back with an empty directory
+    /// does not wait for that: it takes all its own places at once.
+    private func canSend(_ group: ClusterMap.Group, to target: [UInt16]) -> Bool {
+        guard let sender = sender(of: group, to: target),
+            departures[sender] ?? 0 >= Self.departuresMax
+        else { return true }
+        let names = (group.placement?.target ?? []).map { members[$0]?.name }
+        return target.allSatisfy { names.contains(members[$0]?.name) }
+    }
+
     // MARK: Where a replica fits best
 
     /// Lower is better: first another zone than those of the others, then a node with few groups.
@@ -146,17 +230,20 @@ public struct PlacementPlanner {
     }
 
     private func isCrowded(_ node: UInt16, beside others: [UInt16]) -> Bool {
-        map.member(node).map { Self.isCrowded($0, beside: others, of: map.members) } ?? false
+        guard let zone = members[node]?.zone, !zone.isEmpty else { return false }
+        return others.contains { $0 != node && members[$0]?.zone == zone }
+    }
+
+    /// The same order in a cluster that runs, where groups differ in weight.
+    private func rank(_ node: UInt16, beside others: [UInt16]) -> (Int, Int, UInt16) {
+        (isCrowded(node, beside: others) ? 1 : 0, burden(of: node).weight, node)
     }
 
     /// The best node for one more replica.
     private func newcomer(beside others: [UInt16]) -> ClusterMap.Member? {
         candidates.filter {
             !others.contains($0.id) && arrivals[$0.id] ?? 0 < Self.arrivalsMax
-        }.min {
-            Self.rank($0, beside: others, of: map.members, loads)
-                < Self.rank($1, beside: others, of: map.members, loads)
-        }
+        }.min { rank($0.id, beside: others) < rank($1.id, beside: others) }
     }
 
     // MARK: Repair
@@ -164,12 +251,10 @@ public struct PlacementPlanner {
     /// Why a group is not well where it is; nil if it is, or if its last move must end first.
     private func flaw(of placement: Placement) -> Reason? {
         let target = placement.target
-        if !target.allSatisfy({ node in candidates.contains { $0.id == node } }) {
-            return .nodeGoes
-        }
+        if !target.allSatisfy(candidateIDs.contains) { return .nodeGoes }
         guard !placement.isMoving else { return nil }
-        if target.count < map.replicationFactor { return .tooFewReplicas }
-        if target.count > map.replicationFactor { return .tooManyReplicas }
+        if target.count < replicationFactor { return .tooFewReplicas }
+        if target.count > replicationFactor { return .tooManyReplicas }
         return target.contains { isCrowded($0, beside: target) } ? .sharedZone : nil
     }
 
@@ -178,15 +263,11 @@ public struct PlacementPlanner {
         let target = placement.target
         switch reason {
         case .nodeGoes:
-            return replacing(
-                target.filter { node in !candidates.contains { $0.id == node } }, in: target)
+            return replacing(target.filter { !candidateIDs.contains($0) }, in: target)
         case .tooFewReplicas:
             return newcomer(beside: target).map { (target + [$0.id]).sorted() }
         case .tooManyReplicas:
-            let last = target.max {
-                (isCrowded($0, beside: target) ? 1 : 0, loads[$0] ?? 0, $0)
-                    < (isCrowded($1, beside: target) ? 1 : 0, loads[$1] ?? 0, $1)
-            }
+            let last = target.max { rank($0, beside: target) < rank($1, beside: target) }
             return target.filter { $0 != last }
         case .sharedZone:
             for node in target where isCrowded(node, beside: target) {
@@ -196,7 +277,7 @@ public struct PlacementPlanner {
                 }
             }
             return nil
-        case .balance: return nil
+        case .balance, .bytes, .load: return nil
         }
     }
 
@@ -205,12 +286,12 @@ public struct PlacementPlanner {
         for node in gone {
             let others = target.filter { $0 != node }
             // A node that comes back with an empty directory has another id, and takes its own place.
-            let name = map.member(node)?.name
+            let name = members[node]?.name
             let heir = candidates.first { $0.name == name && !others.contains($0.id) }
             if let next = heir ?? newcomer(beside: others) { return (others + [next.id]).sorted() }
             // Somebody who is away may come back, but nobody waits for a node that leaves. If the others are only busy,
             // one of them takes its place later.
-            let isLeaving = map.member(node)?.isLeaving ?? true
+            let isLeaving = members[node]?.isLeaving ?? true
             if isLeaving, !others.isEmpty, candidates.allSatisfy({ others.contains($0.id) }) {
                 return others
             }
@@ -220,30 +301,47 @@ public struct PlacementPlanner {
 
     // MARK: Balance
 
-    /// Moves one replica from a node that holds many groups to one that holds at least two fewer. With each such
-    /// move the numbers come closer to each other, so it ends.
+    /// A move of the most burdened node that has any.
     private func balance() -> Decision? {
-        func load(_ member: ClusterMap.Member) -> Int { loads[member.id] ?? 0 }
-        for from in candidates.sorted(by: { (load($1), $1.id) < (load($0), $0.id) }) {
-            for to in candidates.sorted(by: { (load($0), $0.id) < (load($1), $1.id) }) {
-                guard load(from) >= load(to) + 2 else { break }
-                guard arrivals[to.id] ?? 0 < Self.arrivalsMax else { continue }
-                if let decision = move(from: from.id, to: to.id) { return decision }
+        let nodes = candidates.map { (burden(of: $0.id).weight, $0.id) }.sorted(by: <).map(\.1)
+        let receivers = nodes.filter {
+            arrivals[$0] ?? 0 < Self.arrivalsMax && !conditions.unavailable.contains($0)
+        }
+        for source in nodes.reversed() {
+            let moves = (held[source] ?? []).compactMap { move($0, from: source, to: receivers) }
+            let first = moves.min {
+                Self.lot(of: $0.group, on: source) < Self.lot(of: $1.group, on: source)
             }
+            if let first { return first }
         }
         return nil
     }
 
-    private func move(from: UInt16, to: UInt16) -> Decision? {
-        for group in map.groups where !splitting.contains(group.id) {
-            guard let placement = group.placement, !placement.isMoving,
-                placement.target.contains(from), !placement.target.contains(to)
+    /// Each node gives its groups away in an order of its own. If all began with the heaviest, these would end up on new
+    /// nodes only and the rest on old ones, and no leadership could pass between the two.
+    private static func lot(of group: UInt32, on node: UInt16) -> UInt64 {
+        var random = SeededGenerator(seed: UInt64(group) << 16 | UInt64(node))
+        return random.next()
+    }
+
+    /// Moves a replica to the first node that it fits, if that pays. `receivers` begin with the least burdened one.
+    private func move(
+        _ at: Int, from source: UInt16, to receivers: [UInt16]
+    ) -> Decision? {
+        let (group, own) = (groups[at], burden(of: source))
+        guard let placement = group.placement, !placement.isMoving, !splitting.contains(group.id),
+            placement.target.allSatisfy(candidateIDs.contains)
+        else { return nil }
+        for node in receivers where !placement.target.contains(node) {
+            guard weights[at].gain(from: own, to: burden(of: node)) != nil else { break }
+            let others = placement.target.filter { $0 != source }
+            let target = (others + [node]).sorted()
+            let reason = own.excess(over: burden(of: node))
+            guard !isCrowded(node, beside: others) || isCrowded(source, beside: others),
+                reason == .balance || !conditions.resting.contains(group.id),
+                canSend(group, to: target)
             else { continue }
-            let others = placement.target.filter { $0 != from }
-            guard !isCrowded(to, beside: others) || isCrowded(from, beside: others) else {
-                continue
-            }
-            return Decision(group: group.id, target: (others + [to]).sorted(), reason: .balance)
+            return Decision(group: group.id, target: target, reason: reason)
         }
         return nil
     }

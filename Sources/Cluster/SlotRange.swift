@@ -19,6 +19,11 @@ public struct SlotRange: Hashable, Sendable {
     @inlinable
     public var count: Int { Int(last.raw) - Int(first.raw) + 1 }
 
+    /// The numbers of the blocks that have any of the slots (`HashSlot.perBlock`).
+    public var blocks: Range<Int> {
+        Int(first.raw) / HashSlot.perBlock..<Int(last.raw) / HashSlot.perBlock + 1
+    }
+
     /// Whether `slot` is one of them.
     @inlinable
     public func contains(_ slot: HashSlot) -> Bool { first <= slot && slot <= last }

@@ -35,7 +35,7 @@ extension Engine {
     /// Whether all replicas are where they belong, as far as this node knows.
     public var isPlacementSettled: Bool {
         guard let map = node.map, hasItsGroups else { return false }
-        return PlacementPlanner.next(map) == nil
+        return PlacementPlanner.next(map, node.conditions) == nil
             && map.groups.allSatisfy { $0.placement?.isMoving != true }
             && node.replicas.ids.data.allSatisfy {
                 let voters = map.placement(of: $0.raw)?.voters ?? map.staying.map(\.id)
@@ -158,6 +158,7 @@ extension Engine {
         }
         node.checkGroups()
         node.splits.checkInvariants(node.replicas.ids)
+        node.loads.checkInvariants()
         node.wal.checkInvariants()
         node.checkMembership()
         node.peers.checkInvariants()

@@ -151,6 +151,6 @@ enum EngineLimits {
 
     /// Memory is returned to the system when keys take this much less than before.
     static let releaseBytes = 64 << 20
-    /// Moves that SKEIN.BALANCE foretells. Each takes a look at the whole cluster map.
+    /// Moves of replicas, and of leaders, that are planned ahead. Each takes a look at the whole cluster map.
     static let plannedMovesMax = 64
 }

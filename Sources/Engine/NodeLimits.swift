@@ -1,4 +1,5 @@
 internal import Bytes
+internal import Cluster
 internal import PeerProtocol
 internal import Raft
 internal import Replication
@@ -44,6 +45,9 @@ public struct NodeLimits: Equatable, Sendable {
     public var logChunkBytes = Limits.logChunkBytes
     /// Names that SKEIN.RANGE asks the groups for at a time.
     public var namesAtOnce = EngineLimits.namesAtOnce
+    /// The size and the load of groups from which on these count in full for their placement.
+    public var slightBytes = GroupLoad.slight.bytes
+    public var slightRate = GroupLoad.slight.rate
 
     public init() {}
 
@@ -76,6 +80,7 @@ public struct NodeLimits: Equatable, Sendable {
             ("image", snapshotBytesPerTurn), ("append", appendBytes),
             ("inflight", inflightBytes), ("uncommitted", uncommittedBytes),
             ("chunk", logChunkBytes), ("names", namesAtOnce),
+            ("size", slightBytes), ("rate", slightRate),
         ]
     }
 

@@ -65,7 +65,8 @@ struct NodeState: ~Copyable {
     var spareAnswers = Answers()
     /// Groups that the cluster no longer has. Their clients are still to be answered.
     var retiredGroups: [GroupID] = []
-    /// Another node may lead fewer groups than this one: see `spreadLeaders`.
+    var loads = LoadBoard()
+    /// Another node may have less to lead than this one: see `spreadLeaders`.
     var leadsTooMany = true
     /// Groups that this node holds, and is to hold no longer.
     var leaving: [GroupID] = []

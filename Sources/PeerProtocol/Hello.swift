@@ -73,7 +73,7 @@ public struct Hello: Equatable, Sendable {
     /// Version 2 has blocking commands, scripts, pub/sub, WATCH and all commands whose `since` is 2.
     /// Since version 3 a group need not be on every node (`Placement`). Since version 4 it can be split (`Splitting.swift`), and
     /// since version 5 nodes can be drained (`Draining.swift`).
-    public static let versions: ClosedRange<UInt32> = 1...5
+    public static let versions: ClosedRange<UInt32> = 1...6
     /// How precisely this machine's processor computes INCRBYFLOAT, in bits: see `LongDouble`.
     public static let floatBits = UInt8(LongDouble.significandBitCount)
     /// How many earlier starts of its node a hello lists.

@@ -80,6 +80,8 @@ public enum PeerFrameKind: UInt8, Sendable {
     case busy = 25
     /// Who leads a group: varint term, u16 node. Since cluster version 3.
     case leader = 26
+    /// How large and how busy the sender's groups are; see `LoadReport`. Since cluster version 6.
+    case loads = 30
 }
 
 /// Sizes of the peer protocol.

@@ -88,6 +88,13 @@ struct Database: ~Copyable {
         unsafe blocks[slot / Self.slotsPerBlock].bytes += bytes
     }
 
+    /// Heap bytes of the tables and items of a block of slots.
+    func bytes(inBlock block: Int) -> Int {
+        invariant(block >= 0 && block < Self.blockCount, "no such block")
+        guard let blocks = unsafe blocks else { return 0 }
+        return unsafe blocks[block].bytes
+    }
+
     /// The number of keys in a slot.
     func count(ofSlot slot: Int) -> Int {
         checkSlot(slot)

@@ -102,6 +102,7 @@ public struct Keyspace: ~Copyable {
     /// A handle for the key, whether dead or alive; nil if it does not exist.
     public func locate(_ key: Span<UInt8>, in database: Int) -> KeyHandle? {
         let site = site(of: key, in: database)
+        core.countAccess(at: site)
         guard let item = core.state.databases[database].find(key, slot: site.slot, hash: site.hash)
         else {
             return nil

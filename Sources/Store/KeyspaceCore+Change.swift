@@ -94,6 +94,7 @@ extension KeyspaceCore {
         _ key: Span<UInt8>, at site: Keyspace.Site, room: Int, expiry: ExpiryChange, now: Int64,
         _ fill: (OpenItem) -> Void
     ) -> Item {
+        countAccess(at: site)
         guard
             let old = state.databases[site.database].find(key, slot: site.slot, hash: site.hash)
         else {

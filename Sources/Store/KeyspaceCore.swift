@@ -16,6 +16,8 @@ struct KeyspaceState: ~Copyable {
     var version: UInt64 = 0
     /// The number of keys removed because they had expired.
     var expired: UInt64 = 0
+    /// For each block of slots, how often a key was looked up or set.
+    var accesses = InlineArray<128, UInt32>(repeating: 0)
     private let addressOnly = AddressOnly()
 
     init(isOrdered: Bool) {

@@ -3,10 +3,10 @@ import ArgumentParser
 /// `skein balance`
 struct Balance: ParsableCommand {
     static let configuration = CommandConfiguration(
-        abstract: "Shows which replicas will move, and why.",
+        abstract: "Shows which replicas and leaders move, and why.",
         discussion: """
-            A cluster balances itself, so there is nothing to start: this lists what it will do once the moves under way \
-            have ended ('skein group list' shows these). It changes nothing, with or without --dry-run.
+            A cluster balances itself, so there is nothing to start: this lists the moves under way, and those that \
+            will follow. It changes nothing, with or without --dry-run.
             """)
 
     @OptionGroup var member: Node.Member
@@ -20,11 +20,12 @@ struct Balance: ParsableCommand {
                 throw ConnectionError("the server there is not a Skein node")
             }
             guard !steps.isEmpty else { return print("every group is where it belongs") }
-            print("GROUP  FROM    TO      REASON")
+            print("GROUP  WHAT     FROM    TO      BYTES        RATE     REASON")
+            let columns = [
+                ("group", 7), ("what", 9), ("from", 8), ("to", 8), ("bytes", 13), ("rate", 9),
+            ]
             for step in steps.map(ReplyFields.init) {
-                print(
-                    pad(step["group"], 7) + pad(step["from"], 8) + pad(step["to"], 8)
-                        + step["reason"])
+                print(columns.map { pad(step[$0.0], $0.1) }.joined() + step["reason"])
             }
         }
     }

@@ -79,12 +79,16 @@ def table(port, command):
     return [{name[1:].decode(): value[1:].decode() for name, value in zip(line[1][::2], line[1][1::2])} for line in lines]
 
 
+def moves_data(port):
+    return any(step["what"] != "leader" for step in table(port, "SKEIN.BALANCE"))
+
+
 def is_settled(port, nodes):
     """Whether `nodes` members hold and lead groups, and nothing moves any more."""
     members = [node for node in table(port, "SKEIN.NODES") if node["state"] == "member"]
     groups = table(port, "SKEIN.GROUPS")
     return (len(members) == nodes and all(group["state"] == "settled" and group["leader"] != "0" for group in groups)
-            and not table(port, "SKEIN.BALANCE"))
+            and not moves_data(port))
 
 
 def led(node):
@@ -170,7 +174,7 @@ class Play:
             os.kill(self.skein.pids()[2], signal.SIGKILL)
             time.sleep(6)
             wait(lambda: "3" not in ",".join(group["nodes"] for group in table(base, "SKEIN.GROUPS")).split(",")
-                 and not table(base, "SKEIN.BALANCE"), "node 3 is not replaced", 300)
+                 and not moves_data(base), "node 3 is not replaced", 300)
         self.phase("one is killed, and replaced", lose)
         self.phase("the leaders are spread again", even)
         self.report()

@@ -52,7 +52,10 @@ extension NodeState {
         wal.write(NodeRecord.bound(encoded))
         arrangePeers(now: now)
         arrangeGroups(now: now)
-        if let former { noteSplits(since: former, next) }
+        leadsTooMany = true
+        guard let former else { return }
+        noteSplits(since: former, next)
+        loads.noteMoves(in: former, now: now.boot)
     }
 
     /// Updates the address of a cluster's only node to the one in its configuration, because a

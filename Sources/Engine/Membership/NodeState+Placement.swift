@@ -35,7 +35,11 @@ extension NodeState {
             }
         }
         if considerAbsence(map, now: now) { return true }
-        guard let decision = PlacementPlanner.next(map) else { return false }
+        guard let decision = PlacementPlanner.next(map, conditions(for: map, now: now.boot)) else {
+            // No event tells when a cool-down is over, or a node has room again.
+            loads.mustPlan = !PlacementPlanner.plan(map, conditions, atMost: 1).isEmpty
+            return false
+        }
         if proposeNodes(decision.change, now: now) {
             let nodes = decision.target.map { "\($0)" }.joined(separator: ",")
             log(

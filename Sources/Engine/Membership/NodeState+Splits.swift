@@ -151,6 +151,7 @@ extension NodeState {
         for group in map.groups where !former.groups.contains(where: { $0.id == group.id }) {
             let parent = GroupID(former.group(for: group.slots.first))
             splits.note(parent)
+            loads.divide(parent.raw, for: group)
             routes[GroupID(group.id)].follow(parent, routes[parent].marks)
         }
     }

@@ -77,7 +77,8 @@ enum ClusterReport {
 
     static func nodeList(_ node: borrowing NodeState) -> [Line] {
         var lines: [Line] = []
-        let recipients = node.map.map(PlacementPlanner.recipients) ?? []
+        let conditions = node.conditions
+        let recipients = node.map.map { PlacementPlanner.recipients($0, conditions) } ?? []
         for member in node.map?.members ?? [] {
             let raft = NodeID(member.id)
             let led = node.routes.ids.filter { node.leader(of: $0) == raft }
@@ -141,18 +142,39 @@ enum ClusterReport {
         node.map?.groups.contains { $0.placement?.names(member.id) ?? true } ?? false
     }
 
-    /// The replicas that will move once those under way have arrived, in this order.
+    /// The replicas that are on their way, those that will follow in this order, and the leaderships that will move.
     static func plan(_ node: borrowing NodeState) -> [Line] {
         guard let map = node.map else { return [] }
+        let (conditions, most) = (node.conditions, EngineLimits.plannedMovesMax)
         func names(_ nodes: [UInt16]) -> String { nodes.map { "\($0)" }.joined(separator: ",") }
-        return PlacementPlanner.plan(map, atMost: EngineLimits.plannedMovesMax).map { step in
-            Line(
-                texts: [
-                    ("from", names(step.leaving)), ("to", names(step.arriving)),
-                    ("reason", step.decision.reason.rawValue),
-                ],
-                numbers: [("group", Int(step.decision.group))])
+        var lines: [Line] = []
+        func add(_ what: String, _ group: UInt32, from: [UInt16], to: [UInt16], _ reason: String) {
+            let load = conditions.loads[group] ?? GroupLoad()
+            lines.append(
+                Line(
+                    texts: [
+                        ("what", what), ("from", names(from)), ("to", names(to)),
+                        ("reason", reason),
+                    ],
+                    numbers: [("group", Int(group)), ("bytes", load.bytes), ("rate", load.rate)]))
         }
+        for group in map.groups {
+            if let parent = group.parent { add("split", parent, from: [], to: [], "under-way") }
+            guard let placement = group.placement, placement.isMoving else { continue }
+            add(
+                "replica", group.id,
+                from: placement.voters.filter { !placement.target.contains($0) },
+                to: placement.target.filter { !placement.voters.contains($0) }, "under-way")
+        }
+        for step in PlacementPlanner.plan(map, conditions, atMost: most) {
+            add(
+                "replica", step.decision.group, from: step.leaving, to: step.arriving,
+                step.decision.reason.rawValue)
+        }
+        for step in LeaderPlan(map, conditions).transfers(atMost: most) {
+            add("leader", step.group, from: [step.source], to: [step.target], step.reason.rawValue)
+        }
+        return lines
     }
 
     /// The groups that hold keys, in the order of their slots.
@@ -164,6 +186,7 @@ enum ClusterReport {
                 group.parent != nil
                 ? "new" : map.isSplitting(group.id) ? "splitting" : isMoving ? "moving" : "settled"
             let nodes = group.placement?.voters ?? map.members.map(\.id)
+            let load = node.loads.reports[group.id]?.load ?? GroupLoad()
             return Line(
                 texts: [
                     ("state", state), ("nodes", nodes.map { "\($0)" }.joined(separator: ",")),
@@ -172,6 +195,7 @@ enum ClusterReport {
                     ("number", Int(group.id)), ("first-slot", Int(group.slots.first.raw)),
                     ("last-slot", Int(group.slots.last.raw)),
                     ("leader", Int(node.leader(of: GroupID(group.id))?.raw ?? 0)),
+                    ("bytes", load.bytes), ("rate", load.rate),
                 ])
         }
     }

@@ -134,6 +134,7 @@ extension NodeState {
             case .listening:
                 try peerListens(frame.body, link: index)
                 return
+            case .loads: return try hearLoads(frame.body)
             default: break
             }
             var reader = ByteReader(frame.body)
@@ -154,7 +155,7 @@ extension NodeState {
                 return
             }
             switch frame.kind {
-            case .leader: break
+            case .leader, .loads: break
             case .hello, .refused, .welcome, .farewell, .published, .listening: break
             case .request: try receiveRequest(&reader, group: group, now: now)
             case .raft: try receiveRaft(&reader, group: group, from: peer, now: now)
@@ -216,6 +217,7 @@ extension NodeState {
         tellMap(index)
         listen(to: peer, link: index, now: now)
         announceLeaderships(over: index)
+        tellLoads(over: index)
         let mayLack = peers.hello(of: peer)?.mayLackEntries ?? false
         for group in replicas.ids { replicas[group].linkUp(peer, withGaps: mayLack) }
         for group in routes.ids where routes[group].target?.node == peer {

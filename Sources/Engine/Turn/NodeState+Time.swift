@@ -51,6 +51,7 @@ extension NodeState {
         }
         if replicas.contains(.system), map != nil {
             deadline = min(deadline, snapshots.checkAt, clusterClock.checkAt)
+            deadline = min(deadline, loads.measureAt)
         }
         if identity.isStarted { deadline = min(deadline, roster.checkAt) }
         deadline = min(deadline, waiting.deadline, pubSubDeadline(now: now))

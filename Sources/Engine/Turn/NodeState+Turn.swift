@@ -19,6 +19,7 @@ extension NodeState {
         considerTrust(now: now)
         considerRepaired()
         considerSpace(now: now)
+        measureLoads(now: now)
         considerNodes(now: now)
         checkGrowth(now: now)
         checkClientMemory()

@@ -27,7 +27,7 @@ public struct Scenario: Sendable {
         + durabilityScenarios + snapshotScenarios + membershipScenarios + rolledBackScenarios
         + livenessScenarios + electionScenarios + logScenarios + relaxedScenarios
         + overtakingScenarios + turnScenarios + clockScenarios + dateScenarios + graphScenarios
-        + blockingScenarios + messageScenarios + splitScenarios
+        + blockingScenarios + messageScenarios + splitScenarios + balanceScenarios
 
     /// Runs the scenario. A failed check, or a precondition
     /// that never occurred, is a violation in the report.

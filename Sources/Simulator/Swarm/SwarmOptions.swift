@@ -150,6 +150,8 @@ public struct SwarmOptions: Sendable {
         if !faults.disasters.isEmpty, disk.mode == .always, later.happens(0.4) {
             faults.disasters += Array(repeating: .split, count: 1 + faults.disasters.count / 4)
         }
+        // The few keys of a run weigh enough to move replicas and leaders.
+        if later.happens(0.4) { (limits.slightBytes, limits.slightRate) = (1000, 20) }
     }
 
     /// Groups that are on some of the nodes only, and move.

@@ -1,0 +1,45 @@
+/// How large and how busy a group is, as its leader has measured it.
+public struct GroupLoad: Equatable, Sendable {
+    /// The memory that its keys and values take.
+    public var bytes: Int
+    /// How often per second one of its keys is looked up or set.
+    public var rate: Int
+
+    /// The highest value of each figure. Sums over all groups cannot overflow then.
+    public static let figureMax = 1 << 46
+    /// Groups that are much smaller and quieter than this are merely counted.
+    public static let slight = GroupLoad(bytes: 4 << 20, rate: 1000)
+
+    public init(bytes: Int = 0, rate: Int = 0) {
+        self.bytes = bytes
+        self.rate = rate
+    }
+
+    /// Whether the difference from an earlier figure is worth telling.
+    public func differs(from told: GroupLoad, slight: GroupLoad) -> Bool {
+        abs(bytes - told.bytes) > max(told.bytes, slight.bytes) / 64
+            || abs(rate - told.rate) > max(told.rate, slight.rate) / 16
+            || rate == 0 && told.rate > 0
+    }
+}
+
+/// What the planner knows besides the map. None of it is logged, and all of it may be out of date: that can cost a
+/// needless move, but never data.
+public struct Conditions: Sendable {
+    /// By group. One that is missing counts as empty and idle.
+    public var loads: [UInt32: GroupLoad] = [:]
+    /// The node that leads each group.
+    public var leaders: [UInt32: UInt16] = [:]
+    /// `leader-priority` of the nodes that are well enough to be handed a leadership.
+    public var priorities: [UInt16: Int] = [:]
+    /// Nodes that cannot receive a replica now.
+    public var unavailable: Set<UInt16> = []
+    /// Groups that have moved a short time ago, and do not move again for their bytes or their load.
+    public var resting: Set<UInt32> = []
+    /// Some figures are still to come. Until then replicas move only if they must.
+    public var awaitsLoads = false
+    /// See `GroupLoad.slight`.
+    public var slight = GroupLoad.slight
+
+    public init() {}
+}

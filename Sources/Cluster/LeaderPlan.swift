@@ -1,0 +1,96 @@
+internal import Bytes
+
+/// Which leaderships shall go to other voters, so that the cluster's cost falls (`Burden`).
+///
+/// `leader-priority` comes first: a node that is preferred keeps what it leads.
+public struct LeaderPlan {
+    /// One node shall hand a group over to another.
+    public struct Transfer: Equatable, Sendable {
+        public let group: UInt32
+        public let source: UInt16
+        public let target: UInt16
+        public let reason: PlacementPlanner.Reason
+    }
+
+    private struct Leadership {
+        let group: UInt32
+        let burden: Burden
+        /// The nodes that could lead the group.
+        let voters: [UInt16]
+    }
+
+    private let priorities: [UInt16: Int]
+    private var led: [UInt16: [Leadership]] = [:]
+    private var burdens: [UInt16: Burden] = [:]
+
+    public init(_ map: ClusterMap, _ conditions: Conditions) {
+        self.init(groups: map.groups, conditions)
+    }
+
+    init(groups: [ClusterMap.Group], _ conditions: Conditions) {
+        priorities = conditions.priorities
+        let mean = conditions.mean(of: groups)
+        for group in groups {
+            guard let leader = conditions.leaders[group.id], let placement = group.placement else {
+                continue
+            }
+            let burden = Burden(leadership: conditions.loads[group.id] ?? GroupLoad(), mean: mean)
+            // Another leader would send its snapshot from the start.
+            let voters = placement.isMoving ? [] : placement.voters
+            led[leader, default: []].append(
+                Leadership(group: group.id, burden: burden, voters: voters))
+            burdens[leader, default: Burden()].add(burden)
+        }
+    }
+
+    /// The next transfers. Each counts those before it as done.
+    public func transfers(atMost most: Int) -> [Transfer] {
+        var plan = self
+        var transfers: [Transfer] = []
+        while transfers.count < most, let next = plan.next() {
+            plan.count(next)
+            transfers.append(next)
+        }
+        return transfers
+    }
+
+    /// Whether a transfer lowers the cost even if only those happen that were counted.
+    public func pays(_ transfer: Transfer) -> Bool {
+        led[transfer.source]?.first { $0.group == transfer.group }?.burden
+            .gain(from: burden(of: transfer.source), to: burden(of: transfer.target)) != nil
+    }
+
+    /// Counts a transfer as done.
+    public mutating func count(_ transfer: Transfer) {
+        guard let at = led[transfer.source]?.firstIndex(where: { $0.group == transfer.group }),
+            let leadership = led[transfer.source]?.remove(at: at)
+        else { invariantFailed("a node hands over a group that it does not lead") }
+        led[transfer.target, default: []].append(leadership)
+        burdens[transfer.source, default: Burden()].add(leadership.burden, times: -1)
+        burdens[transfer.target, default: Burden()].add(leadership.burden)
+    }
+
+    private func burden(of node: UInt16) -> Burden { burdens[node] ?? Burden() }
+
+    /// The best transfer of the most burdened node that has any.
+    private func next() -> Transfer? {
+        for (_, source) in burdens.map({ ($0.value.weight, $0.key) }).sorted(by: >) {
+            guard let priority = priorities[source] else { continue }
+            let own = burden(of: source)
+            var best: (gain: Int, group: UInt32, target: UInt16)?
+            for leadership in led[source] ?? [] {
+                for target in leadership.voters where priorities[target] ?? .min >= priority {
+                    guard let gain = leadership.burden.gain(from: own, to: burden(of: target)),
+                        gain > best?.gain ?? 0
+                    else { continue }
+                    best = (gain, leadership.group, target)
+                }
+            }
+            guard let best else { continue }
+            return Transfer(
+                group: best.group, source: source, target: best.target,
+                reason: own.excess(over: burden(of: best.target)))
+        }
+        return nil
+    }
+}

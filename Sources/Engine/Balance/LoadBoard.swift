@@ -1,0 +1,69 @@
+internal import Bytes
+internal import Cluster
+internal import PeerProtocol
+internal import Raft
+
+/// What a node knows of the size and the load of all groups, and of the moves that they have caused.
+struct LoadBoard {
+    /// The newest report of each group.
+    private(set) var reports: [UInt32: LoadReport] = [:]
+    /// For the groups that this node leads.
+    var meters: [GroupID: LoadMeter] = [:]
+    /// When they are read next.
+    private(set) var measureAt = Instant(nanoseconds: .min)
+    /// The planner may decide something although the map is the same.
+    var mustPlan = false
+    /// The nodes that could be handed a leadership when that was planned last.
+    var priorities: [UInt16: Int] = [:]
+    /// When each group was last seen moving.
+    private var movedAt: [UInt32: Instant] = [:]
+
+    private static let measureInterval = Interval.seconds(1)
+    /// How long a group stays where it is before its bytes or its load move it again. Its figures have settled by then.
+    private static let coolDown = Interval.seconds(60)
+
+    /// Whether it is time to read the meters.
+    mutating func beginsMeasuring(at now: Instant) -> Bool {
+        guard now >= measureAt else { return false }
+        measureAt = now + Self.measureInterval
+        return true
+    }
+
+    /// Keeps a report, unless it is from a former leader or from before a split.
+    mutating func note(_ report: LoadReport) {
+        if let known = reports[report.group] {
+            guard (report.term, known.lastSlot) >= (known.term, report.lastSlot) else { return }
+        } else if reports.count == ClusterMap.groupsMax {
+            return
+        }
+        reports[report.group] = report
+        mustPlan = true
+    }
+
+    /// Until their leaders report, each part of a group that is split counts as half of it.
+    mutating func divide(_ parent: UInt32, for child: ClusterMap.Group) {
+        guard var report = reports[parent], report.lastSlot >= child.slots.first else { return }
+        report.load = GroupLoad(bytes: report.load.bytes / 2, rate: report.load.rate / 2)
+        report.lastSlot = HashSlot(child.slots.first.raw - 1)
+        note(report)
+        note(LoadReport(group: child.id, term: 0, lastSlot: child.slots.last, load: report.load))
+    }
+
+    /// Call this with a map that is being replaced: the moves that it shows have lasted until now.
+    mutating func noteMoves(in map: ClusterMap, now: Instant) {
+        for group in map.groups where group.placement?.isMoving == true { movedAt[group.id] = now }
+    }
+
+    /// The groups whose cool-down is not over.
+    func resting(at now: Instant) -> Set<UInt32> {
+        Set(movedAt.filter { now < $0.value + Self.coolDown }.keys)
+    }
+
+    /// Whether there are figures of every group.
+    func covers(_ map: ClusterMap) -> Bool { map.groups.allSatisfy { reports[$0.id] != nil } }
+
+    func checkInvariants() {
+        invariant(reports.count <= ClusterMap.groupsMax, "reports of more groups than can exist")
+        invariant(meters[.system] == nil, "the system group has no keys to measure")
+    }
+}

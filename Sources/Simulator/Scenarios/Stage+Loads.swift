@@ -1,0 +1,45 @@
+internal import Bytes
+internal import Cluster
+
+/// Makes groups large or busy, and watches what the cluster does about it. Client 1 must be connected.
+extension Stage {
+    /// One key in each of so many equal parts of the slots.
+    func keys(inParts parts: Int) -> [String] {
+        SlotRange.even(groups: parts).map { slots in
+            var number = 0
+            while !slots.contains(HashSlot.of(key: Array("part:\(number)".utf8).span)) {
+                number += 1
+            }
+            return "part:\(number)"
+        }
+    }
+
+    func fill(_ keys: [String], bytes: Int) throws(ScenarioError) {
+        for key in keys {
+            let reply = try call(1, ClientCommand("SET", key, String(repeating: "x", count: bytes)))
+            try expect(!reply.isError, "SET \(key): \(reply.summary)")
+        }
+    }
+
+    /// Reads each of the keys about so many times a second.
+    func read(_ keys: [String], times: Int, seconds: Int) throws(ScenarioError) {
+        for _ in 0..<seconds {
+            send(1, keys.flatMap { Array(repeating: ClientCommand("STRLEN", $0), count: times) })
+            let error = try awaitReplies(1).first(where: \.isError)
+            try expect(error == nil, "a read: \(error?.summary ?? "")")
+            pass(.seconds(1))
+        }
+    }
+
+    /// Where each group is, and is to be.
+    var placements: [String] { simulation.nodes[1].process?.placements ?? [] }
+
+    /// Waits until SKEIN.BALANCE lists nothing.
+    func awaitBalance() throws(ScenarioError) {
+        for _ in 0..<60 {
+            pass(.seconds(3))
+            if try call(1, ClientCommand("SKEIN.BALANCE")) == .array([]) { return }
+        }
+        throw .broken("the moves do not end: \(placements)")
+    }
+}

@@ -1,0 +1,189 @@
+import Bytes
+import Testing
+
+@testable import Cluster
+
+/// The planner with groups that differ in size and load.
+@Suite struct BalanceTests {
+    private func members(_ count: Int) -> [ClusterMap.Member] {
+        (1...count).map {
+            ClusterMap.Member(
+                id: UInt16($0), name: "node-\(1000 + $0)", host: "10.100.100.100", peerPort: 1,
+                clientPort: 1, storeID: UInt64($0))
+        }
+    }
+
+    /// Groups with three replicas each, on the first `nodes` nodes in turn.
+    private func groups(_ count: Int, on nodes: Int) -> [ClusterMap.Group] {
+        SlotRange.even(groups: count).enumerated().map { at, slots in
+            let voters = (0..<3).map { UInt16((3 * at + $0) % nodes + 1) }
+            return ClusterMap.Group(
+                id: UInt32(at + 1), slots: slots, placement: Placement(founders: voters.sorted()))
+        }
+    }
+
+    private func map(nodes: Int, _ groups: [ClusterMap.Group]) throws -> ClusterMap {
+        try ClusterMap(
+            clusterID: (1, 2), hashSeed: SipHash(key0: 0, key1: 0), clusterVersion: 6,
+            members: members(nodes), groups: groups)
+    }
+
+    private func conditions(
+        nodes: Int, _ groups: [ClusterMap.Group], load: (UInt32) -> GroupLoad
+    ) -> Conditions {
+        var conditions = Conditions()
+        for node in 1...nodes { conditions.priorities[UInt16(node)] = 100 }
+        for group in groups {
+            conditions.loads[group.id] = load(group.id)
+            conditions.leaders[group.id] = group.placement?.voters[0]
+        }
+        return conditions
+    }
+
+    private func randomLoad(_ random: inout SeededGenerator) -> GroupLoad {
+        GroupLoad(bytes: Int(50 + random.below(450)) << 20, rate: Int(random.below(10_000)))
+    }
+
+    /// Carries out all that is planned. Returns the number of moves and transfers.
+    private func settle(
+        nodes: Int, _ groups: inout [ClusterMap.Group], _ conditions: inout Conditions
+    ) -> Int {
+        let members = members(nodes)
+        var planner = PlacementPlanner(
+            members: members, candidates: members, groups: groups, replicationFactor: 3, conditions)
+        let moves = planner.plan(atMost: 1000).map(\.decision)
+        for move in moves {
+            groups[Int(move.group) - 1].placement = Placement(founders: move.target)
+            if !move.target.contains(conditions.leaders[move.group]!) {
+                conditions.leaders[move.group] = move.target[0]
+            }
+        }
+        let transfers = LeaderPlan(groups: groups, conditions).transfers(atMost: 1000)
+        for transfer in transfers { conditions.leaders[transfer.group] = transfer.target }
+        return moves.count + transfers.count
+    }
+
+    @Test(arguments: 1...20) func `converges from random loads, and stays`(seed: Int) {
+        var random = SeededGenerator(seed: UInt64(seed))
+        let nodes = 4 + seed % 5
+        var groups = groups(64, on: 3)
+        var conditions = conditions(nodes: nodes, groups) { _ in randomLoad(&random) }
+        #expect(settle(nodes: nodes, &groups, &conditions) < 3 * 64)
+        #expect(settle(nodes: nodes, &groups, &conditions) == 0)
+        let loads = conditions.loads
+        var (bytes, rates) = ([UInt16: Int](), [UInt16: Int]())
+        for group in groups {
+            for node in group.placement!.voters {
+                bytes[node, default: 0] += loads[group.id]!.bytes
+            }
+            rates[conditions.leaders[group.id]!, default: 0] += loads[group.id]!.rate
+        }
+        #expect(bytes.values.max()! * nodes * 100 < bytes.values.reduce(0, +) * 120, "\(bytes)")
+        #expect(rates.values.max()! * nodes * 100 < rates.values.reduce(0, +) * 130, "\(rates)")
+        // Figures that waver may tip what was at the edge of the margin, but nothing goes back and forth.
+        var steps = 0
+        for _ in 0..<50 {
+            for group in groups {
+                let load = loads[group.id]!
+                conditions.loads[group.id] = GroupLoad(
+                    bytes: load.bytes * Int(98 + random.below(5)) / 100,
+                    rate: load.rate * Int(90 + random.below(21)) / 100)
+            }
+            steps += settle(nodes: nodes, &groups, &conditions)
+        }
+        #expect(steps <= 2 * nodes)
+    }
+
+    @Test(arguments: 4...8) func `equal groups are spread within a fifth of the mean`(nodes: Int) {
+        var groups = groups(64, on: 3)
+        var conditions = conditions(nodes: nodes, groups) { _ in
+            GroupLoad(bytes: 1 << 30, rate: 5000)
+        }
+        _ = settle(nodes: nodes, &groups, &conditions)
+        for node in 1...UInt16(nodes) {
+            let held = groups.count { $0.placement!.names(node) }
+            let led = conditions.leaders.values.count { $0 == node }
+            #expect(abs(held * nodes - 192) <= 192 / 5)
+            #expect(abs(led * nodes - 64) <= 64 / 5)
+        }
+    }
+
+    @Test func `equal groups that cannot be spread evenly stay while their figures waver`() {
+        var random = SeededGenerator(seed: 1)
+        var groups = groups(16, on: 5)
+        var conditions = conditions(nodes: 5, groups) { _ in GroupLoad(bytes: 1 << 30, rate: 5000) }
+        _ = settle(nodes: 5, &groups, &conditions)
+        for _ in 0..<50 {
+            for group in groups { conditions.loads[group.id]?.rate = Int(4750 + random.below(500)) }
+            #expect(settle(nodes: 5, &groups, &conditions) == 0)
+        }
+    }
+
+    @Test func `bytes move a replica, unless it rests, figures are missing or nobody has room`()
+        throws
+    {
+        let map = try map(nodes: 6, groups(4, on: 6))
+        let uneven = conditions(nodes: 6, map.groups) { GroupLoad(bytes: Int($0 % 2) << 30) }
+        #expect(PlacementPlanner.next(map) == nil)
+        #expect(PlacementPlanner.next(map, uneven)?.reason == .bytes)
+        var (resting, waiting, full) = (uneven, uneven, uneven)
+        resting.resting = [1, 3]
+        waiting.awaitsLoads = true
+        full.unavailable = [4, 5, 6]
+        for held in [resting, waiting, full] { #expect(PlacementPlanner.next(map, held) == nil) }
+    }
+
+    @Test func `two hot groups get different leaders, unless theirs is preferred`() {
+        let groups = groups(6, on: 3)
+        var conditions = conditions(nodes: 3, groups) { GroupLoad(rate: $0 <= 2 ? 50_000 : 0) }
+        conditions.leaders = [1: 1, 2: 1, 3: 2, 4: 2, 5: 3, 6: 3]
+        let first = LeaderPlan(groups: groups, conditions).transfers(atMost: 1)
+        #expect(first == [LeaderPlan.Transfer(group: 1, source: 1, target: 2, reason: .load)])
+        conditions.priorities[1] = 200
+        #expect(LeaderPlan(groups: groups, conditions).transfers(atMost: 1) == [])
+    }
+
+    @Test(arguments: [(4, 2), (12, 4)])
+    func `a node sends and receives two replicas at a time`(nodes: Int, moves: Int) throws {
+        var map = try map(nodes: nodes, groups(32, on: 3))
+        // Node 1 leads all groups, and node 2 takes over those that leave it.
+        let conditions = conditions(nodes: nodes, map.groups) { _ in GroupLoad() }
+        while let next = PlacementPlanner.next(map, conditions) {
+            map = try #require(map.applying(next.change))
+        }
+        #expect(map.groups.count { $0.placement!.isMoving } == moves)
+    }
+
+    /// Prints the figures of "Toward a thousand nodes" in `docs/decisions.md`.
+    @Test(arguments: [(10, 128), (64, 1024), (1000, 4096)])
+    func `nodes that join a large cluster get their share and little else moves`(
+        nodes: Int, count: Int
+    ) throws {
+        let (joined, members) = (max(1, nodes / 100), members(nodes))
+        let groups = groups(count, on: nodes - joined)
+        let conditions = conditions(nodes: nodes, groups) { _ in
+            GroupLoad(bytes: 1 << 28, rate: 5000)
+        }
+        var planner = PlacementPlanner(
+            members: members, candidates: members, groups: groups, replicationFactor: 3, conditions)
+        var moves = 0
+        let time = ContinuousClock().measure { moves = planner.plan(atMost: 1000).count }
+        let share = 3 * count / nodes
+        #expect(moves <= joined * (share + 1))
+        #expect(
+            members.allSatisfy { abs(planner.burden(of: $0.id).count - share) <= 1 + share / 16 })
+        // A map this large is refused, but its size is linear in nodes and groups.
+        func size(_ nodes: Int, _ count: Int) throws -> Int {
+            var bytes = ByteBuffer()
+            try map(nodes: nodes, self.groups(count, on: 3)).encode(into: &bytes)
+            return bytes.count
+        }
+        let base = try size(3, 1)
+        let (perNode, perGroup) = (try size(4, 1) - base, try size(3, 2) - base)
+        let bytes = base + (nodes - 3) * perNode + (count - 1) * perGroup
+        #expect(nodes > ClusterMap.membersMax || bytes < ClusterMap.encodedBytesMax)
+        print(
+            "\(nodes) nodes, \(count) groups: map \(bytes) bytes, \(moves) moves, \(time / moves) each"
+        )
+    }
+}

@@ -1,0 +1,35 @@
+import Bytes
+import Cluster
+import PeerProtocol
+import Testing
+
+@Suite struct LoadReportTests {
+    private func decoded(_ bytes: [UInt8]) -> LoadReport? {
+        var reader = ByteReader(bytes.span)
+        return try? LoadReport(from: &reader)
+    }
+
+    @Test func `has a fixed format, and refuses what no group can report`() {
+        let report = LoadReport(
+            group: 2, term: 3, lastSlot: HashSlot(511), load: GroupLoad(bytes: 128, rate: 5))
+        let bytes: [UInt8] = [2, 0, 0, 0, 3, 255, 1, 128, 1, 5]
+        var buffer = ByteBuffer()
+        report.encode(into: &buffer)
+        let written = buffer.readable.copied
+        #expect(written == bytes)
+        #expect(decoded(bytes) == report)
+        #expect(decoded(bytes.dropLast()) == nil)
+        #expect(decoded([0, 0, 0, 0, 3, 255, 1, 0, 0]) == nil)
+        #expect(decoded([2, 0, 0, 0, 3, 0, 64, 0, 0]) == nil)
+        #expect(decoded([2, 0, 0, 0, 3, 0, 0, 0, 255, 255, 255, 255, 255, 255, 255, 1]) == nil)
+    }
+
+    @Test func `those of all groups fit one frame`() {
+        var buffer = ByteBuffer()
+        LoadReport(
+            group: .max, term: .max, lastSlot: HashSlot(0), load: GroupLoad(bytes: .max, rate: .max)
+        ).encode(into: &buffer)
+        let bytes = buffer.count
+        #expect(bytes * ClusterMap.groupsMax <= PeerLimits.bodyBytesMax)
+    }
+}
