@@ -57,9 +57,9 @@ struct Burden {
 extension Conditions {
     /// The mean of the groups, but no less than `slight`.
     func mean(of groups: [ClusterMap.Group]) -> GroupLoad {
-        let known = groups.compactMap { loads[$0.id] }
+        let sum = GroupLoad(sumOf: groups.compactMap { loads[$0.id] })
         return GroupLoad(
-            bytes: max(slight.bytes, known.reduce(0) { $0 + $1.bytes } / groups.count),
-            rate: max(slight.rate, known.reduce(0) { $0 + $1.rate } / groups.count))
+            bytes: max(slight.bytes, sum.bytes / groups.count),
+            rate: max(slight.rate, sum.rate / groups.count))
     }
 }

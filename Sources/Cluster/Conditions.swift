@@ -15,6 +15,12 @@ public struct GroupLoad: Equatable, Sendable {
         self.rate = rate
     }
 
+    /// The figures of several groups together.
+    public init(sumOf parts: [GroupLoad]) {
+        bytes = parts.reduce(0) { $0 + $1.bytes }
+        rate = parts.reduce(0) { $0 + $1.rate }
+    }
+
     /// Whether the difference from an earlier figure is worth telling.
     public func differs(from told: GroupLoad, slight: GroupLoad) -> Bool {
         abs(bytes - told.bytes) > max(told.bytes, slight.bytes) / 64

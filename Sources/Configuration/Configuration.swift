@@ -24,6 +24,16 @@ public struct Configuration: Sendable, Equatable {
     public var zone = ""
     /// `node-replace-after`: seconds that a node may be gone before others get its replicas; 0 for ever.
     public var nodeReplaceAfterSeconds = 900
+    /// `auto-split`: groups split by themselves, by the four settings below.
+    public var autoSplit = false
+    /// `split-size`: a group with more bytes is split; 0 for never.
+    public var splitSize = 1 << 30
+    /// `split-share-size`: a group with more bytes is split if that helps to spread the data; 0 for never.
+    public var splitShareSize = 4 << 20
+    /// `split-load`: a group with more accesses per second is split if that helps to spread them; 0 for never.
+    public var splitLoad = 50_000
+    /// `split-max-groups`: with so many groups none splits by itself.
+    public var splitMaxGroups = 128
 
     // The network.
 

@@ -54,6 +54,11 @@ extension Directive {
                 }
             }),
         .integer("node-replace-after", \.nodeReplaceAfterSeconds, 0...Int(Int32.max), .atRunTime),
+        .flag("auto-split", \.autoSplit, .atRunTime),
+        .bytes("split-size", \.splitSize, 0...1 << 50, .atRunTime),
+        .bytes("split-share-size", \.splitShareSize, 0...1 << 50, .atRunTime),
+        .integer("split-load", \.splitLoad, 0...Int(Int32.max), .atRunTime),
+        .integer("split-max-groups", \.splitMaxGroups, 1...Configuration.groupsMax, .atRunTime),
     ]
 
     private static let network: [Directive] = [

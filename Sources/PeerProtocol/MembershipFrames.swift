@@ -52,6 +52,9 @@ public enum OperatorRequest: Equatable, Sendable {
     case transfer(to: UInt16)
     /// Kind 3, `u16 slot`: split the group there.
     case split(at: HashSlot)
+    /// Kind 4, `u32 group | u16 slot`, from that group's leader to the system group's: split it there, unless there are
+    /// enough groups. Since cluster version 6.
+    case suggestSplit(group: UInt32, at: HashSlot)
 
     public func encode(into bytes: inout ByteBuffer) {
         switch self {
@@ -64,6 +67,10 @@ public enum OperatorRequest: Equatable, Sendable {
         case .split(let slot):
             bytes.append(UInt8(3))
             bytes.append(littleEndian: slot.raw)
+        case .suggestSplit(let group, let slot):
+            bytes.append(UInt8(4))
+            bytes.append(littleEndian: group)
+            bytes.append(littleEndian: slot.raw)
         }
     }
 
@@ -73,11 +80,15 @@ public enum OperatorRequest: Equatable, Sendable {
             let rest = reader.remaining
             self = .changeNodes(try NodeChange(decoding: try reader.readBytes(rest)))
         case 2: self = .transfer(to: try reader.read())
-        case 3:
-            let slot: UInt16 = try reader.read()
-            guard slot < UInt16(HashSlot.count) else { throw .invalid("slot") }
-            self = .split(at: HashSlot(slot))
+        case 3: self = .split(at: try Self.readSlot(&reader))
+        case 4: self = .suggestSplit(group: try reader.read(), at: try Self.readSlot(&reader))
         default: throw .invalid("request")
         }
+    }
+
+    private static func readSlot(_ reader: inout ByteReader) throws(DecodeError) -> HashSlot {
+        let slot: UInt16 = try reader.read()
+        guard slot < UInt16(HashSlot.count) else { throw .invalid("slot") }
+        return HashSlot(slot)
     }
 }

@@ -58,6 +58,7 @@ extension OperatorRequest: GroupFrame {}
         try check(SnapshotTurn.done, [2])
         try check(OperatorRequest.transfer(to: 0x0102), [2, 2, 1])
         try check(OperatorRequest.split(at: HashSlot(0x0102)), [3, 2, 1])
+        try check(OperatorRequest.suggestSplit(group: 7, at: HashSlot(256)), [4, 7, 0, 0, 0, 0, 1])
         var change = ByteBuffer()
         NodeChange.leave(5).encode(into: &change)
         try check(OperatorRequest.changeNodes(.leave(5)), [1] + change.copyBytes())
@@ -68,7 +69,7 @@ extension OperatorRequest: GroupFrame {}
             try decode([3, 4, 5, 2]) as ReadIndexFrame
         }
         #expect(throws: DecodeError.invalid("snapshot turn")) { try decode([3]) as SnapshotTurn }
-        for kind in [0, 4, 255] as [UInt8] {
+        for kind in [0, 5, 255] as [UInt8] {
             #expect(throws: DecodeError.invalid("request")) {
                 try decode([kind, 2, 1]) as OperatorRequest
             }

@@ -62,6 +62,11 @@ struct LoadBoard {
     /// Whether there are figures of every group.
     func covers(_ map: ClusterMap) -> Bool { map.groups.allSatisfy { reports[$0.id] != nil } }
 
+    /// The figures of all groups together; nil if some are unknown.
+    func total(of map: ClusterMap) -> GroupLoad? {
+        covers(map) ? GroupLoad(sumOf: map.groups.compactMap { reports[$0.id]?.load }) : nil
+    }
+
     func checkInvariants() {
         invariant(reports.count <= ClusterMap.groupsMax, "reports of more groups than can exist")
         invariant(meters[.system] == nil, "the system group has no keys to measure")

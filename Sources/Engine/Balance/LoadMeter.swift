@@ -11,6 +11,8 @@ struct LoadMeter {
     private(set) var blocks: [GroupLoad]
     /// What the other nodes were told last.
     var told: GroupLoad?
+    /// The log says already why the group is to be split.
+    var isSplitSuggested = false
 
     private var counters: [UInt32]
     private var rates: [Double]

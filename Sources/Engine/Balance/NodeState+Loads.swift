@@ -35,6 +35,7 @@ extension NodeState {
         for index in peers.links.openIndices where peers.links[index].peer != nil {
             tell(news, over: index)
         }
+        suggestSplit(now: now)
         if loads.mustPlan, replicas[.system].isLeader { roster.check(at: now.boot) }
     }
 

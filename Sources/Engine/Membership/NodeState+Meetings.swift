@@ -108,6 +108,8 @@ extension NodeState {
             guard replicas.contains(group), replicas[group].isLeader else { return }
             _ = replicas[group].transferLeadership(to: NodeID(node), moment(now))
         case .split(let slot): requestSplit(group, at: slot, now: now)
+        case .suggestSplit(let number, let slot):
+            if group == .system { considerSuggestion(toSplit: number, at: slot, now: now) }
         }
     }
 

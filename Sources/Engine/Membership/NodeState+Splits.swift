@@ -60,7 +60,7 @@ extension NodeState {
     }
 
     /// Whether a split would be quick now.
-    private func isReadyToSplit(_ group: GroupID, _ map: ClusterMap) -> Bool {
+    func isReadyToSplit(_ group: GroupID, _ map: ClusterMap) -> Bool {
         guard replicas[group].core.committedInTerm, hasFinalMembers(group, map),
             snapshots.groups[group].holder == nil, !splits.needLog(of: group)
         else { return false }

@@ -457,6 +457,13 @@ extension Configuration {
         configuration.onceTimeout = options.onceTimeout
         configuration.maxMemory = options.maxMemory
         configuration.maxMemoryClients = .bytes(options.clientMemory)
+        configuration.autoSplit = options.splitSize > 0
+        if configuration.autoSplit {
+            configuration.splitSize = options.splitSize
+            configuration.splitShareSize = options.splitSize / 2
+            configuration.splitLoad = 20
+            configuration.splitMaxGroups = 8
+        }
         return configuration
     }
 }

@@ -11,6 +11,8 @@ public struct SwarmOptions: Sendable {
     public var groups = 1
     /// `replication-factor`: on all nodes, unless a run says otherwise.
     public var replicationFactor = 7
+    /// `split-size`, with `auto-split` and its other limits to match; 0: groups do not split by themselves.
+    public var splitSize = 0
     public var clients = 4
     public var readLease = true
     /// Followers answer reads themselves.
@@ -152,6 +154,7 @@ public struct SwarmOptions: Sendable {
         }
         // The few keys of a run weigh enough to move replicas and leaders.
         if later.happens(0.4) { (limits.slightBytes, limits.slightRate) = (1000, 20) }
+        if disk.mode == .always, later.happens(0.25) { splitSize = later.pick([500, 5000]) }
     }
 
     /// Groups that are on some of the nodes only, and move.
@@ -227,6 +230,7 @@ public struct SwarmOptions: Sendable {
         ask(.memoryRefused, if: maxMemory > 0)
         ask(.healedCore, if: nodes > 2)
         ask(.replicaDropped, if: replicationFactor < nodes)
+        ask(.groupSplit, if: splitSize > 0 && !mixesVersions)
         ask(.upgraded, if: mixesVersions)
         ask(.versionsMixed, if: mixesVersions && isCluster)
         ask(.versionRaised, if: mixesVersions)
@@ -244,6 +248,7 @@ public struct SwarmOptions: Sendable {
         disk.mode = mode
         // A node may lose its directory only if a majority of the others has all data.
         spares = 0
+        splitSize = 0
         faults.disasters.removeAll { [.join, .forget, .wipe, .split].contains($0) }
         // The same rule as in `init(seed:)`: one truncated log and two logs without their unsynced
         // entries are more than five nodes survive.
@@ -291,7 +296,7 @@ public struct SwarmOptions: Sendable {
 
     /// A one-line summary that identifies the run's options.
     public var summary: String {
-        "nodes=\(nodes)+\(spares) groups=\(groups)x\(replicationFactor) clients=\(clients) appendfsync=\(disk.mode.rawValue) lease=\(readLease ? "yes" : "no") "
+        "nodes=\(nodes)+\(spares) groups=\(groups)x\(replicationFactor) split=\(splitSize) clients=\(clients) appendfsync=\(disk.mode.rawValue) lease=\(readLease ? "yes" : "no") "
             + "near=\(followerReads ? "yes" : "no") "
             + (priorities.isEmpty
                 ? "" : "priorities=\(priorities.map { "\($0)" }.joined(separator: ",")) ")

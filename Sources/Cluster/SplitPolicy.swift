@@ -1,0 +1,82 @@
+internal import Bytes
+
+/// When a group splits by itself, and where.
+///
+/// Groups are never merged, so a split must be of use: each part gets at least an eighth of what it is made for. One hot
+/// or huge slot therefore splits nothing.
+public struct SplitPolicy: Sendable {
+    /// Why a group is split: for the log.
+    public enum Reason: String, Sendable {
+        /// Its snapshots and moves would take too long.
+        case size
+        /// It has too much of the cluster's data for the nodes to get equal shares.
+        case share
+        /// It has too much of the cluster's load.
+        case load
+    }
+
+    /// `split-size`, `split-share-size`, `split-load`; 0 turns one off.
+    private let bytes: Int
+    private let shareBytes: Int
+    private let rate: Int
+    /// `split-max-groups`.
+    private let groupsMax: Int
+
+    public init(bytes: Int, shareBytes: Int, rate: Int, groupsMax: Int) {
+        self.bytes = bytes
+        self.shareBytes = shareBytes
+        self.rate = rate
+        self.groupsMax = groupsMax
+    }
+
+    /// Where a group with these slots shall be split; nil if it shall not.
+    ///
+    /// - Parameters:
+    ///   - blocks: the figures of each block of `slots`.
+    ///   - total: those of all groups together; nil if some are unknown.
+    public func split(
+        _ slots: SlotRange, blocks: [GroupLoad], total: GroupLoad?, in map: ClusterMap
+    ) -> (slot: HashSlot, reason: Reason)? {
+        invariant(blocks.count == slots.blocks.count, "figures of other slots")
+        guard map.groups.count < groupsMax, blocks.count > 1 else { return nil }
+        let (sizes, rates) = (blocks.map(\.bytes), blocks.map(\.rate))
+        if bytes > 0, let slot = Self.middle(of: sizes, in: slots, ifAbove: bytes) {
+            return (slot, .size)
+        }
+        // While every node has every group, it also applies every write, however the slots are divided.
+        let nodes = map.holders.count
+        guard let total, nodes > map.replicationFactor else { return nil }
+        // Three and a half groups for each node spread evenly enough. That is never a power of two, so equal halves are not
+        // at the edge, where chance would split some of them.
+        let parts = 7 * nodes
+        if shareBytes > 0,
+            let slot = Self.middle(
+                of: sizes, in: slots, ifAbove: max(shareBytes, 2 * total.bytes / parts))
+        {
+            return (slot, .share)
+        }
+        if rate > 0,
+            let slot = Self.middle(of: rates, in: slots, ifAbove: max(rate, 2 * total.rate / parts))
+        {
+            return (slot, .load)
+        }
+        return nil
+    }
+
+    /// The slot that divides the blocks' figures most evenly, if their sum is above a limit and each part gets enough.
+    private static func middle(of figures: [Int], in slots: SlotRange, ifAbove limit: Int)
+        -> HashSlot?
+    {
+        let sum = figures.reduce(0, +)
+        guard sum > limit else { return nil }
+        var below = 0
+        var best = (block: 0, smaller: -1)
+        for (block, figure) in zip(slots.blocks.dropFirst(), figures) {
+            below += figure
+            let smaller = min(below, sum - below)
+            if smaller > best.smaller { best = (block, smaller) }
+        }
+        guard 8 * best.smaller >= sum else { return nil }
+        return HashSlot(UInt16(best.block * HashSlot.perBlock))
+    }
+}
