@@ -11,8 +11,8 @@ extension ClusterMap {
         guard clusterVersion >= Self.drainingVersion else {
             return "not all nodes have a version that can drain nodes"
         }
-        let left = holders.count(where: { $0.id != id })
-        let needed = max(1, min(replicationFactor, holders.count))
+        let left = Self.votersPossible(on: holders.filter { $0.id != id })
+        let needed = max(1, min(replicationFactor, Self.votersPossible(on: holders)))
         guard left < needed else { return nil }
         return "\(left) nodes would be left for the \(needed) replicas of each group"
     }

@@ -81,6 +81,9 @@ extension ClusterMap {
             }
             if let at = members.firstIndex(where: { $0.name == new.name && !$0.isLeaving }) {
                 guard members[at].id == replaced else { return nil }
+                if Self.isWitness(storeID: new.storeID), isLastWithKeys(members[at].id) {
+                    return nil
+                }
                 members[at].isLeaving = true
             }
             guard last + 1 < Self.reservedNodes, members.count < Self.membersMax,
@@ -93,7 +96,7 @@ extension ClusterMap {
                     clientPort: new.clientPort, storeID: new.storeID))
         case .leave(let id):
             guard let at = members.firstIndex(where: { $0.id == id && !$0.isLeaving }),
-                members.count(where: { !$0.isLeaving }) > 1
+                !isLastWithKeys(id)
             else { return nil }
             members[at].isLeaving = true
         case .remove(let id):

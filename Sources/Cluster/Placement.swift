@@ -81,7 +81,7 @@ extension ClusterMap {
 
     /// The groups after the system group has decided where one belongs; nil if that cannot be.
     func groups(moving id: UInt32, to target: [UInt16]) -> [Group]? {
-        guard Self.areVoters(target), !isSplitting(id),
+        guard Self.areVoters(target), outnumberWitnesses(target), !isSplitting(id),
             target.allSatisfy({ member($0).map { !$0.isLeaving } ?? false })
         else { return nil }
         return groups(placing: id) {

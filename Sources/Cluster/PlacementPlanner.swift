@@ -18,6 +18,8 @@ public struct PlacementPlanner {
         case tooFewReplicas = "too-few-replicas"
         case tooManyReplicas = "too-many-replicas"
         case sharedZone = "shared-zone"
+        /// A node with keys can take the place of a witness.
+        case needlessWitness = "needless-witness"
         /// One node has more groups than another.
         case balance
         /// One node has more data than another.
@@ -163,7 +165,12 @@ public struct PlacementPlanner {
         return slots.enumerated().map { number, slots in
             var nodes: [UInt16] = []
             while nodes.count < min(replicationFactor, members.count) {
-                let next = members.filter { !nodes.contains($0.id) }.min {
+                let witnesses = members.count { $0.isWitness && nodes.contains($0.id) }
+                let takesWitness = 2 * witnesses + 1 < nodes.count
+                let free = members.filter {
+                    !nodes.contains($0.id) && (takesWitness || !$0.isWitness)
+                }
+                let next = free.min {
                     rank($0, beside: nodes, of: members, loads)
                         < rank($1, beside: nodes, of: members, loads)
                 }
@@ -211,12 +218,15 @@ public struct PlacementPlanner {
 
     // MARK: Where a replica fits best
 
-    /// Lower is better: first another zone than those of the others, then a node with few groups.
+    /// Lower is better: first another zone than those of the others, then a node with keys, then one with few groups.
     private static func rank(
         _ member: ClusterMap.Member, beside others: [UInt16], of members: [ClusterMap.Member],
         _ loads: [UInt16: Int]
-    ) -> (Int, Int, UInt16) {
-        (isCrowded(member, beside: others, of: members) ? 1 : 0, loads[member.id] ?? 0, member.id)
+    ) -> (Int, Int, Int, UInt16) {
+        (
+            isCrowded(member, beside: others, of: members) ? 1 : 0, member.isWitness ? 1 : 0,
+            loads[member.id] ?? 0, member.id
+        )
     }
 
     /// Whether one of the others is in the same zone.
@@ -235,15 +245,48 @@ public struct PlacementPlanner {
     }
 
     /// The same order in a cluster that runs, where groups differ in weight.
-    private func rank(_ node: UInt16, beside others: [UInt16]) -> (Int, Int, UInt16) {
-        (isCrowded(node, beside: others) ? 1 : 0, burden(of: node).weight, node)
+    private func rank(_ node: UInt16, beside others: [UInt16]) -> (Int, Int, Int, UInt16) {
+        (
+            isCrowded(node, beside: others) ? 1 : 0, isWitness(node) ? 1 : 0,
+            burden(of: node).weight, node
+        )
     }
 
     /// The best node for one more replica.
     private func newcomer(beside others: [UInt16]) -> ClusterMap.Member? {
-        candidates.filter {
-            !others.contains($0.id) && arrivals[$0.id] ?? 0 < Self.arrivalsMax
-        }.min { rank($0.id, beside: others) < rank($1.id, beside: others) }
+        func best(_ nodes: [ClusterMap.Member]) -> ClusterMap.Member? {
+            nodes.min { rank($0.id, beside: others) < rank($1.id, beside: others) }
+        }
+        let free = candidates.filter { fits($0, beside: others) }
+        let next = best(free.filter { arrivals[$0.id] ?? 0 < Self.arrivalsMax })
+        // A witness does not stand in for a node that is only busy.
+        return next?.isWitness == true && best(free)?.isWitness == false ? nil : next
+    }
+
+    // MARK: Witnesses
+
+    private func isWitness(_ node: UInt16) -> Bool { members[node]?.isWitness ?? false }
+
+    private func outnumberWitnesses(_ nodes: [UInt16]) -> Bool {
+        2 * nodes.count(where: isWitness) < nodes.count
+    }
+
+    /// Whether a node may join these in a group.
+    private func fits(_ node: ClusterMap.Member, beside others: [UInt16]) -> Bool {
+        !others.contains(node.id) && (!node.isWitness || outnumberWitnesses(others + [node.id]))
+    }
+
+    /// The target with a node that has keys in the place of a witness, unless that costs a zone.
+    private func replacingWitness(in target: [UInt16]) -> [UInt16]? {
+        for node in target where isWitness(node) {
+            let others = target.filter { $0 != node }
+            guard let next = newcomer(beside: others), !next.isWitness,
+                !conditions.unavailable.contains(next.id),
+                !isCrowded(next.id, beside: others) || isCrowded(node, beside: others)
+            else { continue }
+            return (others + [next.id]).sorted()
+        }
+        return nil
     }
 
     // MARK: Repair
@@ -255,6 +298,7 @@ public struct PlacementPlanner {
         guard !placement.isMoving else { return nil }
         if target.count < replicationFactor { return .tooFewReplicas }
         if target.count > replicationFactor { return .tooManyReplicas }
+        if replacingWitness(in: target) != nil { return .needlessWitness }
         return target.contains { isCrowded($0, beside: target) } ? .sharedZone : nil
     }
 
@@ -267,7 +311,8 @@ public struct PlacementPlanner {
         case .tooFewReplicas:
             return newcomer(beside: target).map { (target + [$0.id]).sorted() }
         case .tooManyReplicas:
-            let last = target.max { rank($0, beside: target) < rank($1, beside: target) }
+            let spare = target.filter { node in outnumberWitnesses(target.filter { $0 != node }) }
+            let last = spare.max { rank($0, beside: target) < rank($1, beside: target) }
             return target.filter { $0 != last }
         case .sharedZone:
             for node in target where isCrowded(node, beside: target) {
@@ -277,6 +322,7 @@ public struct PlacementPlanner {
                 }
             }
             return nil
+        case .needlessWitness: return replacingWitness(in: target)
         case .balance, .bytes, .load: return nil
         }
     }
@@ -287,13 +333,15 @@ public struct PlacementPlanner {
             let others = target.filter { $0 != node }
             // A node that comes back with an empty directory has another id, and takes its own place.
             let name = members[node]?.name
-            let heir = candidates.first { $0.name == name && !others.contains($0.id) }
+            let heir = candidates.first { $0.name == name && fits($0, beside: others) }
             if let next = heir ?? newcomer(beside: others) { return (others + [next.id]).sorted() }
             // Somebody who is away may come back, but nobody waits for a node that leaves. If the others are only busy,
             // one of them takes its place later.
             let isLeaving = members[node]?.isLeaving ?? true
-            if isLeaving, !others.isEmpty, candidates.allSatisfy({ others.contains($0.id) }) {
-                return others
+            if isLeaving, !others.isEmpty, !candidates.contains(where: { fits($0, beside: others) })
+            {
+                let surplus = outnumberWitnesses(others) ? nil : others.last(where: isWitness)
+                return others.filter { $0 != surplus }
             }
         }
         return nil
@@ -333,6 +381,7 @@ public struct PlacementPlanner {
             placement.target.allSatisfy(candidateIDs.contains)
         else { return nil }
         for node in receivers where !placement.target.contains(node) {
+            guard isWitness(node) == isWitness(source) else { continue }
             guard weights[at].gain(from: own, to: burden(of: node)) != nil else { break }
             let others = placement.target.filter { $0 != source }
             let target = (others + [node]).sorted()

@@ -44,7 +44,7 @@ public struct SplitPolicy: Sendable {
             return (slot, .size)
         }
         // While every node has every group, it also applies every write, however the slots are divided.
-        let nodes = map.holders.count
+        let nodes = map.holders.count { !$0.isWitness }
         guard let total, nodes > map.replicationFactor else { return nil }
         // Three and a half groups for each node spread evenly enough. That is never a power of two, so equal halves are not
         // at the edge, where chance would split some of them.

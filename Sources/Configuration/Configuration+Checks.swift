@@ -12,7 +12,7 @@ extension Configuration {
     var conflicts: [Conflict] {
         [
             heartbeatConflict, busyConflict, portConflict, redirectConflict, httpConflict,
-            joinConflict, nameConflict, addressConflict,
+            joinConflict, nameConflict, addressConflict, witnessConflict,
         ]
         .compactMap(\.self)
     }
@@ -23,6 +23,20 @@ extension Configuration {
             directives: ["heartbeat-interval", "election-timeout"],
             reason: "heartbeat-interval (\(heartbeatInterval.milliseconds) ms) must be less "
                 + "than half of election-timeout (\(electionTimeout.milliseconds) ms)")
+    }
+
+    private var witnessConflict: Conflict? {
+        guard witness else { return nil }
+        if foundsAlone {
+            return Conflict(
+                directives: ["witness", "initial-cluster", "join"],
+                reason: "a witness cannot be a cluster by itself: set initial-cluster or join")
+        }
+        guard appendfsync != .always else { return nil }
+        return Conflict(
+            directives: ["witness", "appendfsync"],
+            reason:
+                "a witness needs appendfsync always: it forgets what the others have acknowledged")
     }
 
     private var busyConflict: Conflict? {

@@ -53,6 +53,7 @@ extension Directive {
                     throw ValueError("a name of at most 255 bytes without blanks is needed")
                 }
             }),
+        .flag("witness", \.witness, .atStart),
         .integer("node-replace-after", \.nodeReplaceAfterSeconds, 0...Int(Int32.max), .atRunTime),
         .flag("auto-split", \.autoSplit, .atRunTime),
         .bytes("split-size", \.splitSize, 0...1 << 50, .atRunTime),

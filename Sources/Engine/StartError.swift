@@ -4,6 +4,8 @@ public enum StartError: Error, Equatable, Sendable, CustomStringConvertible {
     case foreignDirectory(node: String, configured: String)
     /// The directory was made on another kind of processor, which computes INCRBYFLOAT differently.
     case otherProcessor
+    /// `witness` has changed since the directory was made, with this role.
+    case otherRole(isWitness: Bool)
     /// A record is unreadable: a newer program wrote it, or no checksum noticed its damage.
     case unreadable(String)
     /// The members in the directory differ from those in the configuration.
@@ -22,6 +24,8 @@ public enum StartError: Error, Equatable, Sendable, CustomStringConvertible {
             "the data directory belongs to node \(node), but node-name is \(configured)"
         case .otherProcessor:
             "the data directory was made on a processor of another architecture, where INCRBYFLOAT gives other results: restore a backup on this machine instead"
+        case .otherRole(let isWitness):
+            "the data directory was made with 'witness \(isWitness ? "yes" : "no")': to change the node's role, remove it from its cluster and add it again with an empty directory"
         case .unreadable(let what):
             "the data directory cannot be used: \(what)"
         case .wouldFoundAnother(let members):

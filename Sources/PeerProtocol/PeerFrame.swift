@@ -82,6 +82,10 @@ public enum PeerFrameKind: UInt8, Sendable {
     case leader = 26
     /// How large and how busy the sender's groups are; see `LoadReport`. Since cluster version 6.
     case loads = 30
+    /// A witness wants to cut its log, and asks the leader for `heldEntries`. Since cluster version 6.
+    case heldEntriesWanted = 31
+    /// See `HeldEntriesFrame`.
+    case heldEntries = 32
 }
 
 /// Sizes of the peer protocol.

@@ -25,6 +25,7 @@ extension RaftCore {
         var best: Progress?
         for follower in progress where follower.linkUp && follower.state != .snapshot {
             if let wanted, follower.id != wanted { continue }
+            if witnesses.contains(follower.id), !witnesses.contains(configuration.id) { continue }
             guard members.voters.contains(follower.id), follower.vouchesForLog else { continue }
             // A node that this one does not hear from could not win.
             guard liveness.isUp(follower.id, now: now) else { continue }

@@ -76,6 +76,8 @@ public struct RaftCore: ~Copyable {
     /// The voter sets that this replica belongs to.
     var ownHalves: Halves = []
     var generator: SeededGenerator
+    /// Nodes that cannot serve as leaders. They may be elected, but only one of them transfers leadership to another.
+    public var witnesses: [NodeID] = []
 
     // Hard state; durable once this turn's operations are.
     public internal(set) var term: Term

@@ -1,6 +1,10 @@
+internal import Bytes
+
 /// The limits of replicas, each with its reason and what happens when it is reached. Those about applied entries
 /// are part of the log's meaning: all replicas must have the same.
 public enum ReplicationLimits {
+    /// How long a witness leads without a node with keys that takes its entries, before it lets another witness try.
+    static let witnessPatience = Interval.seconds(1)
     /// Bytes of replies that the deduplication table keeps for one origin. The oldest are dropped
     /// first; the client then gets -UNCERTAIN.
     public static let keptReplyBytesMax = 4 << 20

@@ -1,5 +1,6 @@
 internal import Bytes
 internal import Engine
+internal import Raft
 internal import Snapshot
 
 /// Processes on nodes: turns, snapshots, pair liveness, and the checks after each turn.
@@ -296,7 +297,11 @@ extension Simulation {
             switch event {
             case .durable(let summary):
                 trace.record(.wal, at: now, who: number, summary.id.index, text: "\(summary.id)")
-                checker.snapshot(summary, node: number, at: now)
+                if hasKeys(number, of: summary.id.group.raw) {
+                    checker.snapshot(summary, node: number, at: now)
+                } else {
+                    checkOutline(summary, on: number)
+                }
                 snapshotsDurable += 1
                 if isReceived { snapshotsInstalled += 1 }
             case .loaded(let id, _, isLast: true):

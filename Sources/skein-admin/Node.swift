@@ -211,7 +211,8 @@ struct Node: ParsableCommand {
                 for line in lines {
                     rows.append([
                         line.number == 0 ? "-" : "\(line.number)", line.name,
-                        "\(line.host):\(line.port)@\(line.clusterPort)", line.state, line.link,
+                        "\(line.host):\(line.port)@\(line.clusterPort)",
+                        line.state + (line.isWitness ? ",witness" : ""), line.link,
                         "\(line.voting)/\(line.groups)", line.leads.isEmpty ? "-" : line.leads,
                         lag(of: line, lags), line.id,
                     ])
@@ -304,6 +305,7 @@ struct NodeLine {
     var name: String { fields["name"] }
     var host: String { fields["host"] }
     var state: String { fields["state"] }
+    var isWitness: Bool { fields["witness"] == "yes" }
     var link: String { fields["link"] }
     /// Why it is not a member yet, or cannot become one.
     var obstacle: String { fields["obstacle"] }

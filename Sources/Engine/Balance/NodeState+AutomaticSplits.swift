@@ -28,7 +28,7 @@ extension NodeState {
                     meter.slots, blocks: meter.blocks, total: total, in: map),
                 map.refusal(ofSplitting: group.raw, at: slot) == nil, isReadyToSplit(group, map),
                 // A member that is away would have to catch up with a chain of splits.
-                holders(of: group).allSatisfy({ $0 == id || peers.isLinked($0) })
+                replicas[group].core.members.voters.allSatisfy({ $0 == id || peers.isLinked($0) })
             else { continue }
             if !meter.isSplitSuggested {
                 loads.meters[group]?.isSplitSuggested = true

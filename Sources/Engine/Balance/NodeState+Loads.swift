@@ -113,6 +113,7 @@ extension NodeState {
         for peer in peers.all where peer.watch.wellSince != nil {
             priorities[peer.id.raw] = liveness.priority(of: peer.id)
         }
+        for witness in witnesses { priorities[witness.raw] = nil }
         return priorities
     }
 }

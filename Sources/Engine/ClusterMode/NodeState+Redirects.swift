@@ -35,7 +35,7 @@ extension NodeState {
         let group = roster.group(of: slot)
         let readsHere =
             session.wantsFollowerReads && spec.flags.contains(.readonly)
-            && replicas.contains(group)
+            && replicas.contains(group) && !configuration.witness
         if !readsHere, let leader = leader(of: group), leader != id, isNamed(leader) {
             let address = redirects(of: leader)
             let host = address.endpoint(configuration.preferredEndpoint)

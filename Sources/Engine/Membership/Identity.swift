@@ -1,4 +1,5 @@
 internal import Bytes
+internal import Cluster
 internal import PeerProtocol
 internal import Raft
 internal import Replication
@@ -29,12 +30,15 @@ struct Identity {
 
     /// - Parameter id: as a founder or according to the cluster's map; 0 if the node is neither.
     init(
-        _ id: NodeID, _ history: NodeHistory, machine: UInt64, random: inout SeededGenerator
+        _ id: NodeID, _ history: NodeHistory, machine: UInt64, isWitness: Bool = false,
+        random: inout SeededGenerator
     ) {
         self.id = id
         self.machine = machine
         process = random.next()
-        storeID = history.storeID ?? StoreID(random.next() | 1)
+        storeID =
+            history.storeID
+            ?? StoreID(ClusterMap.storeID(random: random.next(), isWitness: isWitness))
         boot = history.boots + 1
         earlierProcesses = history.processes
     }

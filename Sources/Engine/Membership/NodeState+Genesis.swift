@@ -34,6 +34,11 @@ extension NodeState {
         guard !isPatient || peers.all.allSatisfy({ $0.hello != nil }) else { return }
         var founders: [ClusterMap.Member] = []
         var version = roster.versions.upperBound
+        // With a witness, the first vote began only when all spoke its version (`objectionToWitnesses`).
+        let hasWitness = standing.admitted.contains {
+            ClusterMap.isWitness(storeID: $0.storeID.raw)
+        }
+        let oldest = hasWitness ? ClusterMap.witnessVersion : roster.versions.lowerBound
         for member in roster.members {
             guard
                 let storeID = standing.admitted.first(where: { $0.node == member.id.raw })?.storeID
@@ -42,7 +47,7 @@ extension NodeState {
             if member.id != id {
                 // A member without a hello here has only talked to an earlier start of this node.
                 // Do not wait for it, it may be gone.
-                version = min(version, hello?.version ?? roster.versions.lowerBound)
+                version = min(version, max(hello?.version ?? oldest, hasWitness ? oldest : 0))
             }
             let zone = member.id == id ? configuration.zone : hello?.zone ?? ""
             founders.append(

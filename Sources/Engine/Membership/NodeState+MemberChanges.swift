@@ -105,6 +105,8 @@ extension NodeState {
         {
             return true
         }
+        // Without the missing node, the witnesses may be too many.
+        guard group == .system || map.outnumberWitnesses(target.map(\.raw)) else { return true }
         guard !target.isEmpty, target != members.voters || learners != members.learners else {
             return true
         }

@@ -115,6 +115,11 @@ struct NodeBeginning {
         if let name = history.name, name != configuration.nodeName {
             throw .foreignDirectory(node: name, configured: configuration.nodeName)
         }
+        if let store = history.storeID,
+            ClusterMap.isWitness(storeID: store.raw) != configuration.witness
+        {
+            throw .otherRole(isWitness: !configuration.witness)
+        }
         if let bits = history.floatBits, bits != Hello.floatBits { throw .otherProcessor }
         guard let bytes = history.map else {
             map = nil
@@ -193,7 +198,9 @@ extension NodeState {
         diagnostics = Diagnostics(startedAt: now.boot)
         var random = SeededGenerator(seed: seed)
         let history = beginning.history
-        identity = Identity(beginning.me.id, history, machine: machine, random: &random)
+        identity = Identity(
+            beginning.me.id, history, machine: machine, isWitness: configuration.witness,
+            random: &random)
         pubsub = PubSub(order: SipHash(key0: identity.process, key1: identity.boot))
         standing = Standing(history)
         roster = Roster(

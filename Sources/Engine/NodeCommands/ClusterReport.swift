@@ -111,6 +111,7 @@ enum ClusterReport {
                                 ? "myself" : isLinked(member, node) ? "up" : "down"
                         ), ("leads", led.map { "\($0.raw)" }.joined(separator: ",")),
                         ("lag", lag.map(String.init) ?? ""),
+                        ("witness", member.isWitness ? "yes" : "no"),
                     ],
                     numbers: [
                         ("number", Int(member.id)), ("port", clientPort(member, node)),

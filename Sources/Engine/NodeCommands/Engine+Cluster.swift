@@ -63,6 +63,9 @@ extension Engine {
         guard map.staying.count > 1 else {
             return reply(index, "ERR The only node of a cluster cannot be removed")
         }
+        guard !map.isLastWithKeys(member.id) else {
+            return reply(index, "ERR The node cannot be removed: all others are witnesses")
+        }
         node.submit(.leave(member.id), now: now)
         node.waiting.block(&sessions[index], now: now.boot)
         return nil
@@ -82,6 +85,9 @@ extension Engine {
         }
         let target = NodeID(member.id)
         if node.leader(of: group) == target { return reply(index) { $0.ok() } }
+        guard group == .system || !member.isWitness else {
+            return reply(index, "ERR The node is a witness, and has no keys to serve")
+        }
         guard node.holders(of: group).contains(target) else {
             return reply(index, "ERR The node is no voter of the group")
         }

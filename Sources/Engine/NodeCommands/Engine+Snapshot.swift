@@ -23,6 +23,10 @@ extension Engine {
         guard let group = request.integer(2).flatMap({ node.replicas.group(numbered: $0) }) else {
             return reply(index, "ERR Unknown group \(request.shown(2))")
         }
+        // By the first words `skein backup` knows to ask another node.
+        guard !node.replicas[group].isWitness else {
+            return reply(index, "ERR Unknown group \(group.raw): a witness has no keys")
+        }
         guard node.replicas[group].hasState else {
             return reply(index, "LOADING this node does not have the state of the group yet")
         }

@@ -213,9 +213,9 @@ enum InfoReport {
         let leader = group.flatMap { node.replicas[$0].core.leader }
         let commit = group.map { node.replicas[$0].core.commit } ?? 0
         var lines: [String] = []
-        if let group, leader == node.id {
+        if let group, node.replicas[group].isLeader {
             lines.append("role:master")
-            let followers = node.replicas[group].core.followers
+            let followers = node.replicas[group].followersWithKeys
             lines.append(
                 "connected_slaves:\(followers.count { node.peers.isLinked($0.id) })")
             var number = 0
@@ -308,6 +308,7 @@ enum InfoReport {
             "raft_node_id:\(node.id.raw)", "raft_node_name:\(node.configuration.nodeName)",
             "raft_membership:\(node.standing.muteReason == nil ? "\(node.standing.membership)" : "mute")",
             "raft_cluster_version:\(node.roster.clusterVersion)",
+            "raft_witness:\(node.configuration.witness ? 1 : 0)",
             "raft_groups:\(node.replicas.ids.count)", "raft_num_nodes:\(node.roster.stayingCount)",
         ]
         for group in node.replicas.ids {

@@ -194,6 +194,8 @@ extension NodeState {
             case .readIndexReply: try receiveIndex(&reader, group: group)
             case .snapshotTurn:
                 try receiveSnapshotTurn(&reader, group: group, from: peer, now: now)
+            case .heldEntriesWanted: tellHeldEntries(of: group, to: peer, now: now)
+            case .heldEntries: receive(try HeldEntriesFrame(from: &reader), of: group, from: peer)
             case .busy: try receiveBusy(&reader, group: group, link: peers.links[index].id)
             }
         } catch {

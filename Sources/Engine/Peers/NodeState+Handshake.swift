@@ -43,6 +43,8 @@ extension NodeState {
             floatBits: identity.floatBits, earlierProcesses: identity.earlierProcesses,
             redirects: ownRedirects, versions: roster.versions)
         hello.zone = me.zone
+        // Older nodes would count on it for keys. This way they refuse it, and so does a cluster that may still have some.
+        if me.witness { hello.oldestVersion = ClusterMap.witnessVersion }
         hello.events = me.notifiedEvents.allLetters
         return hello
     }
@@ -312,6 +314,9 @@ extension NodeState {
             for peer in peers.all {
                 guard let hello = peer.hello, hello.membership == .empty else { return }
                 found.append(Admitted(node: peer.id.raw, storeID: hello.storeID))
+            }
+            if let reason = objectionToWitnesses {
+                return log(.warning, "bootstrap-refused reason=\"\(reason)\"")
             }
             admitted = found.sorted { $0.node < $1.node }
         }

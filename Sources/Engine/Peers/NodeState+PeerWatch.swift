@@ -98,7 +98,7 @@ extension NodeState {
     private func preferredPeer(for group: GroupID, now: Instant) -> Int? {
         guard let led = replicas[group].core.leadsSince else { return nil }
         var best: (at: Int, priority: Int)?
-        for follower in replicas[group].core.followers {
+        for follower in replicas[group].followersWithKeys {
             guard follower.isVoter, follower.state == .replicate,
                 follower.match + EngineLimits.transferLagMax >= replicas[group].core.lastIndex,
                 let at = peers.index(of: follower.id), peers.isCalm(at, since: led, now: now)

@@ -22,8 +22,10 @@ extension NodeState {
         guard pubsub.hasEventListenersElsewhere, hasPlacements, replicas[group].isLeader else {
             return []
         }
-        return pubsub.eventListeners(outside: replicas[group].core.members.all)
-            .filter { peers.hello(of: $0)?.events.isEmpty == false }
+        return pubsub.eventListeners(
+            outside: replicas[group].withKeys(replicas[group].core.members.all)
+        )
+        .filter { peers.hello(of: $0)?.events.isEmpty == false }
     }
 
     mutating func publishEvents(of group: GroupID) {

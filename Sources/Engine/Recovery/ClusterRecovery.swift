@@ -167,6 +167,11 @@ extension ClusterRecovery {
             else {
                 throw .unusable("the directory's node is no member of its cluster")
             }
+            guard !member.isWitness else {
+                throw .unusable(
+                    "\(oldName) is a witness and has no keys: use another node's directory, or restore a backup"
+                )
+            }
             guard old.staying.count > 1 || wasCut || !history.distrusted.isEmpty else {
                 throw .alone(oldName)
             }

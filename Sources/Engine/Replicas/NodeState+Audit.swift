@@ -31,8 +31,14 @@ extension NodeState {
     private mutating func judgeAudit(
         _ group: GroupID, _ digest: UInt64, of node: NodeID, at index: LogIndex, now: ClockReading
     ) {
+        let all = replicas[group].core.members.all
+        let members = replicas[group].withKeys(all).count
         let contradicted = replicas[group].judge(
-            digest: digest, of: node, at: index, members: replicas[group].core.members.all.count)
+            digest: digest, of: node, at: index, members: members)
+        // A witness breaks ties in elections, but not here.
+        if members < all.count, replicas[group].isAuditTied(at: index, members: members) {
+            log(.warning, "state-diverged group=\(group) index=\(index) node=unknown")
+        }
         for node in contradicted {
             log(
                 .warning, "state-diverged group=\(group) index=\(index) node=\(name(of: node))")

@@ -32,6 +32,8 @@ extension NodeState {
         where !map.groups.contains(where: { $0.id == group.raw }) && !splits.isEarly(group) {
             if !retiredGroups.contains(group) { retiredGroups.append(group) }
         }
+        let witnesses = witnesses
+        for group in replicas.ids.data { replicas[group].setWitnesses(witnesses) }
         leaving = replicas.ids.data.filter {
             map.placement(of: $0.raw)?.target.contains(id.raw) == false
         }
@@ -91,11 +93,14 @@ extension NodeState {
         _ core: consuming RaftCore, _ state: consuming ReplicatedState, now: ClockReading
     ) {
         let group = state.group
+        state.isWitness = configuration.witness && group != .system
         replicas.add(group, Replica(core: core, state: state, seed: random.next()))
         if logTrust.mayLackEntries { replicas[group].silence(now: now.boot) }
         if logTrust.doubts(group) { replicas[group].distrustLog(now: now.boot) }
         addRoute(to: group)
         memberChanges.add(group, MemberChange())
+        let witnesses = witnesses
+        if group != .system { replicas[group].setWitnesses(witnesses) }
     }
 
     /// Lets go of a group that the cluster no longer has.
@@ -119,16 +124,17 @@ extension NodeState {
             guard let placement = map.placement(of: group.raw), !placement.names(id.raw) else {
                 return false
             }
-            return placement.since > 0 && !replicas[group].isLeader
+            return placement.since > 0 && !replicas[group].core.isLeader
                 && replicas[group].core.isNoMember(asOf: placement.since, term: placement.term)
         }
         leaving.removeAll { gone.contains($0) }
         return gone
     }
 
-    /// Whether this node has a replica of the group, and is to keep it.
+    /// Whether this node has the keys of the group, and is to keep them.
     func keeps(_ group: GroupID) -> Bool {
-        replicas.contains(group) && (leaving.isEmpty || !leaving.contains(group))
+        replicas.contains(group) && !replicas[group].isWitness
+            && (leaving.isEmpty || !leaving.contains(group))
     }
 
     /// Drops this node's replica of a group that others hold now.
@@ -194,7 +200,8 @@ extension NodeState {
             "\(group) waits for a snapshot that nobody loads")
         let isImaged = snapshots.taking.map { $0.group == group && !$0.isFinished } ?? false
         invariant(
-            replicas[group].state.context.keyspace.isImaging == isImaged,
+            replicas[group].state.context.keyspace.isImaging
+                == (isImaged && !replicas[group].isWitness),
             "\(group) keeps old values for no snapshot")
         invariant(
             replicas[group].placedReadCount == routes[group].placedReads.count,

@@ -20,7 +20,11 @@ extension NodeState {
         if let told, told.node != id, told.term > term || told.term == term && isOutside(group) {
             return told
         }
-        return replicas[group].core.leader.map { Route.Target(node: $0, term: term) }
+        // A witness that was elected takes no commands.
+        guard let leader = replicas[group].core.leader,
+            !replicas[group].core.witnesses.contains(leader)
+        else { return nil }
+        return Route.Target(node: leader, term: term)
     }
 
     /// Whether this node's replica has no leader because it is no member any more, or not yet.
@@ -30,10 +34,13 @@ extension NodeState {
                 || !replicas[group].core.members.isVoter(id))
     }
 
-    /// The nodes that have a replica of the group and vote in it, ascending.
+    /// The nodes that have the keys of the group and vote in it, ascending.
     func holders(of group: GroupID) -> [NodeID] {
-        if replicas.contains(group) { return replicas[group].core.members.voters }
-        return map?.placement(of: group.raw)?.voters.map { NodeID($0) } ?? []
+        if replicas.contains(group) {
+            return replicas[group].withKeys(replicas[group].core.members.voters)
+        }
+        guard let map, let placement = map.placement(of: group.raw) else { return [] }
+        return placement.voters.filter { !map.isWitness($0) }.map { NodeID($0) }
     }
 
     /// Whether older nodes are out of the cluster, which know nothing of groups that are not everywhere.

@@ -43,6 +43,10 @@ struct GroupSnapshots {
     var sending: [Sending] = []
     /// The snapshot that is becoming the replica's state.
     var loading: SnapshotLoad?
+    /// On a witness: it does not ask before this moment whether it may cut its log.
+    var askToCutAt = Instant(nanoseconds: .min)
+    /// On a witness: the last term in which it led a node that needed a snapshot.
+    var refusedIn: Term = 0
 
     struct Receiving {
         let id: SnapshotID
@@ -67,6 +71,8 @@ struct GroupSnapshots {
         var hasAnswered = false
         /// When the follower last sent progress.
         var heardAt: Instant
+        /// For a witness: the file was made in memory, and is sent already.
+        var isOutline = false
     }
 
     func holds(_ id: SnapshotID) -> Bool { durable.contains { $0.id == id } }

@@ -31,6 +31,10 @@ extension NodeState {
             replicas[group].snapshotFailed(at: peer)
             return
         }
+        if replicas[group].core.witnesses.contains(peer) {
+            return sendOutline(of: group, to: peer, now: now)
+        }
+        if replicas[group].isWitness { return refuseSnapshot(of: group, to: peer) }
         let floor = replicas[group].core.snapshotFloor(of: peer)
         guard let stored = snapshots.groups[group].durable.first, stored.id.index >= floor,
             !snapshots.groups[group].isInherited
@@ -64,7 +68,7 @@ extension NodeState {
         guard bytes.count <= limits.snapshotPieceBytes else { return }
         for sending in snapshots.groups[group].sending where sending.id == id {
             guard let link = peers.links.index(to: sending.peer), offset < sending.asked,
-                offset >= sending.acknowledged
+                offset >= sending.acknowledged, !sending.isOutline
             else { continue }
             let header = SnapshotFrameHeader(
                 group: group.raw, leaderTerm: sending.leaderTerm, index: id.index,
@@ -91,6 +95,8 @@ extension NodeState {
         snapshots.heard(group, at, now: now.boot)
         switch progress.status {
         case .wants, .rewinds:
+            // There is no file to read more from.
+            if snapshots.groups[group].sending[at].isOutline { return }
             guard let offset = Int(exactly: progress.offset),
                 offset <= snapshots.groups[group].sending[at].fileBytes
             else { throw .invalid("snapshot offset") }
@@ -113,7 +119,7 @@ extension NodeState {
     /// Gives up transfers whose follower is silent, and those that an earlier leadership started.
     mutating func checkTransfers(_ group: GroupID, now: ClockReading) {
         let term = replicas[group].core.term
-        let leads = replicas[group].isLeader
+        let leads = replicas[group].core.isLeader
         if !leads { snapshots.endGrant(group) }
         if let holder = snapshots.groups[group].holder, holder.node != id,
             !peers.isLinked(holder.node)
@@ -122,7 +128,8 @@ extension NodeState {
         }
         for sending in snapshots.groups[group].sending {
             let isMine = leads && sending.leaderTerm == term
-            guard !isMine || sending.heardAt + Self.silenceTime <= now.boot else { continue }
+            let patience = sending.isOutline ? Self.outlineSilenceTime : Self.silenceTime
+            guard !isMine || sending.heardAt + patience <= now.boot else { continue }
             snapshots.stopSending(group, to: sending.peer)
             if isMine { replicas[group].snapshotFailed(at: sending.peer) }
         }

@@ -35,6 +35,7 @@ extension NodeState {
             for group in replicas.ids {
                 considerSnapshot(group, now: now)
                 considerCompaction(group)
+                if replicas[group].isWitness { askToCut(group, now: now) }
                 checkTransfers(group, now: now)
             }
             snapshots.endExports(now: now.boot, isDiskTight: room.onDisk != .ample)
@@ -56,6 +57,7 @@ extension NodeState {
         let newest = snapshots.groups[group].newestIndex
         guard replicas[group].state.applied > newest else { return false }
         if replicas[group].loggedBytes >= configuration.walMaxSize / 3 { return true }
+        if waitsToCut(group) { return false }
         if room.onDisk != .ample, wal.oldestHolder == group,
             newest == 0 || wal.firstIndex(of: group) > newest
         {
@@ -89,6 +91,8 @@ extension NodeState {
     /// Whether this replica may write a snapshot now. Asks the leader if necessary.
     private mutating func hasTurn(_ group: GroupID, now: ClockReading) -> Bool {
         if peers.isEmpty || snapshots.groups[group].isGranted { return true }
+        // An outline keeps nobody busy.
+        if replicas[group].isWitness { return true }
         guard let leader = replicas[group].core.leader else { return false }
         if leader == id {
             guard snapshots.groups[group].holder == nil else { return false }
@@ -101,17 +105,22 @@ extension NodeState {
         return false
     }
 
-    private mutating func beginSnapshot(_ group: GroupID, now: ClockReading) {
+    /// The header for a snapshot of the replica's state as it is now.
+    func snapshotHeader(of group: GroupID) -> SnapshotHeader? {
         let index = replicas[group].state.applied
         guard let term = replicas[group].core.log.term(at: index), let map,
             let members = replicas[group].core.members(asOf: index)
-        else { return }
+        else { return nil }
         let id = SnapshotID(group: group, index: index, term: term)
-        let header = SnapshotHeader(
+        return SnapshotHeader(
             id: id, clusterHigh: map.clusterID.high, clusterLow: map.clusterID.low,
             members: members.since == 0 ? [] : members.encoded)
+    }
+
+    private mutating func beginSnapshot(_ group: GroupID, now: ClockReading) {
+        guard let header = snapshotHeader(of: group) else { return }
         snapshots.begin(header, replicas[group].beginImage(), now: now.boot)
-        log(.notice, "snapshot-begin id=\(id)")
+        log(.notice, "snapshot-begin id=\(header.id)")
     }
 
     /// Turns a slice of the image into chunks for the host. The slice grows with what the group has
@@ -212,6 +221,8 @@ extension NodeState {
 
     /// Cuts the group's log as far as snapshots cover it and no connected follower needs it.
     mutating func considerCompaction(_ group: GroupID) {
+        // It must ask first: see `NodeState+WitnessLog.swift`.
+        if replicas[group].isWitness { return }
         let durable = snapshots.groups[group].durable
         guard let newest = durable.first?.id, replicas[group].hasState else { return }
         var target = durable.count > 1 ? durable[1].id.index : 0
@@ -247,6 +258,10 @@ extension NodeState {
             target <= replicas[group].state.applied,
             target > 0
         else { return }
+        cutLog(of: group, after: target)
+    }
+
+    mutating func cutLog(of group: GroupID, after target: LogIndex) {
         replicas[group].compact(upTo: target)
         snapshots.logCut(group, after: target)
         log(

@@ -408,6 +408,29 @@ struct SnapshotBoard: ~Copyable {
         groups[id.group].sending.removeAll { $0.id == id }
     }
 
+    // MARK: Witnesses
+
+    /// Waits for the answer to an outline.
+    mutating func sendOutline(
+        _ stored: StoredSnapshot, to peer: NodeID, leaderTerm: Term, now: Instant
+    ) {
+        groups[stored.id.group].sending.append(
+            GroupSnapshots.Sending(
+                peer: peer, leaderTerm: leaderTerm, id: stored.id, fileBytes: stored.fileBytes,
+                heardAt: now, isOutline: true))
+    }
+
+    mutating func mustAskToCut(_ group: GroupID, every interval: Interval, now: Instant) -> Bool {
+        guard groups[group].askToCutAt <= now else { return false }
+        groups[group].askToCutAt = now + interval
+        return true
+    }
+
+    mutating func isFirstRefusal(_ group: GroupID, in term: Term) -> Bool {
+        defer { groups[group].refusedIn = term }
+        return groups[group].refusedIn != term
+    }
+
     func checkInvariants() {
         for group in groups.ids { groups[group].checkInvariants(of: group) }
         invariant(

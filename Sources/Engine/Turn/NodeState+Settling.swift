@@ -110,7 +110,9 @@ extension NodeState {
             log(
                 .notice,
                 "leader group=\(group) term=\(replicas[group].core.term) leader=\(leader)")
-            if group != .system, replicas[group].core.leader != nil { announceMaster() }
+            if group != .system, replicas[group].core.leader != nil, self.leader(of: group) != nil {
+                announceMaster()
+            }
         }
         noteMembers(events, of: group, now: now)
     }

@@ -32,6 +32,7 @@ extension NodeState {
             } else {
                 requestReadIndex(group)
                 replicas[group].follow()
+                if replicas[group].isWitness { handOverAsWitness(group, now: now) }
             }
             if replicas[group].isRunningScript || !busyGroups.told.isEmpty {
                 tellWhetherBusy(group, now: now)

@@ -53,6 +53,16 @@ struct AuditBoard {
         return digests.filter { $0.digest != majority.digest }.map(\.node)
     }
 
+    /// Whether all members have reported, and no digest has a majority.
+    func isTied(at index: LogIndex, members: Int) -> Bool {
+        guard let digests = pending.first(where: { $0.index == index })?.digests else {
+            return false
+        }
+        return digests.count == members
+            && digests.allSatisfy { one in digests.count { $0.digest == one.digest } <= members / 2
+            }
+    }
+
     /// Leadership changed: the pending audits are void.
     mutating func forget() { pending.removeAll() }
 
@@ -117,6 +127,11 @@ extension Replica {
         guard !delivery.auditDigests.isEmpty else { return [] }
         defer { delivery.auditDigests.removeAll(keepingCapacity: true) }
         return delivery.auditDigests
+    }
+
+    /// Whether the members differ, and nobody can tell who is right.
+    public func isAuditTied(at index: LogIndex, members: Int) -> Bool {
+        audit.isTied(at: index, members: members)
     }
 
     /// Compares a member's digest with the others', as leader. Returns the nodes that a majority contradicts.

@@ -115,10 +115,7 @@ extension Replica {
             roleChanged: effects.roleChanged, leaderChanged: effects.leaderChanged,
             membersChanged: effects.membersChanged, changeEnded: effects.changeEnded,
             removed: effects.removed)
-        if effects.roleChanged || effects.membersChanged {
-            // Those that are on their way out may miss entries.
-            delivery.voters = isLeader ? core.members.voters.map(\.raw) : nil
-        }
+        if effects.roleChanged || effects.membersChanged { noteWhoAnswers() }
         if effects.roleChanged {
             abandonScripts()
             state.context.hasKilledScript = false

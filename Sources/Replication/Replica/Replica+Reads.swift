@@ -9,7 +9,7 @@ extension Replica {
     /// Whether a read that arrives now may be answered from the state at once: this replica leads
     /// with a lease, an entry of its term is committed, and everything committed is applied.
     public func canReadByLease(now: Instant, liveness: PairLiveness) -> Bool {
-        core.role == .leader && state.applied == core.commit && state.failure == nil
+        isLeader && state.applied == core.commit && state.failure == nil
             && !isRunningScript && core.holdsLease(now: now, liveness: liveness)
     }
 
@@ -29,7 +29,7 @@ extension Replica {
         _ request: Request, _ spec: CommandSpec, flags: LoggedCommand.Flags,
         database: Int, clock: Int64, limit: Int, into output: inout ByteBuffer
     ) -> ReadOutcome {
-        invariant(hasState, "a read of an incomplete state")
+        invariant(hasState && !isWitness, "a read of an incomplete state")
         // WATCH waits in the backlog until everything proposed before it is applied, and WAIT needs what
         // the backlog tells it.
         if flags.contains(.watches) || flags.contains(.countsReplicas) { return .mustWait }
@@ -199,7 +199,7 @@ extension Replica {
 
     private func positions(upTo committed: LogIndex) -> ReplicaPositions? {
         guard isLeader else { return nil }
-        return ReplicaPositions(committed: committed, followers: core.followers.map(\.match))
+        return ReplicaPositions(committed: committed, followers: followersWithKeys.map(\.match))
     }
 }
 

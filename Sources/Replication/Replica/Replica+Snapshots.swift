@@ -12,6 +12,7 @@ extension Replica {
     public mutating func beginImage() -> StateImage {
         invariant(hasState && !isRunningScript, "an image of an incomplete state")
         loggedBytes = 0
+        if isWitness { return StateImage(outlineOf: state) }
         return StateImage(of: &state)
     }
 
@@ -41,6 +42,10 @@ extension Replica {
 
     /// Takes the next bytes of a snapshot. After an error `abandonLoading` must follow.
     public mutating func load(_ bytes: Span<UInt8>, isLast: Bool) throws(SnapshotContentError) {
+        if isWitness {
+            if !bytes.isEmpty { try state.load(outline: bytes) }
+            return
+        }
         guard var loader = loader.take() else { invariantFailed("a snapshot that nobody loads") }
         do throws(SnapshotContentError) {
             try loader.load(bytes, into: &state)

@@ -73,7 +73,8 @@ public struct Replica: ~Copyable {
     }
 
     public var group: GroupID { state.group }
-    public var isLeader: Bool { core.role == .leader }
+    /// Whether this replica leads and serves, which a witness never does.
+    public var isLeader: Bool { core.role == .leader && !isWitness }
     public func leads(in term: Term) -> Bool { isLeader && core.term == term }
 
     /// A snapshot is becoming the state.
@@ -84,7 +85,9 @@ public struct Replica: ~Copyable {
     public var hasState: Bool { !isLoading && !lacksState }
 
     /// A digest of the whole state, for comparing replicas at equal `applied`; nil while the state is incomplete.
-    public func stateHash() -> UInt64? { hasState && !isRunningScript ? state.hash() : nil }
+    public func stateHash() -> UInt64? {
+        hasState && !isWitness && !isRunningScript ? state.hash() : nil
+    }
 
     // MARK: Applying
 

@@ -20,6 +20,7 @@ extension ReplicatedState {
                 "entry \(index) of \(group) has kind \(kind), format \(version): newer than this program"
             return
         }
+        if isWitness, kind != .split { return }
         do throws(DecodeError) {
             switch kind {
             case .noop: break

@@ -17,6 +17,8 @@ public struct ReplicatedState: ~Copyable {
     public internal(set) var slots: SlotRange?
     /// The slots that it owned before its first entry.
     let slotsAtBirth: SlotRange?
+    /// Of a witness: only `slots` and `applied` follow the log.
+    public var isWitness = false
     /// The keyspace and the context in which commands run.
     public internal(set) var context: CommandContext
     /// The cluster map, in the system group only. Genesis creates it, and entries of kind `nodes`

@@ -32,6 +32,14 @@ public struct StateImage: ~Copyable {
     private var head = ByteBuffer()
     private var parts: [Reassembly.Part]
     private var partOffset = 0
+    private var isOutline = false
+
+    /// What a witness writes instead.
+    init(outlineOf state: borrowing ReplicatedState) {
+        parts = []
+        head = state.outline()
+        isOutline = true
+    }
 
     /// Starts the image. From here on the keyspace retains old values that the image still needs.
     init(of state: inout ReplicatedState) {
@@ -66,6 +74,7 @@ public struct StateImage: ~Copyable {
             partOffset = 0
         }
         guard bytes.count < end, head.isEmpty, parts.isEmpty else { return false }
+        if isOutline { return true }
         return keyspace.continueImage(into: &bytes, budget: end - bytes.count)
     }
 }

@@ -438,6 +438,7 @@ extension Configuration {
                 ("initial-groups", "\(options.groups)"),
                 ("replication-factor", "\(options.replicationFactor)"),
                 ("node-replace-after", "0"),
+                ("witness", options.witnesses.contains(node) ? "yes" : "no"),
                 ("port", "7000"),
                 ("cluster-port", "17000"),
                 ("bind", "10.0.0.\(node)"),

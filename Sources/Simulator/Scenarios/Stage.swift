@@ -76,7 +76,7 @@ struct Stage {
     /// The node that leads a group in the highest term, ignoring frozen nodes.
     func leader(of group: UInt32 = 1, except: Int? = nil) -> Int? {
         var best: (node: Int, term: UInt64)?
-        for node in nodes where node != except {
+        for node in nodes where node != except && simulation.hasKeys(node, of: group) {
             guard let reading = reading(node, group), reading.isLeader,
                 simulation.nodes[node].pausedUntil <= simulation.now
             else { continue }

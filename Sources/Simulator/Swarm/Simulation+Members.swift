@@ -35,6 +35,8 @@ extension Simulation {
         let leader = aLeader.flatMap { absent.contains($0) ? nil : $0 }
         let node =
             faultRandom.happens(0.4) ? leader ?? presentNodes[0] : faultRandom.pick(presentNodes)
+        // With fewer nodes that have keys, groups would have a single replica.
+        guard presentNodes.count(where: { $0 != node && hasKeys($0) }) > 1 else { return }
         remove(node)
     }
 
@@ -55,7 +57,7 @@ extension Simulation {
         let present = presentNodes
         guard operations.areOver, phase == .safety, options.spares > 0, present.count > 2,
             present.allSatisfy({ nodes[$0].process?.isMember == true && nodes[$0].damage == nil }),
-            areMembersSettled
+            areMembersSettled, witnessesReachAll
         else { return }
         let node = faultRandom.pick(present)
         kill(node, powerCut: false, downtime)

@@ -108,6 +108,7 @@ extension Simulation {
         // Only random runs use a smaller core. A scenario may end with nodes that refuse to start,
         // and only the scenario knows which nodes it can spare.
         guard isRandom, present.count > 2, operations.areOver, !checker.hasLost, cores,
+            witnessesReachAll,
             faultRandom.happens(0.7)
         else { return present }
         let order = present.shuffled(using: &faultRandom)
@@ -150,9 +151,10 @@ extension Simulation {
     /// Whether every group has a leader. A node that is joining may lead before the operator has
     /// noticed that it is a member.
     private func isLed(without others: [Int]) -> Bool {
-        let readings = nodeNumbers.compactMap { number in
+        let readings = nodeNumbers.compactMap { number -> [ReplicaReading]? in
             let process = others.contains(number) ? nil : nodes[number].process
-            return process?.isMember == true ? process?.readings() : nil
+            guard let process, process.isMember else { return nil }
+            return process.readings().filter { hasKeys(number, of: $0.group) }
         }
         return (0...UInt32(groupCount)).allSatisfy { group in
             let here = readings.compactMap { $0.first { $0.group == group } }

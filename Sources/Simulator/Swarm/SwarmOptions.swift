@@ -8,6 +8,8 @@ public struct SwarmOptions: Sendable {
     public var nodes = 3
     /// Further machines, which can join later.
     public var spares = 0
+    /// The machines with `witness yes`.
+    public var witnesses: [Int] = []
     public var groups = 1
     /// `replication-factor`: on all nodes, unless a run says otherwise.
     public var replicationFactor = 7
@@ -155,6 +157,19 @@ public struct SwarmOptions: Sendable {
         // The few keys of a run weigh enough to move replicas and leaders.
         if later.happens(0.4) { (limits.slightBytes, limits.slightRate) = (1000, 20) }
         if disk.mode == .always, later.happens(0.25) { splitSize = later.pick([500, 5000]) }
+        drawWitnesses(seed: seed)
+    }
+
+    /// A minority of the founders, and perhaps a spare, hold no keys.
+    private mutating func drawWitnesses(seed: UInt64) {
+        var random = SeededGenerator(seed: seed ^ 0x5754_5754)
+        // A damaged disk, while another node is behind the witness's log, would be one fault too many.
+        guard nodes > 2, disk.mode == .always, !mixesVersions, !faults.disasters.contains(.bitRot),
+            random.happens(0.4)
+        else { return }
+        let count = random.integer(1...(nodes - 1) / 2)
+        witnesses = (1...nodes).shuffled(using: &random).prefix(count).sorted()
+        if spares > 0, random.happens(0.3) { witnesses.append(nodes + 1) }
     }
 
     /// Groups that are on some of the nodes only, and move.
@@ -246,6 +261,7 @@ public struct SwarmOptions: Sendable {
     public init(seed: UInt64, appendfsync mode: SyncMode) {
         self.init(seed: seed)
         disk.mode = mode
+        if mode != .always { witnesses = [] }
         // A node may lose its directory only if a majority of the others has all data.
         spares = 0
         splitSize = 0
@@ -294,6 +310,10 @@ public struct SwarmOptions: Sendable {
         }
     }
 
+    private var witnessSummary: String {
+        witnesses.isEmpty ? "" : "witnesses=\(witnesses.map { "\($0)" }.joined(separator: ",")) "
+    }
+
     /// A one-line summary that identifies the run's options.
     public var summary: String {
         "nodes=\(nodes)+\(spares) groups=\(groups)x\(replicationFactor) split=\(splitSize) clients=\(clients) appendfsync=\(disk.mode.rawValue) lease=\(readLease ? "yes" : "no") "
@@ -301,6 +321,7 @@ public struct SwarmOptions: Sendable {
             + (priorities.isEmpty
                 ? "" : "priorities=\(priorities.map { "\($0)" }.joined(separator: ",")) ")
             + (mixesVersions ? "versions=\(oldVersion)-\(oldVersion + 1) " : "")
+            + witnessSummary
             + (maxMemory > 0 ? "maxmemory=\(maxMemory) " : "")
             + (clientMemory > 0 ? "clientmemory=\(clientMemory) " : "")
             + (limits == NodeLimits() ? "" : "limits=\(limits.summary) ")
