@@ -176,7 +176,7 @@ extension Engine {
     /// `ROLE`: every node is a master, because it takes writes. Its replicas are the other nodes.
     mutating func role(_ index: Int) -> NodeCommandStep? {
         let others = SentinelView(node)?.sentinels.filter(\.isUp) ?? []
-        let offset = node.hasDataGroups ? node.replicas[node.anyDataGroup].state.applied : 0
+        let offset = node.replicas.ids.data.first.map { node.replicas[$0].state.applied } ?? 0
         return reply(index) {
             $0.array(3)
             $0.bulk("master")

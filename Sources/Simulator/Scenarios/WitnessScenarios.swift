@@ -185,6 +185,7 @@ extension Scenario {
         let reply = try stage.call(5, ClientCommand("SKEIN.FORGET", "5"))
         try stage.expect(reply.isError, "the last node with keys was removed")
         try expect(stage, keys: 300, at: witness)
+        try stage.expect(!(try stage.call(2, ClientCommand("ROLE"))).isError, "ROLE has failed")
     }
 
     private static func witnessOfTwo(_ stage: Stage) throws(ScenarioError) {
