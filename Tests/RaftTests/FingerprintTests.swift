@@ -7,8 +7,8 @@ import Testing
 @Suite struct `Fingerprints of replicas` {
     @Test func `a new field is added to the fingerprint, or left out on purpose`() {
         // If a size differs, check whether `RaftCore+Fingerprint.swift` must encode the new field,
-        // then update it here.
-        #expect(MemoryLayout<RaftCore>.size == 1018)
+        // then update it here. `witnesses` is left out: no model has any.
+        #expect(MemoryLayout<RaftCore>.size == 1026)
         #expect(MemoryLayout<Progress>.size == 217)
         #expect(MemoryLayout<Durability>.size == 104)
         #expect(MemoryLayout<PairLiveness.Peer>.size == 304)
