@@ -64,6 +64,7 @@ extension HTTPTests {
                             "--storage.tsdb.path=\(data)/series",
                             "--web.listen-address=127.0.0.1:\(port)",
                         ]))
+                for node in ports.indices { try waitUntil { try !scrape(node).isEmpty } }
             }
 
             deinit {
@@ -165,6 +166,7 @@ extension HTTPTests {
             #expect(text.contains("redis_up 0\n"))
             #expect(!text.contains("redis_connected_clients"))
             try monitored.cluster.run("start-node", 1)
+            try waitUntil { try monitored.scrape(0).contains("\nredis_up 1\n") }
             #expect(try monitored.scrape(0).contains("\nredis_up 1\n"))
         }
     }
