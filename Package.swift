@@ -121,8 +121,15 @@ let package = Package(
             ],
             swiftSettings: pure),
         .target(
+            name: "Coordination",
+            dependencies: [
+                "Replication", "Scripting", "Commands", "Raft", "Store", "Cluster", "RESP", "Bytes",
+            ],
+            swiftSettings: pure),
+        .target(
             name: "Engine",
             dependencies: [
+                "Coordination",
                 "Replication", "PeerProtocol", "Commands", "Configuration", "Snapshot", "WAL",
                 "Raft", "Store",
                 "Cluster", "RESP", "Bytes", deque,

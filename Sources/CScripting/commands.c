@@ -62,9 +62,14 @@ static int call(lua_State *state, int raises) {
     skein_lua *lua = owner(state);
     skein_text answer = {0};
     int64_t cost = 0;
-    skein_answer kind = lua->host.call(lua->context, arguments, count, lua->command_version, &answer, &cost);
+    skein_answer kind;
+ask:
+    kind = lua->host.call(lua->context, arguments, count, lua->command_version, &answer, &cost);
     lua->instructions -= cost;
     switch (kind) {
+        case SKEIN_WAIT:
+            pause_script(state);
+            goto ask;
         case SKEIN_STOP:
             lua->progress = SKEIN_STOPPED;
             pause_script(state);

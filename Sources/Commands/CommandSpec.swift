@@ -62,6 +62,20 @@ public struct CommandSpec: Sendable {
         arity >= 0 ? argumentCount == arity : argumentCount >= -arity
     }
 
+    /// Whether the command may use keys that it does not name: FLUSHALL, or SORT with patterns. Scripts do not count.
+    public func mayUseAnyKey(_ request: Request) -> Bool {
+        switch scope {
+        case .everyGroup(.watch), .everyGroup(.replicas), .everyGroup(.scripts), .node, .container:
+            return false
+        case .everyGroup: return true
+        case .keyed:
+            guard keys.second?.search == .derived else { return false }
+            for at in 2..<request.count
+            where request.matches(at, "by") || request.matches(at, "get") { return true }
+            return false
+        }
+    }
+
     /// Runs the handler. Always use this instead of calling the handler: it turns a read that found
     /// a key past due into `.needsTime`, so that handlers need not do so.
     public func run(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {

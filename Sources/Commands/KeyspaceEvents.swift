@@ -38,6 +38,11 @@ public final class KeyspaceEvents {
         keys.removeAll(keepingCapacity: keys.count < 1 << 16)
     }
 
+    /// Removes the events from position `start` on whose keys are not wanted.
+    public func remove(from start: Int, where isUnwanted: ([UInt8]) -> Bool) {
+        list.replaceSubrange(start..., with: list[start...].filter { !isUnwanted(key(of: $0)) })
+    }
+
     /// - Parameter name: as in redis-server 7.0.
     public func add(_ kind: Kind, _ name: StaticString, _ key: Span<UInt8>, in database: Int) {
         let start = keys.count

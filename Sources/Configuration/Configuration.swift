@@ -27,7 +27,7 @@ public struct Configuration: Sendable, Equatable {
     /// `node-replace-after`: seconds that a node may be gone before others get its replicas; 0 for ever.
     public var nodeReplaceAfterSeconds = 900
     /// `auto-split`: groups split by themselves, by the four settings below.
-    public var autoSplit = false
+    public var autoSplit = true
     /// `split-size`: a group with more bytes is split; 0 for never.
     public var splitSize = 1 << 30
     /// `split-share-size`: a group with more bytes is split if that helps to spread the data; 0 for never.

@@ -35,7 +35,10 @@ extension Engine {
     /// Whether all replicas are where they belong, as far as this node knows.
     public var isPlacementSettled: Bool {
         guard let map = node.map, hasItsGroups else { return false }
-        return PlacementPlanner.next(map, node.conditions) == nil
+        // Moves for bytes or load may have to wait for a minute.
+        var conditions = node.conditions
+        conditions.resting = Set(map.groups.map(\.id))
+        return PlacementPlanner.next(map, conditions) == nil
             && map.groups.allSatisfy { $0.placement?.isMoving != true }
             && node.replicas.ids.data.allSatisfy {
                 let voters = map.placement(of: $0.raw)?.voters ?? map.staying.map(\.id)
@@ -134,6 +137,11 @@ extension Engine {
         node.replicas.ids.reduce(0) { $0 + node.replicas[$1].skippedCommands }
     }
 
+    /// Whether transactions over several groups have left locks or decisions in this node's replicas.
+    public var hasOpenTransactions: Bool {
+        node.replicas.ids.contains { node.replicas[$0].hasTransactions }
+    }
+
     /// Whether this node's log may lack entries that it acknowledged. The node does not vote then.
     public var mayLackEntries: Bool { node.logTrust.mayLackEntries }
 
@@ -169,6 +177,7 @@ extension Engine {
         node.clusterClock.checkInvariants()
         sessions.checkInvariants()
         checkCommandsInFlight()
+        node.coordinated.checkInvariants()
         node.pushes.checkInvariants()
         node.pubsub.checkInvariants(sessions)
         node.monitors.checkInvariants(sessions)
@@ -185,6 +194,7 @@ extension Engine {
         var awaited: [SessionID: Int] = [:]
         for group in node.routes.ids { node.routes[group].countAwaited(&awaited) }
         node.moved.countAwaited(&awaited)
+        node.coordinated.countAwaited(&awaited)
         for index in sessions.openIndices where !sessions[index].isClosing {
             let owed = sessions[index].underWay.count + (sessions[index].gather?.remaining ?? 0)
             invariant(

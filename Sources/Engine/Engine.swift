@@ -249,6 +249,9 @@ public struct Engine: ~Copyable {
         confirmLeaseReads(now: now)
         confirmSubscriptions(now: now)
         runReady(now: now, mayRead: false)
+        if node.coordinated.hasWork {
+            node.runCoordinator(&sessions, now: now)
+        }
         node.waiting.noteNewWaits(&sessions)
         node.endTurn(now: now)
         node.waiting.noteNewWaits(&sessions)
@@ -354,7 +357,7 @@ public struct Engine: ~Copyable {
         node.flush(into: &outbox, now: now)
         outbox.releasesMemory = node.freedMemory.takeDue()
         if !sessions.ready.isEmpty || node.hasUnrouted(now: now) || node.freedMemory.hasGarbage
-            || node.snapshots.hasWork || node.hasMessagesHeldBack
+            || node.snapshots.hasWork || node.hasMessagesHeldBack || node.coordinated.hasWork
         {
             hasMoreWork = true
         }

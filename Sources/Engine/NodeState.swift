@@ -30,6 +30,8 @@ struct NodeState: ~Copyable {
     var splits = Splits()
     /// Commands that came to a group which had given their keys away.
     var moved = MovedCommands()
+    /// Commands whose keys are in several groups.
+    var coordinated = CoordinatedCommands()
     /// The route to each group of the cluster.
     var routes = GroupTable<Route>()
     /// Attempts to change the members of each group that is here.

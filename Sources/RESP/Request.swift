@@ -49,6 +49,14 @@ public struct Request: ~Escapable {
         Request(bytes: bytes, ranges: ranges.extracting(count..<ranges.count))
     }
 
+    /// A copy of the arguments, for cold paths.
+    public var copied: [[UInt8]] {
+        var arguments: [[UInt8]] = []
+        arguments.reserveCapacity(count)
+        for position in 0..<count { arguments.append(self[position].copied) }
+        return arguments
+    }
+
     /// The size of all arguments in bytes, without protocol overhead.
     public var argumentBytes: Int {
         var sum = 0

@@ -23,11 +23,11 @@ public enum EntryKind: UInt8, Sendable {
     case configuration = 9
     /// Splits the group's slot range.
     case split = 10
-    /// Two-phase commit over groups.
-    case prepare = 11
-    /// Two-phase commit over groups.
+    /// Announces a split: the group takes no new transactions over several groups until then.
+    case closing = 11
+    /// Reserved.
     case commit = 12
-    /// Two-phase commit over groups.
+    /// Reserved.
     case abort = 13
     /// Changes the group's members (`GroupMembers`). Only the core proposes it.
     case membership = 14

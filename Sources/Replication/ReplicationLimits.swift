@@ -37,15 +37,15 @@ public enum ReplicationLimits {
     public static let entryLogOverhead = 320
     /// Instructions of Lua that scripts may execute in one turn: a few milliseconds. Longer scripts span
     /// several turns, so that the node's other groups and its links go on.
-    static let scriptInstructionsPerTurn = 300_000
+    public static let scriptInstructionsPerTurn = 300_000
     /// The longest answer to a command with scripts; beyond it, the client gets an error, and nothing has
     /// happened.
-    static let scriptReplyBytesMax = 32 << 20
+    public static let scriptReplyBytesMax = 32 << 20
     /// Bytes of the write commands in one command with scripts. They enter the log all at once. Beyond it, the
     /// client gets an error, and nothing has happened.
     static let scriptEffectBytesMax = 32 << 20
     /// Memory that scripts may use in one group.
-    static let scriptMemoryMax = 256 << 20
+    public static let scriptMemoryMax = 256 << 20
     /// Bytes of commands that may wait for scripts in one group. Beyond it, they wait at their origins.
     static let scriptQueueBytesMax = 4 << 20
     /// After so many bytes of entries a batch with scripts ends, and the rest forms the next one.
@@ -69,4 +69,15 @@ public enum ReplicationLimits {
     static let waiterRunBytes = 40
     /// Bytes of commands and waiters in one entry. With its headers it still fits into a record.
     static let entryBytesMax = 58 << 10
+    /// Bytes that transactions over several groups keep in one group until they end. Beyond it, they try again. One that needs
+    /// more than half of it gets an error.
+    static let stagedBytesMax = 512 << 20
+    /// Elements and pieces of 64 bytes in a value that a script's coordinator gets a copy of. It must ask about larger ones.
+    static let copiedEffortMax = 64
+    /// Commands that wait for locks in one group, and their bytes. That is two of the deepest pipelines. Beyond it, their
+    /// origins send everything again until there is room.
+    static let lockQueueCommandsMax = 8192
+    static let lockQueueBytesMax = 8 << 20
+    /// Returned commands of one origin that a group remembers, the newest ones.
+    static let returnedCommandsMax = 16384
 }

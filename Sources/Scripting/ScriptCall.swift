@@ -3,7 +3,7 @@ internal import Commands
 public import RESP
 
 /// The circumstances of a run, as the caller knows them.
-public struct ScriptCall: Sendable {
+public struct ScriptCall {
     /// EVAL_RO, EVALSHA_RO and FCALL_RO.
     public var isReadOnly = false
     /// The client's protocol.
@@ -14,6 +14,8 @@ public struct ScriptCall: Sendable {
     public var clusterVersion = UInt32.max
     /// The slots whose keys the script may use.
     public var slots = SlotRange.all
+    /// Takes the commands on those of these keys that are not at hand.
+    public var remote: RemoteCalls?
     /// The time of day, which TIME returns throughout the run, in microseconds.
     public var time: Int64 = 0
     /// Why nothing may grow, if that is so: the error of the first command that wants to, unless the

@@ -52,6 +52,8 @@ struct ScriptCommands: ~Copyable {
         case published(TopicKind, compared: Int)
         /// See `Outcome.needsTime`.
         case needsTime
+        /// See `RemoteCalls`.
+        case waits
     }
 
     mutating func execute(
@@ -85,6 +87,7 @@ struct ScriptCommands: ~Copyable {
         switch result {
         case .refused: return SKEIN_REFUSED
         case .needsTime: return SKEIN_STOP
+        case .waits: return SKEIN_WAIT
         case .answered, .wrote, .published: return SKEIN_REPLY
         }
     }
@@ -108,9 +111,20 @@ struct ScriptCommands: ~Copyable {
             reply.closeError()
             return .answered
         }
+        if let remote = call.remote, remote.isRemote(request, spec) { return ask(remote, request) }
         guard run(spec, request, seed: seed, &context) == .done else { return .needsTime }
         if reply.isCut { return refuse("The reply is too long for a script") }
         return spec.isWrite && !isError ? .wrote : .answered
+    }
+
+    private mutating func ask(_ remote: RemoteCalls, _ request: Request) -> Result {
+        guard let answer = remote.reply.take() else {
+            remote.question = RemoteCalls.Question(
+                command: request.copied, database: database, version: reply.version)
+            return .waits
+        }
+        reply.bytes.append(answer)
+        return .answered
     }
 
     /// A seed from the generator that the caller gave to the run.

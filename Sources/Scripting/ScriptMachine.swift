@@ -166,6 +166,19 @@ public struct ScriptMachine: ~Copyable {
         return runsFunction ? functions!.abandon() : scripts!.abandon()
     }
 
+    /// The error for EVALSHA of an unknown script. As in Redis, a wrong number of keys is noticed first if the digest has the
+    /// right length.
+    public static func error(forUnknown request: Request) -> String {
+        do {
+            if request[1].count == 40 {
+                _ = try keyCount(of: request, misspelt: "\(ErrorText.notAnInteger)")
+            }
+            return "NOSCRIPT No matching script. Please use EVAL."
+        } catch {
+            return error.text
+        }
+    }
+
     /// The number of keys, with the errors of redis-server 7.0.
     private static func keyCount(
         of request: Request, misspelt: String

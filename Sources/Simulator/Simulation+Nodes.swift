@@ -381,7 +381,9 @@ extension Simulation {
             $0 + Int($1.lastIndex - min($1.firstIndex, $1.lastIndex))
         }
         process.checkInvariants(
-            walksLogs: process.turns % (1 + entries / 256) == 0, walksKeys: hashesNow)
+            walksLogs: process.turns % (1 + entries / 256) == 0,
+            // Each group has a table for every slot to walk through.
+            walksKeys: process.turns % (hashEvery * groupCount) == 0)
         watchGap(process, of: node.number, readings)
         watchRepair(process, of: node.number, readings)
         watchVersions(process, of: node.number)

@@ -299,6 +299,9 @@ public final class Simulation {
             before = replies
             _ = advance(within: options.healing, until: { finalReadsDone })
         }
+        if finalReadsDone, !advance(within: options.healing, until: { !hasOpenTransactions }) {
+            return complainAboutLiveness("transactions have left locks or decisions behind")
+        }
         guard finalReadsDone else {
             complainAboutLiveness("the last reads were not answered")
             return
@@ -348,5 +351,12 @@ public final class Simulation {
             }
         }
         return report
+    }
+}
+
+extension Simulation {
+    /// Whether a node that is up has locks or decisions of transactions over several groups.
+    var hasOpenTransactions: Bool {
+        presentNodes.contains { nodes[$0].process?.hasOpenTransactions == true }
     }
 }

@@ -35,7 +35,7 @@ public struct Keyspace: ~Copyable {
         }
     }
 
-    /// Only `reset` and the end of a trial set it back.
+    /// Only `reset`, `pretend` and the end of a trial set it back.
     var time: Int64 = 0
 
     /// How far log time is ahead of the time of day, in milliseconds: 0 unless clocks were changed.
@@ -200,6 +200,12 @@ public struct Keyspace: ~Copyable {
         checkDatabase(one)
         checkDatabase(other)
         if one != other { core.swapDatabases(one, other) }
+    }
+
+    /// Sets what a command's effect depends on besides its keys, for one that was answered earlier. The caller must set
+    /// the true values again right after the command.
+    public mutating func pretend(time: Int64, ahead: Int64, limits: EncodingLimits) {
+        (self.time, self.ahead, self.limits) = (time, ahead, limits)
     }
 
     /// Returns to the initial state: no keys, and log time 0. Used before replaying a log from its

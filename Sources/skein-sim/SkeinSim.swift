@@ -43,8 +43,14 @@ struct SkeinSim: ParsableCommand {
     )
     var damage: String?
 
-    @Option(help: "Members of the cluster, for --damage; both 3 and 1 when not given.")
+    @Option(
+        help:
+            "Founders of the cluster, if the seed has fewer; for --damage, both 3 and 1 when not given."
+    )
     var nodes: Int?
+
+    @Option(help: "Groups at the beginning, instead of the seed's.")
+    var groups: Int?
 
     @Option(help: "End processes at chosen moments (snapshot, rotation, recovery ...), so often.")
     var crashes: Int?
@@ -110,7 +116,7 @@ struct SkeinSim: ParsableCommand {
             if minutes != nil, appendfsync == nil {
                 try session.play(scenarios: "all", isPart: true)
             }
-            session.playSeeds(until: limit)
+            session.playSeeds(until: limit, nodes: nodes, groups: groups)
         }
         session.announce()
         if session.failures > 0 { throw ExitCode(1) }
@@ -172,16 +178,26 @@ struct Session {
     /// Prints the first and last line.
     func announce() { print("skein-sim: seed=\(seed) commit=\(commit)") }
 
-    mutating func playSeeds(until limit: Limit) {
+    mutating func playSeeds(until limit: Limit, nodes: Int?, groups: Int?) {
         let first = seed
         while !isOver(limit), !isEnough {
             seed = first &+ UInt64(runs - scenarios)
             let mode = appendfsync
-            let replay = "skein-sim \(seed)" + (mode.map { " --appendfsync \($0)" } ?? "")
+            var replay = "skein-sim \(seed)" + (mode.map { " --appendfsync \($0)" } ?? "")
+            var options =
+                mode.map { SwarmOptions(seed: seed, appendfsync: $0) } ?? SwarmOptions(seed: seed)
+            if let nodes {
+                // Faults and witnesses were drawn for the seed's number, and need that many.
+                options.nodes = max(nodes, options.nodes)
+                replay += " --nodes \(nodes)"
+            }
+            if let groups {
+                options.groups = groups
+                replay += " --groups \(groups)"
+            }
             CrashNotice.prepare(
                 "skein-sim: crashed; replay with: \(replay)\nskein-sim: seed=\(seed) commit=\(commit)\n"
             )
-            let options = mode.map { SwarmOptions(seed: seed, appendfsync: $0) }
             let report = Runner.run(seed: seed, options: options, twice: !once, trace: sink)
             take(report, replay: replay)
         }

@@ -27,15 +27,15 @@ UNDER_FAULTS = ["celery", "dramatiq", "huey", "arq", "rq", "bullmq", "locks"]
 
 
 class Nodes(servers.Skein):
-    """Three nodes of which one fails every few seconds."""
+    """Nodes of which one fails every few seconds."""
 
-    def __init__(self):
-        super().__init__(3)
-        self.ports = [self.base + number for number in range(3)]
+    def __init__(self, count, groups):
+        super().__init__(count, "--initial-groups", str(groups))
+        self.ports = [self.base + number for number in range(count)]
 
     def fail(self):
         leader = self.nodes()[-1][1] - self.base + 1
-        node = random.choice([leader, leader, leader % 3 + 1])
+        node = random.choice([leader, leader, leader % len(self.ports) + 1])
         name = "leader" if node == leader else "follower"
         if random.random() < 0.6:
             self.cluster("kill", str(node))
@@ -127,6 +127,8 @@ def main():
     parser.add_argument("programs", nargs="*", metavar="PROGRAM", help=", ".join(every))
     parser.add_argument("--faults", action="store_true")
     parser.add_argument("--redis", action="store_true")
+    parser.add_argument("--nodes", type=int, default=3)
+    parser.add_argument("--groups", type=int, default=1)
     parser.add_argument("--seconds", type=float, help="how long tasks are sent (1; with faults 60)")
     parser.add_argument("--base-port", type=int, help="first of the nodes' ports (any free ones)")
     options = parser.parse_args()
@@ -140,7 +142,7 @@ def main():
     failures, done = [], threading.Event()
     with contextlib.ExitStack() as cleanup:
         directory = cleanup.enter_context(tempfile.TemporaryDirectory(prefix="skein-applications-"))
-        nodes = Redis() if options.redis else Nodes()
+        nodes = Redis() if options.redis else Nodes(options.nodes, options.groups)
         cleanup.callback(nodes.stop)
         if options.faults:
             trouble = threading.Thread(target=fail_often, args=(nodes, done))

@@ -27,7 +27,7 @@ def arguments():
     parser.add_argument("--resp", type=int, choices=(2, 3), help="only this protocol; default both")
     parser.add_argument("--skein", metavar="PORT", help="a running server instead of starting one; "
                         "several ports with commas: the first gets most of the commands. It is emptied!")
-    parser.add_argument("--groups", type=int, default=1, metavar="G", help="initial-groups; keys share a hash tag")
+    parser.add_argument("--groups", type=int, default=1, metavar="G", help="initial-groups")
     parser.add_argument("--failures", type=int, default=5, metavar="N", help="stop after N different ones (5)")
     parser.add_argument("--shrink-seconds", type=float, default=20, metavar="S", help="for each failure (20)")
     parser.add_argument("--families", metavar="A,B", help="only commands of these families (see commands.py)")

@@ -21,8 +21,6 @@ class Generator:
         self.rng, self.nodes, self.special_share = rng, nodes, 0 if families else SPECIAL_SHARE
         forms = commands.REQUIRED_FORMS + [form for form in commands.EXTRA_FORMS if form.name in known]
         forms = [form for form in forms if not families or form.family in families]
-        if values.tag:  # a wrong number of keys makes a key of an option, and that one belongs elsewhere
-            forms = [form for form in forms if "<count> <" not in form.text]
         self.forms, self.families, self.family_totals = forms, {}, []
         for form in forms:
             self.families.setdefault(form.family, []).append(form)
@@ -42,7 +40,7 @@ class Generator:
         return tame(argv)
 
     def may_mutate(self, argv):
-        return not values.tag and not is_sort(argv) and (len(argv) < 2 or argv[1] not in values.LEX_KEYS)
+        return not is_sort(argv) and (len(argv) < 2 or argv[1] not in values.LEX_KEYS)
 
     def mutate(self, argv):
         """Breaks a command: wrong arity, wrong argument types, misplaced options, different spelling."""
@@ -369,8 +367,6 @@ def random_pick(generator, rng):
 def transaction(generator, rng):
     """Omits commands that Skein does not queue
     (docs/compatibility.md), and expired keys that still count."""
-    if values.tag:
-        return None
     queued = [generator.command(pick(rng, ("connection", None, None))) for _ in range(between(rng, 0, 6))]
     queued = [argv for argv in queued if argv and argv[0].upper() != b"HELLO" and not leaves_dead_key(argv)
               and not is_sort(argv)]
@@ -391,6 +387,8 @@ def blocked(generator, rng):
     waiting = [pick(rng, forms) for _ in range(between(rng, 1, 3))]
     write = [b"RPUSH", keys[0], b"1", b"2"] if family == "lists" else [b"ZADD", keys[0], b"1", b"a", b"2", b"b"]
     writes = [generator.command(pick(rng, (family, family, "keys"))) for _ in range(between(rng, 0, 4))] + [write]
+    if values.tag:  # those who wait for several groups are served a moment later, and in any order
+        return steps.Blocked(keys, waiting[:1], [write])
     return steps.Blocked(keys, waiting, [argv for argv in writes if argv])
 
 
@@ -401,6 +399,8 @@ def blocked_reader(generator, rng):
              [b"XREAD", b"BLOCK", b"1000", b"STREAMS", keys[0], b"9"]]
     waiting = [pick(rng, forms) for _ in range(between(rng, 1, 3))]
     writes = [[b"XADD", pick(rng, keys), b"9-*", b"a", b"%d" % at] for at in range(between(rng, 0, 2))]
+    if values.tag:
+        writes = []
     return steps.Blocked(keys, waiting, writes + [[b"XADD", keys[0], b"9-*", b"last", b"1"]])
 
 

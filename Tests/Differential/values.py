@@ -4,8 +4,7 @@ Every function takes the seeded generator and returns
 bytes. commands.py refers to them by name in <brackets>.
 """
 
-# All keys share one hash tag when `tag` is set, so that they belong to one group of a cluster with
-# several groups (differential.py --groups).
+# The keys and patterns of SORT share this hash tag in a cluster with several groups (differential.py --groups).
 tag = b""
 
 TYPES = ("s", "l", "h", "t", "z", "x")
@@ -30,7 +29,7 @@ def key_of(kind):
     def draw(rng):
         chance = rng.random()
         if chance < 0.90:
-            return tag + pick(rng, names)
+            return pick(rng, names)
         return any_key(rng)
 
     return draw
@@ -39,16 +38,16 @@ def key_of(kind):
 def any_key(rng):
     chance = rng.random()
     if chance < 0.90:
-        return tag + b"%s%d" % (pick(rng, TYPES).encode(), between(rng, 0, KEYS_PER_TYPE - 1))
+        return b"%s%d" % (pick(rng, TYPES).encode(), between(rng, 0, KEYS_PER_TYPE - 1))
     if chance < 0.96:
-        return tag + b"missing%d" % between(rng, 0, 3)
-    return tag + pick(rng, ODD_KEYS)
+        return b"missing%d" % between(rng, 0, 3)
+    return pick(rng, ODD_KEYS)
 
 
 def lexkey(rng):
     """A sorted set whose scores are all 0, since ranges by name are undefined otherwise. Only the forms
     that name it use it, and it is never mutated."""
-    return tag + pick(rng, LEX_KEYS)
+    return pick(rng, LEX_KEYS)
 
 
 LEX_KEYS = (b"lex0", b"lex1", b"lex2")
@@ -78,6 +77,14 @@ def sortlist(rng):
 
 def sorted_(rng):
     return pick(rng, (sortset, sortzset, sortlist, sortlist))(rng) if rng.random() < 0.95 else weightkey(rng)
+
+
+def sorttarget(rng):
+    return tag + l(rng)
+
+
+def anysorttarget(rng):
+    return tag + k(rng)
 
 
 def weightkey(rng):
@@ -397,7 +404,7 @@ def consumer(rng):
 
 def clockkey(rng):
     """A stream whose ids are times. Only the forms that name it use it."""
-    return tag + b"clock"
+    return b"clock"
 
 
 # Redis has dumped it: entries in three blocks, some deleted, and two groups to which some are delivered.
@@ -507,7 +514,7 @@ def field(rng):
 # --- HyperLogLogs have keys of their own, because GET shows a difference (compare.py)
 
 def hllkey(rng):
-    return tag + b"hll%d" % between(rng, 0, KEYS_PER_TYPE - 1)
+    return b"hll%d" % between(rng, 0, KEYS_PER_TYPE - 1)
 
 
 def many_elements_of_hll(rng):
@@ -520,11 +527,11 @@ def many_elements_of_hll(rng):
 # result. So geo commands also have keys of their own, and others for distances, which are no positions.
 
 def geokey(rng):
-    return tag + b"geo%d" % between(rng, 0, KEYS_PER_TYPE - 1)
+    return b"geo%d" % between(rng, 0, KEYS_PER_TYPE - 1)
 
 
 def distkey(rng):
-    return tag + b"dist%d" % between(rng, 0, KEYS_PER_TYPE - 1)
+    return b"dist%d" % between(rng, 0, KEYS_PER_TYPE - 1)
 
 
 def lon(rng):

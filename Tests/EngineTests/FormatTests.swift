@@ -70,6 +70,44 @@ import Testing
         return payload
     }
 
+    @Test func `steps of transactions, and what they leave in a snapshot`() throws {
+        let id = TransactionID(origin: Origin(node: 2, boot: 9), number: 300)
+        var step = TransactionStep(.stage, id)
+        (step.options, step.home, step.slotsEnd) = ([.first, .waits], GroupID(3), 16384)
+        var bytes = ByteBuffer()
+        step.encode(into: &bytes)
+        _ = golden(bytes, "00 0209ac02 03 03 808001")
+
+        bytes.removeAll()
+        Operation(.write, database: 1, version: .three).encode(into: &bytes)
+        bytes.append(Self.encoded(Self.words("DEL k")))
+        var limits = EncodingLimits()
+        for index in 0..<5 { limits.setField(index, to: index + 1) }
+        var part = TransactionTable.Part(
+            home: GroupID(3), isShared: false, since: LogTime(time: 6, ahead: 0), limits: limits)
+        (part.keys, part.writes, part.circumstances) = (
+            [7: 8], bytes.copyBytes(), [.init(time: 8, seed: 9)]
+        )
+        var table = TransactionTable()
+        table.add(part, as: id)
+        table.fence(TransactionID(origin: id.origin, number: 1))
+        table.decisions[TransactionID(origin: id.origin, number: 2)] = .init(
+            others: [GroupID(4)], time: 5)
+        let digits = """
+            00 01 020901 01 020902 0500000000000000 01 04
+            01 0209ac02 03 00 0600000000000000 0000000000000000 0102030405
+            01 0700000000000000 0800000000000000
+            0a 020103 02 0344454c 016b 0800000000000000 0900000000000000
+            """
+        bytes.removeAll()
+        table.encode(into: &bytes)
+        let image = golden(bytes, digits)
+        var reader = ByteReader(image.span)
+        bytes.removeAll()
+        try TransactionTable(decoding: &reader).encode(into: &bytes)
+        _ = golden(bytes, digits)
+    }
+
     private static func decode(_ payload: [UInt8]) throws -> (RunHeader, [Command]) {
         var reader = ByteReader(payload.span)
         try reader.expectVersion()

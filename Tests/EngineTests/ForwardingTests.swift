@@ -282,7 +282,7 @@ import Testing
 
     // MARK: Several groups
 
-    @Test func `some commands cover all groups, others must stay in one`() throws {
+    @Test func `commands cover all groups, several, or one`() throws {
         let cluster = try EngineCluster.formed(groups: 4)
         for node in 0..<3 {
             let client = try cluster.open(node)
@@ -296,7 +296,7 @@ import Testing
             #expect(cluster.ask("RANDOMKEY\r\n", client).contains("\r\nk"))
             #expect(
                 cluster.ask("MGET k1 k2 k3 k4 k5\r\n", client)
-                    == "-CROSSSLOT Keys in request don't hash to the same slot\r\n")
+                    == "*5\r\n" + (1...5).map { "$1\r\n\($0)\r\n" }.joined())
             #expect(
                 cluster.ask("MSET {t}a 1 {t}b 2\r\nMGET {t}a {t}b\r\n", client)
                     == "+OK\r\n*2\r\n$1\r\n1\r\n$1\r\n2\r\n")

@@ -175,7 +175,7 @@ import Testing
         }
         #expect(
             cluster.expect(
-                "-CROSSSLOT Keys in request don't hash to the same slot\r\n",
+                "+OK\r\n",
                 to: "SKEIN.ONCE \(session) 9 MSET a 1 b 2 c 3 d 4\r\n", clients[0]) == nil)
         #expect(cluster.run(until: cluster.isConverged))
     }

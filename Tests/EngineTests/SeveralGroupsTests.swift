@@ -75,6 +75,21 @@ import Testing
                 == "\(lost):1\r\n\(lost):2\r\n+OK\r\n+QUEUED\r\n*1\r\n:3\r\n$1\r\n3\r\n")
     }
 
+    @Test func `a command over several groups does not overtake a write that has timed out`() throws
+    {
+        let cluster = try EngineCluster.formed(groups: 2) { $0.requestTimeout = .milliseconds(300) }
+        let (first, second) = try keys(cluster)
+        let client = try cluster.open(cluster.follower(1))
+        silenceFirstGroup(cluster)
+        #expect(
+            cluster.expect("-\(Engine.uncertainError)\r\n", to: "SET \(first) 1\r\n", client) == nil
+        )
+        #expect(
+            cluster.expect(
+                "-\(Engine.downError)\r\n", to: "MSET \(first) 2 \(second) 2\r\n", client) == nil)
+        #expect(cluster.ask("INFO everything\r\n", client).contains("cross_group_commands:0"))
+    }
+
     @Test func `replies that wait for a silent group take a limited amount of memory`() throws {
         let cluster = try EngineCluster.formed(groups: 2)
         let (a, b) = try keys(cluster)

@@ -1,6 +1,7 @@
 import Bytes
 import Cluster
 import PeerProtocol
+import RESP
 import Testing
 
 @testable import Engine

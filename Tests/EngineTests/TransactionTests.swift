@@ -209,14 +209,14 @@ import Testing
                 == "+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n+OK\r\n:60000\r\n")
     }
 
-    @Test func `a transaction cannot use keys of several groups`() throws {
+    @Test func `a transaction can use keys of several groups`() throws {
         var configuration = Configuration()
         configuration.initialGroups = 4
         let node = try SingleNode(configuration)
         let client = try node.open()
         #expect(
             node.ask("MULTI\r\nSET a 1\r\nSET b 1\r\nSET c 1\r\nSET d 1\r\nEXEC\r\n", client)
-                .hasSuffix("-CROSSSLOT Keys in request don't hash to the same slot\r\n"))
+                .hasSuffix("*4\r\n+OK\r\n+OK\r\n+OK\r\n+OK\r\n"))
         #expect(
             node.ask("MULTI\r\nSET {a}1 1\r\nSET {a}2 1\r\nEXEC\r\n", client)
                 == "+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n+OK\r\n+OK\r\n")

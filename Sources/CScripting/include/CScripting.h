@@ -19,6 +19,8 @@ typedef enum {
     SKEIN_REFUSED,
     /// The script must end here: see `SKEIN_STOPPED`.
     SKEIN_STOP,
+    /// There is no reply yet. The script pauses, and asks again when it is resumed.
+    SKEIN_WAIT,
 } skein_answer;
 
 /// The functions that a script reaches outside of Lua. `context` is that of `skein_lua_resume`.

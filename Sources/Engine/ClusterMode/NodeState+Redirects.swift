@@ -29,7 +29,8 @@ extension NodeState {
             for group in routes.ids.data where leader(of: group) == id { return .here(group) }
             return .here(groupsAsked(by: session)[0])
         }
-        guard isOne || configuration.crossSlot && group(of: request, spec) != nil else {
+        guard isOne || configuration.crossSlot && (spansGroups || group(of: request, spec) != nil)
+        else {
             return .refused("\(Self.crossSlot)")
         }
         let group = roster.group(of: slot)

@@ -1,5 +1,6 @@
 internal import Bytes
 internal import Cluster
+internal import RESP
 internal import Store
 
 /// CLUSTER COUNTKEYSINSLOT and GETKEYSINSLOT at the client's node: scans the slot, with one question after the other

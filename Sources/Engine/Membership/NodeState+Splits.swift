@@ -48,6 +48,7 @@ extension NodeState {
             guard replicas[parent].core.committedInTerm, hasFinalMembers(parent, map),
                 replicas[parent].state.slots?.contains(child.slots.first) == true
             else { continue }
+            replicas[parent].spansGroups = spansGroups
             let isLogged = replicas[parent].proposeSplit(
                 into: GroupID(child.id), at: child.slots.first, moment(now))
             if isLogged {

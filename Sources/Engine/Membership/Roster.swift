@@ -20,7 +20,7 @@ struct Roster {
     /// The newest map that this node has seen; nil before genesis.
     private(set) var map: ClusterMap?
     /// The end of each group's slots: see `slotsEnd`.
-    private var slotsEnds: [GroupID: UInt16]
+    private(set) var slotsEnds: [GroupID: UInt16]
     /// All nodes of the cluster by ascending id, including those that are leaving. Before genesis,
     /// the names in `initial-cluster`, sorted: a founder's id is its position among them, from 1.
     private(set) var members: [Member]

@@ -12,11 +12,7 @@ internal import Store
 struct NodeRequest {
     let arguments: [[UInt8]]
 
-    init(_ request: Request) {
-        var arguments: [[UInt8]] = []
-        for position in 0..<request.count { arguments.append(request[position].copied) }
-        self.arguments = arguments
-    }
+    init(_ request: Request) { arguments = request.copied }
 
     var count: Int { arguments.count }
 
@@ -34,24 +30,6 @@ struct NodeRequest {
     func integer(_ position: Int) -> Int64? {
         let argument = arguments[position]
         return IntegerText.parse(argument.span)
-    }
-}
-
-/// Separate arguments, packed into one buffer like a client's input.
-struct PackedRequest: ~Copyable {
-    private var bytes = ByteBuffer()
-    private var ranges: [ArgumentRange] = []
-
-    init(_ arguments: [[UInt8]]) {
-        for argument in arguments {
-            ranges.append(ArgumentRange(offset: bytes.count, count: argument.count))
-            bytes.append(argument)
-        }
-    }
-
-    var request: Request {
-        @_lifetime(borrow self)
-        get { Request(bytes: bytes.readable, ranges: ranges.span) }
     }
 }
 
@@ -140,7 +118,10 @@ extension Engine {
             return reply(index) { $0.error(script.busyError) }
         }
         let bytes = request.arguments.reduce(0) { $0 + $1.count }
-        guard bytes + 8 * request.count <= EngineLimits.inlineCommandBytesMax else {
+        let most =
+            spec.script == nil
+            ? EngineLimits.inlineCommandBytesMax : EngineLimits.loadedCodeBytesMax
+        guard bytes + 8 * request.count <= most else {
             return reply(index) {
                 $0.error("ERR the command is too large to be asked of every group")
             }

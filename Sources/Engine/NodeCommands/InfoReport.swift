@@ -2,6 +2,7 @@ internal import Bytes
 internal import Cluster
 internal import Commands
 internal import Configuration
+internal import Coordination
 internal import PeerProtocol
 internal import Raft
 internal import Replication
@@ -196,6 +197,10 @@ enum InfoReport {
             "total_writes_processed:\(counts[.clientWrites])",
             "timed_out_commands:\(counts[.timedOutCommands])",
             "moved_commands:\(counts[.movedCommands])",
+            "cross_group_commands:\(node.coordinated.coordinator?.counts.commands ?? 0)",
+            "cross_group_retries:\(node.coordinated.coordinator?.counts.retries ?? 0)",
+            "cross_group_orphans:\(node.coordinated.coordinator?.counts.orphans ?? 0)",
+            "lock_holders:\(node.lockCounts.holding)", "lock_waiters:\(node.lockCounts.waiting)",
             "overload_refused_commands:\(counts[.overloadRefusals])",
             "repeated_commands:\(now.repeated - before.repeated)",
             "skipped_commands:\(now.skipped - before.skipped)",

@@ -169,6 +169,18 @@ struct LargeCommand {
         begunAt = startedAt
     }
 
+    /// A command that the engine has composed, encoded as clients send it.
+    static func encode(_ arguments: [[UInt8]]) -> SharedBytes {
+        var bytes = ByteBuffer()
+        bytes.append("*\(arguments.count)\r\n")
+        for argument in arguments {
+            bytes.append("$\(argument.count)\r\n")
+            bytes.append(argument)
+            bytes.append("\r\n")
+        }
+        return SharedBytes(bytes)
+    }
+
     /// Sends the bytes in flight again if none was confirmed for `patience`. Each time in vain it waits
     /// twice as long, but not longer than `longest`: a leader that can take none now drops them without
     /// a word.

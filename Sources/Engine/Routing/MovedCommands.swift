@@ -1,19 +1,22 @@
 internal import Bytes
 internal import Commands
 internal import Configuration
+internal import DequeModule
 internal import RESP
 internal import Raft
 internal import Replication
 
-/// Commands of this node's clients that came to a group which had given their keys to another one. They are sent again,
-/// in order, once the map names that group and all earlier commands of their client are answered or here, too.
+/// Commands of this node's clients that a group has not executed, because their keys are elsewhere now or locked. They are
+/// sent again, in order, once the map names their groups and all other commands of their client are answered or here, too.
 struct MovedCommands {
     struct Command {
         /// The group that did not execute it.
         let group: GroupID
-        let item: CommandQueue.Item
+        var item: CommandQueue.Item
         /// Its queue in the next group.
         let queue: OriginQueue
+        /// See `ReplyStatus.returned`. It needs no newer map.
+        let isReturned: Bool
         /// As in a run.
         let bytes: [UInt8]
         /// For a blocking command.
@@ -41,8 +44,7 @@ struct MovedCommands {
             }
             // Its client's limits held when it came.
             var parser = RequestParser(
-                limits: RESPLimits(
-                    bulkBytesMax: 1 << 60, argumentsMax: 1 << 60, inlineBytesMax: 1 << 60))
+                limits: ReplicatedState.anyLength)
             guard parser.parse(large.command.span) == .request else {
                 invariantFailed("a large command that was queued cannot be read")
             }
@@ -50,13 +52,22 @@ struct MovedCommands {
         }
     }
 
-    private(set) var commands: [Command] = []
+    /// Each client's, in the order in which it sent them.
+    private var commands: [SessionID: Deque<Command>] = [:]
+    /// The clients that have some, in order of their first one.
+    private(set) var clients: [SessionID] = []
     /// Sessions whose gathered command must be repeated by a newer map.
     private var gathers: [SessionID] = []
 
     var isEmpty: Bool { commands.isEmpty && gathers.isEmpty }
 
-    mutating func add(_ command: Command) { commands.append(command) }
+    mutating func add(_ command: Command) {
+        var own = commands.removeValue(forKey: command.item.session) ?? []
+        if own.isEmpty { clients.append(command.item.session) }
+        let earlier = own.lastIndex { Int32(bitPattern: $0.item.ticket &- command.item.ticket) < 0 }
+        own.insert(command, at: earlier.map { $0 + 1 } ?? 0)
+        commands[command.item.session] = own
+    }
 
     mutating func hold(_ session: SessionID) {
         if !gathers.contains(session) { gathers.append(session) }
@@ -67,43 +78,61 @@ struct MovedCommands {
         return gathers
     }
 
-    /// The clients that wait, each with the group that it had asked.
-    var clients: [(session: SessionID, group: GroupID)] {
-        var found: [(session: SessionID, group: GroupID)] = []
-        for command in commands
-        where !found.contains(where: { $0 == (command.item.session, command.group) }) {
-            found.append((command.item.session, command.group))
-        }
-        return found
+    func first(of session: SessionID) -> Command? { commands[session]?.first }
+
+    /// Whether the group has not executed one of the client's commands.
+    func has(of session: SessionID, from group: GroupID) -> Bool {
+        commands[session]?.contains { $0.group == group } ?? false
     }
 
-    /// A client's commands to a group, in the order in which it sent them.
-    func commands(of session: SessionID, to group: GroupID) -> [Command] {
-        commands.filter { $0.item.session == session && $0.group == group }
-            .sorted { Int32(bitPattern: $0.item.ticket &- $1.item.ticket) < 0 }
+    mutating func removeFirst(of session: SessionID) {
+        _ = commands[session]?.popFirst()
+        if first(of: session) == nil { removeAll(of: session) }
     }
 
-    mutating func remove(of session: SessionID, to group: GroupID) {
-        commands.removeAll { $0.item.session == session && $0.group == group }
+    mutating func removeAll(of session: SessionID) {
+        commands[session] = nil
+        clients.removeAll { $0 == session }
     }
 
     /// Takes out the commands that were queued at `limit` or earlier.
     mutating func takeOld(since limit: Instant) -> [Command] {
-        let old = commands.filter { $0.client == nil && $0.item.queuedAt <= limit }
-        commands.removeAll { $0.client == nil && $0.item.queuedAt <= limit }
+        var old: [Command] = []
+        for session in clients {
+            while let command = first(of: session), command.client == nil,
+                command.item.queuedAt <= limit
+            {
+                old.append(command)
+                removeFirst(of: session)
+            }
+        }
         return old
     }
 
+    /// The time of the client's commands begins anew, because they have only waited for their own predecessor.
+    mutating func renew(_ session: SessionID, now: Instant) {
+        for at in commands[session]?.indices ?? 0..<0 { commands[session]?[at].item.queuedAt = now }
+    }
+
     func countAwaited(_ counts: inout [SessionID: Int]) {
-        for command in commands { counts[command.item.session, default: 0] += 1 }
+        for (session, own) in commands { counts[session, default: 0] += own.count }
     }
 }
 
 extension NodeState {
-    /// Keeps a command that its group did not execute, because another one has its keys. Returns false if it is not to be sent
+    /// Whether a read was answered ahead of an earlier command of its client that is to be sent again. So is the read then.
+    func followsMovedRead(_ group: GroupID, _ queue: OriginQueue, _ sequence: UInt64) -> Bool {
+        guard !moved.clients.isEmpty, queue == .reads || queue == .followerReads,
+            let read = routes[group].copy(queue, sequence)
+        else { return false }
+        return moved.has(of: read.session, from: group)
+    }
+
+    /// Keeps a command that its group did not execute. Returns false if it is not to be sent
     /// again by itself: the parts of a gathered one are asked for again together.
     mutating func keepMoved(
-        _ group: GroupID, _ queue: OriginQueue, _ sequence: UInt64, _ reply: Span<UInt8>,
+        _ group: GroupID, _ queue: OriginQueue, _ sequence: UInt64, isReturned: Bool,
+        _ reply: Span<UInt8>,
         _ sessions: inout SessionTable, now: ClockReading
     ) -> Bool {
         let session: SessionID
@@ -130,8 +159,12 @@ extension NodeState {
             MovedCommands.Command(
                 group: group, item: item,
                 // Reads between writes stay there: in the log.
-                queue: queue == .placedReads ? .writes : queue == .followerReads ? .reads : queue,
+                queue: queue == .placedReads || isReturned
+                    ? .writes : queue == .followerReads ? .reads : queue,
+                isReturned: isReturned,
                 bytes: bytes, client: client, large: large))
+        sessions[index].underWay.end(group)
+        sessions[index].underWay.begin(.writes, .undetermined)
         sessions[index].moved += 1
         diagnostics.count(.movedCommands)
         return true
@@ -150,12 +183,14 @@ extension NodeState {
         return moved.withRequest { owner(of: $0, kind) }
     }
 
-    private func owner(of request: Request, _ kind: CommandKind) -> Owner {
+    func owner(of request: Request, _ kind: CommandKind) -> Owner {
         var (owner, isOne): (GroupID?, Bool) = (nil, true)
-        kind.forEachCommand(of: request, database: 0) { request, spec, _ in
+        kind.forEachCommand(of: request, database: 0, withConditions: true) { request, spec, _ in
             switch spec.scope {
-            case .keyed:
-                let group = self.group(of: request, spec)
+            case .keyed, .everyGroup(.watch):
+                // A condition has its mark in front of the keys.
+                let group = self.group(
+                    of: request.dropFirst(WatchMark(of: request) == nil ? 0 : 1), spec)
                 if owner == nil { owner = group }
                 if group == nil || group != owner { isOne = false }
             case .everyGroup: if routes.ids.onlyData == nil { isOne = false }

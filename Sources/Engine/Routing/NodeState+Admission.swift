@@ -67,7 +67,8 @@ extension Session {
         guard replyMode == .on else { return false }
         switch wait {
         case .answers: return true
-        case .nothing, .gather, .replicas, .largeCommand, .transaction, .subscription, .elements:
+        case .nothing, .gather, .replicas, .largeCommand, .transaction, .subscription, .elements,
+            .coordinatedElements:
             return false
         }
     }

@@ -3,6 +3,7 @@ internal import Commands
 internal import Configuration
 internal import DequeModule
 internal import PeerProtocol
+internal import RESP
 internal import Raft
 internal import Replication
 
@@ -78,8 +79,12 @@ extension NodeState {
             return deliver(
                 group, queue, sequence: sequence, status: .complete, reply: reply.span, &sessions,
                 now: now)
-        case .moved:
-            if keepMoved(group, queue, sequence, reply, &sessions, now: now) { return }
+        case .moved, .returned:
+            if keepMoved(
+                group, queue, sequence, isReturned: status == .returned, reply, &sessions, now: now)
+            {
+                return
+            }
         default: break
         }
         let ahead = Announcement.bytes(aheadOf: reply)
@@ -116,6 +121,11 @@ extension NodeState {
         _ group: GroupID, _ queue: OriginQueue, sequence: UInt64, status: ReplyStatus,
         answer: Span<UInt8>, _ ahead: Int, _ sessions: inout SessionTable, now: ClockReading
     ) -> (index: Int, ticket: UInt32)? {
+        if followsMovedRead(group, queue, sequence),
+            keepMoved(group, queue, sequence, isReturned: true, answer, &sessions, now: now)
+        {
+            return nil
+        }
         let item = routes[group].answer(
             queue, sequence, waitLimit: configuration.queueWaitLimit, now: now.boot)
         guard let item else {
@@ -123,6 +133,20 @@ extension NodeState {
             diagnostics.commands.stepForOthers()
             return nil
         }
+        if let round = item.session.round {
+            self.answer(round: round, of: group, status, answer)
+            return nil
+        }
+        return receiver(
+            of: item, group, status: status == .returned ? .moved : status, answer: answer, ahead,
+            &sessions, now: now)
+    }
+
+    /// The same for a command that has left its queue.
+    mutating func receiver(
+        of item: CommandQueue.Item, _ group: GroupID, status: ReplyStatus, answer: Span<UInt8>,
+        _ ahead: Int, _ sessions: inout SessionTable, now: ClockReading
+    ) -> (index: Int, ticket: UInt32)? {
         let index = sessions.index(of: item.session)
         let reply = answer.extracting(ahead..<answer.count)
         if ahead > 0 {
@@ -143,7 +167,7 @@ extension NodeState {
             switch status {
             case .complete, .tooLong: nil
             case .evicted: "UNCERTAIN The command was executed at most once, its reply is lost"
-            case .moved: "TRYAGAIN The slot moved, the command was not executed"
+            case .moved, .returned: "TRYAGAIN The slot moved, the command was not executed"
             case .piece, .skipped, .waits, .unserved: invariantFailed("no answer was delivered")
             }
         let kind =

@@ -92,3 +92,9 @@ struct CommandsUnderWay {
         }
     }
 }
+
+extension GroupID {
+    /// In `CommandsUnderWay`, for commands that no single group owes an answer to: those of the coordinator, and
+    /// `MovedCommands`.
+    static let undetermined = GroupID(.max)
+}

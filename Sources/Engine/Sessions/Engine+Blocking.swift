@@ -1,5 +1,6 @@
 internal import Bytes
 internal import Commands
+internal import Coordination
 internal import PeerProtocol
 internal import RESP
 internal import Raft
@@ -14,22 +15,13 @@ extension NodeState {
         now: ClockReading
     ) -> Step {
         guard session.wait == .nothing, session.leaseMark == nil else { return .wait }
-        let bytes =
-            encodedArgumentsCount(of: request)
-            + (spec.awaits == .stream ? StreamWait.growth(of: request) : 0)
-        guard bytes <= EngineLimits.blockingCommandBytesMax else {
-            return answerInPlace(&session, spec) {
-                $0.error("ERR The arguments of a blocking command must not exceed 6000 bytes")
-            }
-        }
+        if let refused = refuseLongWaiter(&session, request, spec) { return refused }
         guard routes[group].blocked.byteCount < limits.queueBytes else {
             return answerInPlace(&session, spec) {
                 $0.error("TRYAGAIN Too many clients are blocked, the command was not executed")
             }
         }
-        let timeout = spec.timeout(of: request).map {
-            Interval.milliseconds(min($0, EngineLimits.blockingTimeMax))
-        }
+        let timeout = Self.timeout(of: request, spec)
         let number = routes[group].block(
             request, flags: session.flags, database: session.database, session: session.id,
             ticket: session.nextTicket, command: UInt16(spec.id),
@@ -39,6 +31,24 @@ extension NodeState {
         // Nobody would notice that this client is gone.
         if session.inputHasEnded { _ = routes[group].endWait(number, .timeout, now: now.boot) }
         return .done
+    }
+
+    /// Refuses a blocking command that would not fit into an entry beside others. Nil if it may proceed.
+    mutating func refuseLongWaiter(
+        _ session: inout Session, _ request: Request, _ spec: CommandSpec
+    ) -> Step? {
+        let bytes =
+            encodedArgumentsCount(of: request)
+            + (spec.awaits == .stream ? StreamWait.growth(of: request) : 0)
+        guard bytes > EngineLimits.blockingCommandBytesMax else { return nil }
+        return answerInPlace(&session, spec) {
+            $0.error("ERR The arguments of a blocking command must not exceed 6000 bytes")
+        }
+    }
+
+    /// How long the client of a blocking command waits; nil without end.
+    static func timeout(of request: Request, _ spec: CommandSpec) -> Interval? {
+        spec.timeout(of: request).map { .milliseconds(min($0, EngineLimits.blockingTimeMax)) }
     }
 
     /// Tells the leader about the clients that begin and end to wait.
@@ -98,7 +108,7 @@ extension NodeState {
 extension Engine {
     /// The number of clients that wait in blocking commands.
     static func blockedClients(_ node: borrowing NodeState) -> Int {
-        var count = node.waiting.sleeperCount
+        var count = node.waiting.sleeperCount + node.coordinated.blockedSurplus
         for group in node.routes.ids { count += node.routes[group].blocked.count }
         return count
     }
@@ -121,6 +131,7 @@ extension Engine {
             sessions.markFlushing(index)
             hasMoreWork = true
         }
+        if let job = sessions[index].job { _ = node.coordinator(now: now).endWait(of: job) }
         guard case .elements(let group, let number) = sessions[index].wait else { return }
         if node.routes[group].blocked[number]?.hasWaited == true {
             sessions[index].isClosing = true
@@ -160,6 +171,9 @@ extension Engine {
         for other in sessions.openIndices where sessions[other].clientID == id {
             if case .elements(let group, let number) = sessions[other].wait {
                 isUnblocked = node.routes[group].endWait(number, end, now: now.boot)
+            } else if let job = sessions[other].job {
+                isUnblocked = node.coordinator(now: now).endWait(
+                    of: job, with: end == .unblocked ? BlockedClients.unblockedReply : nil)
             } else {
                 isUnblocked = unblockReplicaWait(other, end, now: now)
             }

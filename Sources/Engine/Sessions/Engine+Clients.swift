@@ -2,6 +2,7 @@ public import Bytes
 internal import Cluster
 internal import Commands
 internal import Configuration
+internal import Coordination
 internal import PeerProtocol
 internal import RESP
 internal import Raft
@@ -38,6 +39,10 @@ extension Engine {
             if case .elements(let group, let number) = sessions[index].wait {
                 node.routes[group].abandonWait(number)
                 // Until the leader hears of it, it may give the client an element.
+                hasMoreWork = true
+            }
+            if let job = sessions[index].job {
+                node.coordinated.coordinator?.abandon(job)
                 hasMoreWork = true
             }
             sessions[index].isClosing = true

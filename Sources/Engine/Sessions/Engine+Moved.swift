@@ -6,7 +6,7 @@ internal import RESP
 internal import Raft
 internal import Replication
 
-/// What the split of a group means for clients. They notice nothing, unless a command's keys are in two groups now.
+/// What the split of a group, and locks, mean for clients. They notice nothing but a delay.
 extension Engine {
     /// Sends commands to the groups that have their keys now, as far as this node knows these.
     mutating func followSplits(now: ClockReading) {
@@ -15,35 +15,78 @@ extension Engine {
             for index in sessions.openIndices { regroup(index, split) }
             continueGathers()
         }
-        guard !node.moved.commands.isEmpty else { return }
-        for (session, group) in node.moved.clients { resend(session, group, now: now) }
+        guard !node.moved.clients.isEmpty else { return }
+        for session in node.moved.clients { resend(session, now: now) }
     }
 
-    /// What the client watches or has queued may belong to other groups now.
+    /// What the client watches may belong to other groups now.
     private mutating func regroup(_ index: Int, _ split: [GroupID]) {
-        if let group = sessions[index].watched.group, split.contains(group) {
+        if !sessions[index].watched.groups.isDisjoint(with: split) {
             // EXEC will say that they have changed, and the client tries again.
             var watched = WatchedKeys()
             watched.isBroken = true
             sessions[index].watched = watched
         }
-        guard let transaction = sessions[index].transaction else { return }
-        transaction.regroup { node.group(of: $0, $1) }
     }
 
-    /// Sends a client's commands again, if nothing that it sent earlier is still on its way to the old group.
-    private mutating func resend(_ session: SessionID, _ group: GroupID, now: ClockReading) {
+    /// Sends a client's commands again if nothing else of it is under way, as far as they may be under way together.
+    private mutating func resend(_ session: SessionID, now: ClockReading) {
         guard let index = sessions.index(of: session) else {
-            node.moved.remove(of: session, to: group)
-            return
+            return node.moved.removeAll(of: session)
         }
-        let commands = node.moved.commands(of: session, to: group)
-        guard commands.count == sessions[index].underWay.count(of: group),
-            commands.allSatisfy({ isRoutable($0) })
-        else { return }
-        node.moved.remove(of: session, to: group)
-        sessions[index].moved -= commands.count
-        for command in commands { resend(command, index, now: now) }
+        guard sessions[index].moved == sessions[index].underWay.count else { return }
+        var isFirst = true
+        while let moved = node.moved.first(of: session), moved.isReturned || isRoutable(moved) {
+            let owner = nextGroup(of: moved)
+            if owner == nil, node.hasUncertainWrites(session) { return }
+            let goesAlone = owner == nil || moved.large != nil
+            if !isFirst,
+                goesAlone || !sessions[index].underWay.accepts(moved.queue, owner ?? .undetermined)
+            {
+                return
+            }
+            isFirst = false
+            node.moved.removeFirst(of: session)
+            sessions[index].moved -= 1
+            if let owner {
+                moved.withCommand { resend(moved, $0, to: owner, index, now: now) }
+            } else {
+                coordinate(moved, index, now: now)
+            }
+            if goesAlone { return node.moved.renew(session, now: now.boot) }
+        }
+    }
+
+    /// Nil if the command needs the coordinator.
+    private func nextGroup(of moved: MovedCommands.Command) -> GroupID? {
+        if moved.isReturned, moved.withCommand({ $0.flags.contains(.scripted) }) { return nil }
+        switch node.owner(of: moved) {
+        case .one(let group): return group
+        case .any: return moved.group
+        case .several: return nil
+        }
+    }
+
+    private mutating func coordinate(
+        _ moved: MovedCommands.Command, _ index: Int, now: ClockReading
+    ) {
+        let (item, maySpan) = (moved.item, node.maySpanGroups(sessions[index]))
+        guard maySpan || moved.isReturned else {
+            return refuse(
+                item.session, item.ticket, of: .undetermined, "\(NodeState.crossSlot)",
+                command: item.command, since: item.queuedAt, now: now)
+        }
+        var slots = SlotRange.all
+        if sessions[index].isInClusterMode, !maySpan,
+            let own = node.map?.groups.first(where: { $0.id == moved.group.raw })
+        {
+            slots = own.slots
+        }
+        let (kind, flags, database) = moved.withCommand { ($0.kind, $0.flags, Int($0.database)) }
+        let packed = PackedRequest(moved.withRequest { $0.copied })
+        node.coordinate(
+            packed.request, kind, item, of: &sessions[index], flags: flags, database: database,
+            waitsUntil: moved.client?.deadline, scriptSlots: slots, now: now)
     }
 
     /// Whether this node's map is as new as the split that the command met.
@@ -57,31 +100,11 @@ extension Engine {
         }
     }
 
-    private mutating func resend(_ moved: MovedCommands.Command, _ index: Int, now: ClockReading) {
-        moved.withCommand { resend(moved, $0, index, now: now) }
-    }
-
     private mutating func resend(
-        _ moved: MovedCommands.Command, _ command: borrowing LoggedCommand, _ index: Int,
-        now: ClockReading
+        _ moved: MovedCommands.Command, _ command: borrowing LoggedCommand, to owner: GroupID,
+        _ index: Int, now: ClockReading
     ) {
-        let (group, item) = (moved.group, moved.item)
-        sessions[index].underWay.end(group)
-        let owner: GroupID
-        switch node.owner(of: moved) {
-        case .one(let group): owner = group
-        case .any: owner = group
-        case .several:
-            let error = NodeState.crossSlot.description
-            node.diagnostics.commands.answered(
-                item.command, node.diagnostics.commands.judge(error: error), since: item.queuedAt,
-                now: now.boot)
-            sessions[index].executing = []
-            sessions[index].answer(error: error, to: item.ticket)
-            sessions.markFlushing(index)
-            sessions.markReady(index)
-            return
-        }
+        sessions[index].underWay.end(.undetermined)
         sessions[index].underWay.begin(moved.queue, owner)
         if let client = moved.client {
             let number = node.routes[owner].block(client, now: now.boot)
@@ -97,7 +120,7 @@ extension Engine {
             return
         }
         let number = node.routes[owner].resend(
-            item, command.kind, to: moved.queue,
+            moved.item, command.kind, to: moved.queue,
             after: sessions[index].underWay.last(in: moved.queue, of: owner),
             flags: command.flags, database: Int(command.database),
             slotsEnd: command.slotsEnd > 0 ? node.roster.slotsEnd(of: owner) : 0,
@@ -110,7 +133,7 @@ extension Engine {
         for command in node.moved.takeOld(since: limit) {
             if let index = sessions.index(of: command.item.session) { sessions[index].moved -= 1 }
             timeOut(
-                command.item.session, command.item.ticket, of: command.group, Self.downError,
+                command.item.session, command.item.ticket, of: .undetermined, Self.downError,
                 command: command.item.command, since: command.item.queuedAt, now: now)
         }
         continueGathers()
@@ -156,17 +179,13 @@ extension Engine {
             _ = askForKeys(index, listing, of: group, tableID: gather.tableID, now: now)
             return
         }
-        var groups = node.groupsAsked(by: sessions[index])
         if gather.merge == .watch {
-            let packed = PackedRequest(question.request)
-            guard case .found(let spec) = CommandTable.resolve(packed.request),
-                let group = node.group(of: packed.request, spec)
-            else {
-                sessions[index].watched.isBroken = true
-                return refuseAgain(index, NodeState.crossSlot.description)
+            if askForConditions(index, question.request, tableID: gather.tableID, now: now) {
+                return
             }
-            groups = [group]
+            return refuseAgain(index, NodeState.crossSlot.description)
         }
+        let groups = node.groupsAsked(by: sessions[index])
         ask(
             index, groups, question.request, question.flags, isWrite: question.isWrite,
             Gather(

@@ -2,6 +2,7 @@ internal import Bytes
 internal import Cluster
 internal import Commands
 internal import Configuration
+internal import Coordination
 internal import PeerProtocol
 internal import RESP
 internal import Raft
@@ -13,9 +14,8 @@ internal import Replication
 ///   never will be.
 /// - `-UNCERTAIN`: the command was sent to a leader, and no answer came. It may have been executed.
 extension Engine {
-    static let downError = "CLUSTERDOWN No leader answered in time, the command was not executed"
-    static let uncertainError =
-        "UNCERTAIN No leader answered in time, the command may have been executed"
+    static let downError = Coordinator.downError
+    static let uncertainError = Coordinator.uncertainError
 
     mutating func expireWaiting(now: ClockReading) {
         var limit = now.boot - node.configuration.requestTimeout
@@ -26,6 +26,9 @@ extension Engine {
             &sessions, refusal: Self.downError, since: limit, now: now.boot)
         node.diagnostics.count(.timedOutCommands, refused)
         expireMoved(since: limit, now: now)
+        if let deadline = node.coordinated.coordinator?.deadline, deadline <= now.boot {
+            node.coordinator(now: now).tick(givingUpSince: limit)
+        }
     }
 
     /// Lets go of groups that the cluster no longer has, and answers the clients that wait for them. Drops the replicas
@@ -82,7 +85,19 @@ extension Engine {
         since: Instant,
         now: ClockReading
     ) {
+        if let round = session.round {
+            node.coordinated.coordinator?.receive(.unknown, of: group, round: round)
+            return
+        }
         node.diagnostics.count(.timedOutCommands)
+        refuse(session, ticket, of: group, error, command: command, since: since, now: now)
+    }
+
+    /// Answers a command that is under way with an error.
+    mutating func refuse(
+        _ session: SessionID, _ ticket: UInt32, of group: GroupID, _ error: String, command: UInt16,
+        since: Instant, now: ClockReading
+    ) {
         guard let index = sessions.index(of: session) else { return }
         if sessions[index].gather != nil {
             sessions[index].gathered(Array("-\(error)\r\n".utf8), of: group)
@@ -121,6 +136,17 @@ extension Engine {
         gather.question = Gather.Question(
             request: request, flags: flags, isWrite: isWrite, revision: node.map?.revision ?? 0)
         sessions[index].begin(gather)
+        if flags.contains(.scripted),
+            request.reduce(0, { $0 + $1.count + 8 }) > EngineLimits.inlineCommandBytesMax
+        {
+            let command = LargeCommand.encode(request)
+            for group in groups {
+                sendInFragments(
+                    index, command, .command, flags, tableID: CommandStatistics.none, group: group,
+                    now: now)
+            }
+            return
+        }
         for group in groups {
             enqueue(
                 index, group, request, command: CommandStatistics.none, flags: flags,
@@ -206,7 +232,7 @@ extension Engine {
         if gather.merge == .firstFound, gather.isNothing, askForKey(index, gather, now: now) {
             return
         }
-        let isWatched = gather.merge == .watch && keepWatched(index, merged, gather)
+        let isWatched = gather.merge == .watch && keepWatched(index, gather)
         let kind = node.writeReply(to: &sessions[index]) { reply in
             if isWatched { reply.ok() } else { reply.raw(merged.span) }
         }

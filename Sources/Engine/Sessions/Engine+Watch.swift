@@ -1,4 +1,5 @@
 internal import Bytes
+internal import Cluster
 internal import Commands
 internal import RESP
 internal import Raft
@@ -6,8 +7,8 @@ internal import Replication
 
 /// The keys that a client watches.
 struct WatchedKeys {
-    /// The group that owns them; nil if there are none.
-    private(set) var group: GroupID?
+    /// The groups that own them.
+    private(set) var groups: Set<GroupID> = []
     /// For each WATCH the condition that EXEC carries to the group's leader (`WatchMark`).
     private(set) var conditions: [[UInt8]] = []
     private(set) var byteCount = 0
@@ -20,15 +21,14 @@ struct WatchedKeys {
 
     mutating func add(_ condition: [UInt8], of group: GroupID, revision: UInt64) {
         if isEmpty { self.revision = revision }
-        invariant(self.group ?? group == group, "a client watches keys of several groups")
-        self.group = group
+        groups.insert(group)
         conditions.append(condition)
         byteCount += condition.count
     }
 }
 
 extension Engine {
-    /// WATCH: asks the leader of the keys' group for the condition that EXEC must carry.
+    /// WATCH: asks the leaders of the keys' groups for the conditions that EXEC must carry.
     mutating func watch(
         _ index: Int, _ request: NodeRequest, _ spec: CommandSpec, now: ClockReading
     ) -> NodeCommandStep? {
@@ -42,36 +42,57 @@ extension Engine {
             // As in Redis, this is as if the client had not asked: it asks another node.
             return reply(index, text)
         }
-        let watched = sessions[index].watched
-        guard let group = node.group(of: packed.request, spec), watched.group ?? group == group
-        else {
-            sessions[index].watched.isBroken = true
-            return reply(index) {
-                $0.error(NodeState.crossSlot)
-            }
-        }
-        guard watched.byteCount < EngineLimits.watchedBytesMax else {
+        guard sessions[index].watched.byteCount < EngineLimits.watchedBytesMax else {
             sessions[index].watched.isBroken = true
             return reply(index) { $0.error("ERR too many watched keys") }
         }
+        guard askForConditions(index, request.arguments, tableID: UInt16(spec.id), now: now) else {
+            return reply(index) { $0.error(NodeState.crossSlot) }
+        }
         sessions[index].startedAt = now.boot
-        ask(
-            index, [group], request.arguments, .watches, isWrite: false,
-            Gather(merge: .watch, tableID: UInt16(spec.id), groups: [group]), now: now)
         return .started
     }
 
-    /// Keeps the leader's answer to WATCH. False if it is an error.
-    mutating func keepWatched(_ index: Int, _ answer: [UInt8], _ gather: Gather) -> Bool {
-        guard answer.first == UInt8(ascii: "$"),
-            let line = answer.firstIndex(of: UInt8(ascii: "\n"))
+    /// Sends each group a WATCH of its keys. False if the client may not watch keys of several groups, and would.
+    mutating func askForConditions(
+        _ index: Int, _ watch: [[UInt8]], tableID: UInt16, now: ClockReading
+    ) -> Bool {
+        var parts: [GroupID: [[UInt8]]] = [:]
+        for key in watch.dropFirst() {
+            parts[node.roster.group(of: HashSlot.of(key: key.span)), default: [watch[0]]].append(
+                key)
+        }
+        guard
+            node.maySpanGroups(sessions[index])
+                || sessions[index].watched.groups.union(parts.keys).count == 1
         else {
             sessions[index].watched.isBroken = true
             return false
         }
-        sessions[index].watched.add(
-            Array(answer[(line + 1)...].dropLast(2)), of: gather.groups[0],
-            revision: gather.question?.revision ?? 0)
+        ask(
+            index, [], watch, .watches, isWrite: false,
+            Gather(merge: .watch, tableID: tableID, groups: parts.keys.sorted()), now: now)
+        for (group, part) in parts.sorted(by: { $0.key < $1.key }) {
+            enqueue(
+                index, group, part, command: CommandStatistics.none, flags: .watches,
+                isWrite: false, now: now)
+        }
+        return true
+    }
+
+    /// Keeps the leaders' answers to WATCH. False if one of them is an error.
+    mutating func keepWatched(_ index: Int, _ gather: Gather) -> Bool {
+        for (group, answer) in zip(gather.groups, gather.parts) {
+            guard answer.first == UInt8(ascii: "$"),
+                let line = answer.firstIndex(of: UInt8(ascii: "\n"))
+            else {
+                sessions[index].watched.isBroken = true
+                return false
+            }
+            sessions[index].watched.add(
+                Array(answer[(line + 1)...].dropLast(2)), of: group,
+                revision: gather.question?.revision ?? 0)
+        }
         return true
     }
 }

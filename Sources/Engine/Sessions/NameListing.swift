@@ -1,5 +1,6 @@
 internal import Bytes
 internal import Commands
+internal import RESP
 
 /// SKEIN.RANGE at the client's node: asks all groups for their next names, merges the answers in
 /// order, and asks on behind them, until it has LIMIT names or has reached the end.

@@ -10,20 +10,22 @@ extension Session {
             invariant(subscriptions != nil, "a confirmation of no subscription")
         case .nothing, .gather, .replicas:
             invariant(inFlight == 0, "commands in flight that nobody waits for")
-        case .largeCommand, .transaction, .elements:
+        case .transaction, .elements, .coordinatedElements:
             invariant(inFlight == 1, "a command that goes alone is not alone")
-        case .answers:
+        case .answers, .largeCommand:
             invariant(inFlight > 0, "a session waits for no command")
         }
         invariant((wait == .gather) == (gather != nil), "a gathered command that nobody awaits")
         invariant((wait == .replicas) == (replicaWait != nil), "a WAIT that nobody continues")
         if inFlight == 0 {
+            invariant(job == nil, "the coordinator owes an answer that was given")
             invariant(underWay.isEmpty, "a group owes an answer that was given")
             invariant(refusedBehind == 0, "refused commands that are never answered")
             invariant(executing.isEmpty, "a transaction in flight that is answered")
         }
         invariant(
-            refusedBehind == 0 || wait == .answers, "refused commands behind one that goes alone")
+            refusedBehind == 0 || wait == .answers || inFlight > 1,
+            "refused commands behind one that goes alone")
         order.checkInvariants(inFlight: inFlight)
         underWay.checkInvariants()
         gather?.checkInvariants()

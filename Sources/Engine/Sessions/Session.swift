@@ -31,6 +31,8 @@ struct Session: ~Copyable {
         case transaction
         /// The other nodes, which are told of changed subscriptions.
         case subscription
+        /// A blocking command on keys of several groups.
+        case coordinatedElements
     }
 
     /// The mode set by CLIENT REPLY.
@@ -86,6 +88,8 @@ struct Session: ~Copyable {
     /// Commands that came to a group without their keys, and wait to be sent again (`MovedCommands`). No later one may
     /// overtake them.
     var moved = 0
+    /// The number of its command at the coordinator. No later one may overtake that either.
+    var job: UInt64?
     /// WAIT, until the leaders are asked again.
     private(set) var replicaWait: ReplicaWait?
     /// When the command in flight began, if no queue entry records that.
@@ -175,7 +179,7 @@ struct Session: ~Copyable {
     /// Whether the client waits in a blocking command.
     var isBlocked: Bool {
         switch wait {
-        case .elements, .replicas: true
+        case .elements, .coordinatedElements, .replicas: true
         case .gather: gather?.merge == .replicas
         default: false
         }
@@ -303,6 +307,13 @@ struct Session: ~Copyable {
     mutating func waitMoved(to group: GroupID, _ number: UInt64) {
         guard case .elements = wait else { invariantFailed("a wait that was not") }
         wait = .elements(group, number)
+    }
+
+    /// The oldest command under way is the coordinator's from now on.
+    mutating func coordinated(as job: UInt64, isBlocking: Bool) {
+        invariant(self.job == nil && inFlight > 0, "a command over several groups is not alone")
+        self.job = job
+        if isBlocking { wait = .coordinatedElements }
     }
 
     /// A large command must be sent again, because another group has its keys now.

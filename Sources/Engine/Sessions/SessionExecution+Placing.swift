@@ -76,6 +76,10 @@ extension NodeState {
         guard isWriteBehind(&session, parser.consumed, input, group: group) else {
             return queueRead(&session, request, spec, group: group, now: now)
         }
+        if routes.ids.onlyData == nil, spansGroups {
+            // It may meet a lock, and only in the log can it make the write behind it wait.
+            return queueWrite(&session, request, spec, group: group, now: now)
+        }
         if session.refusedBehind > 0 || isOverloaded(group, .writes, session, now: now) {
             return refuseOverload(&session, spec)
         }

@@ -15,7 +15,9 @@ extension NodeState {
         switch session.wait {
         case .nothing: return true
         case .answers:
-            guard session.moved == 0, !isFenced(group, for: session) else { return false }
+            guard session.moved == 0, session.job == nil, !isFenced(group, for: session) else {
+                return false
+            }
             guard session.inFlight < limits.sessionInFlight, session.mayPipeline else {
                 return false
             }
@@ -25,7 +27,8 @@ extension NodeState {
             return configuration.pipelineOrder == .group && session.refusedBehind == 0
                 && session.inFlight < EngineLimits.inFlightAcrossGroupsMax
                 && session.underWay.accepts(queue, group)
-        case .gather, .replicas, .largeCommand, .transaction, .subscription, .elements:
+        case .gather, .replicas, .largeCommand, .transaction, .subscription, .elements,
+            .coordinatedElements:
             return false
         }
     }

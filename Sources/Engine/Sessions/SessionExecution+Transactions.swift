@@ -22,29 +22,33 @@ extension NodeState {
     /// caller writes the reply, since commands are queued even if the client wants no replies.
     func queue(
         _ request: Request, _ spec: CommandSpec, in transaction: TransactionQueue,
-        version: RESPVersion
+        of session: borrowing Session
     ) -> StaticString? {
-        let refusal = refusal(of: request, spec, in: transaction, version: version)
+        let refusal = refusal(of: request, spec, in: transaction, of: session)
         if refusal != nil { transaction.isSpoiled = true }
         return refusal
     }
 
     private func refusal(
         of request: Request, _ spec: CommandSpec, in transaction: TransactionQueue,
-        version: RESPVersion
+        of session: borrowing Session
     ) -> StaticString? {
-        if !Self.mayQueue(request, spec, version: version) {
+        if !Self.mayQueue(request, spec, version: session.resp) {
             return "ERR Command not allowed inside a transaction"
         }
-        if case .everyGroup = spec.scope, routes.ids.data.count > 1 { return Self.crossSlot }
-        var group: GroupID?
-        if case .keyed = spec.scope, hasDataGroups {
-            guard let owner = self.group(of: request, spec) else { return Self.crossSlot }
-            group = owner
+        if routes.ids.data.count > 1 {
+            switch spec.scope {
+            // Each group has its own scripts, and they have no locks.
+            case .everyGroup(.scripts): return Self.crossSlot
+            case .everyGroup where !maySpanGroups(session): return Self.crossSlot
+            case .keyed where !maySpanGroups(session) && group(of: request, spec) == nil:
+                return Self.crossSlot
+            default: break
+            }
         }
         // A transaction is logged as one command, so it must not be larger than a command may be.
         let most = min(configuration.clientQueryBufferLimit, limits.largeCommandBytes)
-        guard transaction.append(request, spec, group: group, bytesMax: most) else {
+        guard transaction.append(request, spec, bytesMax: most) else {
             return "ERR The transaction is too large"
         }
         return nil
@@ -70,6 +74,17 @@ extension NodeState {
             let wanted = UInt8(exactly: number).flatMap(RESPVersion.init(rawValue:))
         else { return false }
         return wanted != version
+    }
+
+    /// The group that has all keys of a transaction, watched ones included; nil if there are several.
+    func group(ofTransaction arguments: [[UInt8]], _ kind: CommandKind) -> GroupID? {
+        if let group = routes.ids.onlyData { return group }
+        let packed = PackedRequest(arguments)
+        switch owner(of: packed.request, kind) {
+        case .any: return anyDataGroup
+        case .one(let group): return group
+        case .several: return nil
+        }
     }
 
     /// Refuses EXEC with arguments, which ends the transaction as in Redis.
@@ -161,21 +176,18 @@ extension Engine {
             node.waiting.block(&sessions[index], now: now.boot)
             return nil
         }
-        let group = transaction.group ?? watched.group ?? node.anyDataGroup
-        if !transaction.crossesGroups, watched.group ?? group != group,
-            node.map?.revision ?? 0 > watched.revision
-        {
-            // The watched keys may have come to this group since. The client tries again.
+        let arguments = Array(once) + transaction.request(after: watched.conditions)
+        let kind: CommandKind = once.isEmpty ? .transaction : .onceTransaction
+        let group = node.group(ofTransaction: arguments, kind)
+        if group == nil, !node.maySpanGroups(sessions[index]) {
             sessions[index].endTransaction()
-            return reply(index) { $0.nullArray() }
-        }
-        if transaction.crossesGroups || watched.group ?? group != group {
-            sessions[index].endTransaction()
+            // A split may have parted the watched keys since. The client tries again then.
+            let wasSplit = !watched.isEmpty && node.map?.revision ?? 0 > watched.revision
             return reply(index) {
-                $0.error(NodeState.crossSlot)
+                if wasSplit { $0.nullArray() } else { $0.error(NodeState.crossSlot) }
             }
         }
-        if let script = node.busyScript(in: group, now: now) {
+        if let group, let script = node.busyScript(in: group, now: now) {
             sessions[index].endTransaction()
             return reply(index) {
                 $0.error(
@@ -197,7 +209,11 @@ extension Engine {
                 $0.error("EXECABORT Transaction discarded because of: it is too large")
             }
         }
-        guard node.routes[group].byteCount < node.limits.queueBytes else {
+        let mustWait =
+            if let group { node.routes[group].byteCount >= node.limits.queueBytes } else {
+                node.hasUncertainWrites(sessions[index].id)
+            }
+        if mustWait {
             node.waiting.block(&sessions[index], now: now.boot)
             return nil
         }
@@ -206,21 +222,38 @@ extension Engine {
         sessions[index].executing = transaction.countedIDs
         // Later commands must wait until the node has run its own commands of this transaction.
         sessions[index].completing = transaction.ownCommands.isEmpty ? nil : transaction
-        let arguments = Array(once) + transaction.request(after: watched.conditions)
+        guard let group else {
+            coordinateTransaction(index, arguments, kind, now: now)
+            return .started
+        }
         let flags: LoggedCommand.Flags = transaction.runsScript ? .scripted : []
         if transaction.byteCount + watched.byteCount > node.limits.inlineCommandBytes {
             sessions[index].beginLargeCommand(to: group)
+            sessions[index].startedAt = now.boot
             sendInFragments(
-                index, arguments, once.isEmpty ? .transaction : .onceTransaction, flags,
+                index, LargeCommand.encode(arguments), kind, flags, tableID: Self.execID,
                 group: group, now: now)
         } else {
             sessions[index].beginTransaction(in: group)
             enqueue(
-                index, group, arguments,
-                once.isEmpty ? .transaction : .onceTransaction, command: Self.execID,
+                index, group, arguments, kind, command: Self.execID,
                 flags: flags, isWrite: true, now: now)
         }
         return .started
+    }
+
+    private mutating func coordinateTransaction(
+        _ index: Int, _ arguments: [[UInt8]], _ kind: CommandKind, now: ClockReading
+    ) {
+        let item = CommandQueue.Item(
+            session: sessions[index].id, ticket: sessions[index].nextTicket, encodedBytes: 0,
+            command: Self.execID, queuedAt: now.boot)
+        let (flags, database) = (sessions[index].flags, sessions[index].database)
+        sessions[index].beginTransaction(in: .undetermined)
+        let packed = PackedRequest(arguments)
+        node.coordinate(
+            packed.request, kind, item, of: &sessions[index], flags: flags, database: database,
+            now: now)
     }
 
     /// Runs the node's own commands of a transaction once the group has answered the others, and
@@ -268,25 +301,16 @@ extension Engine {
         return output
     }
 
-    /// Sends a transaction that is too large for one log entry in fragments, encoded as clients
-    /// send it.
-    private mutating func sendInFragments(
-        _ index: Int, _ arguments: [[UInt8]], _ kind: CommandKind, _ flags: LoggedCommand.Flags,
-        group: GroupID, now: ClockReading
+    /// Sends a command that the engine has composed, and that is too large for one log entry.
+    mutating func sendInFragments(
+        _ index: Int, _ command: SharedBytes, _ kind: CommandKind, _ flags: LoggedCommand.Flags,
+        tableID: UInt16, group: GroupID, now: ClockReading
     ) {
-        var bytes = ByteBuffer()
-        bytes.append("*\(arguments.count)\r\n")
-        for argument in arguments {
-            bytes.append("$\(argument.count)\r\n")
-            bytes.append(argument)
-            bytes.append("\r\n")
-        }
-        sessions[index].startedAt = now.boot
         node.routes[group].addLargeCommand(
-            SharedBytes(bytes), kind, session: sessions[index].id,
+            command, kind, session: sessions[index].id,
             ticket: sessions[index].order.next,
             flags: sessions[index].flags.union(flags),
-            database: sessions[index].database, tableID: Self.execID,
+            database: sessions[index].database, tableID: tableID,
             limits: node.limits, now: now.boot)
     }
 

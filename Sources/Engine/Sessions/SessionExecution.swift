@@ -178,7 +178,7 @@ extension NodeState {
                 transaction.isSpoiled = true
                 return answerInPlace(&session, spec, isRejection: true) { $0.error(text: refusal) }
             }
-            if let refusal = queue(request, spec, in: transaction, version: session.resp) {
+            if let refusal = queue(request, spec, in: transaction, of: session) {
                 return answerInPlace(&session, spec, isRejection: true) { $0.error(refusal) }
             }
             diagnostics.commands.step(spec.id)
@@ -233,19 +233,20 @@ extension NodeState {
         let owner: GroupID?
         if session.isInClusterMode {
             switch direct(command, carried, of: session) {
-            case .here(let group): owner = group
+            case .here(let group):
+                owner =
+                    configuration.crossSlot && self.group(of: command, carried) == nil ? nil : group
             case .refused(let text):
                 return answerInPlace(&session, spec, isRejection: true) { $0.error(text: text) }
             }
         } else {
             owner = group(of: command, carried)
         }
-        guard let group = owner else {
-            return answerInPlace(&session, spec) {
-                $0.error(Self.crossSlot)
-            }
+        guard owner != nil || maySpanGroups(session) else {
+            return answerInPlace(&session, spec) { $0.error(Self.crossSlot) }
         }
         if let refused = refuseForRoom(&session, carried, isWrite: spec.isWrite) { return refused }
+        guard let group = owner else { return spanGroups(&session, request, spec, now: now) }
         if let script = busyScript(in: group, now: now) {
             return answerInPlace(&session, spec, isRejection: true) { $0.error(script.busyError) }
         }

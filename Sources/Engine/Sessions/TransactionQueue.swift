@@ -25,10 +25,7 @@ final class TransactionQueue {
     private(set) var byteCount = 0
     /// A command was refused, so EXEC will refuse the whole transaction.
     var isSpoiled = false
-    /// The index of the group that owns the keys named so far; nil before the first key.
-    private(set) var group: GroupID?
-    /// The commands name keys of several groups.
-    private(set) var crossesGroups = false
+
     /// The slot of the first key, for clients in cluster mode.
     private var slot: HashSlot?
     /// These have named keys of several slots.
@@ -42,9 +39,7 @@ final class TransactionQueue {
 
     /// Adds a command. Returns false, and adds nothing, if the commands would exceed `bytesMax`
     /// bytes in total.
-    ///
-    /// - Parameter group: the group of its keys; nil if it names none.
-    func append(_ request: Request, _ spec: CommandSpec, group: GroupID?, bytesMax: Int) -> Bool {
+    func append(_ request: Request, _ spec: CommandSpec, bytesMax: Int) -> Bool {
         let size = encodedArgumentsCount(of: request)
         guard byteCount + ownBytes + size <= bytesMax else { return false }
         var encoded = ByteBuffer()
@@ -61,28 +56,7 @@ final class TransactionQueue {
         byteCount += encoded.count
         commands.append(encoded.copyBytes())
         tableIDs.append(UInt16(spec.id))
-        guard let group else { return true }
-        if self.group == nil { self.group = group }
-        if self.group != group { crossesGroups = true }
         return true
-    }
-
-    /// The cluster's slots are divided in another way now.
-    ///
-    /// - Parameter find: the group of a command's keys; nil if there are several.
-    func regroup(_ find: (Request, CommandSpec) -> GroupID?) {
-        guard group != nil else { return }
-        (group, crossesGroups) = (nil, false)
-        var decoder = ArgumentDecoder()
-        for command in commands {
-            guard (try? decoder.decode(command.span)) != nil else { continue }
-            let request = decoder.request(over: command.span)
-            guard case .found(let spec) = CommandTable.resolve(request), case .keyed = spec.scope
-            else { continue }
-            let owner = find(request, spec)
-            if group == nil { group = owner }
-            if owner == nil || owner != group { crossesGroups = true }
-        }
     }
 
     /// A client in cluster mode names a key of this slot.
@@ -125,7 +99,6 @@ final class TransactionQueue {
         invariant(
             ownCommands.keys.allSatisfy(commands.indices.contains),
             "the node answers a command that was not queued")
-        invariant(group != nil || !crossesGroups, "several groups, but not one")
         var bytes = 0
         for command in commands { bytes += command.count }
         invariant(bytes == byteCount, "queued commands hold \(bytes) bytes, not \(byteCount)")

@@ -28,8 +28,8 @@ extension NodeState {
     }
 
     /// Logs what scripts gave to redis.log, with their levels.
-    mutating func logLines(ofScriptsIn group: GroupID, now: ClockReading) {
-        for line in replicas[group].takeLogLines() {
+    mutating func log(_ lines: [ScriptLogLine], ofScriptsIn group: GroupID, now: ClockReading) {
+        for line in lines {
             guard let level = LogLine.Level(rawValue: line.level), line.level >= leastLevel else {
                 continue
             }

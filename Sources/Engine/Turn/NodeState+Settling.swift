@@ -85,6 +85,10 @@ extension NodeState {
             clusterClock.noteLogTime(
                 replicas[group].state.context.keyspace.logTime, at: now.boot)
             publishEvents(of: group)
+            if replicas[group].isLeader {
+                if replicas[group].hasTransactions { watchTransactions(now: now) }
+                if replicas[group].isClosedForSplit { roster.check(at: now.boot) }
+            }
         }
         if let failure = replicas[group].state.failure { fail(failure) }
         reportAudits(group, now: now)

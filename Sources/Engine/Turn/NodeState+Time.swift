@@ -10,6 +10,7 @@ extension NodeState {
         closePendingConnections(now: now)
         receiveHeldBack()
         listenAgain(now: now)
+        endOrphans(now: now)
         let moment = moment(now)
         for group in replicas.ids { replicas[group].tick(moment) }
     }
@@ -54,7 +55,7 @@ extension NodeState {
             deadline = min(deadline, loads.measureAt)
         }
         if identity.isStarted { deadline = min(deadline, roster.checkAt) }
-        deadline = min(deadline, waiting.deadline, pubSubDeadline(now: now))
+        deadline = min(deadline, waiting.deadline, coordinated.deadline, pubSubDeadline(now: now))
         if let end = shutdown.deadline { deadline = min(deadline, end) }
         return deadline
     }

@@ -49,6 +49,12 @@ extension NodeState {
     }
 
     private mutating func lead(_ group: GroupID, now: ClockReading) {
+        replicas[group].spansGroups = spansGroups
+        if replicas[group].hasTransactions {
+            watchTransactions(now: now)
+            replicas[group].retryQueued(
+                refusing: room.refusal, entryBytes: limits.batchBytes, moment(now))
+        }
         let holdsBack = mayHoldBack(bytes: replicas[group].proposedRunBytes, now: now)
         let runsScripts = replicas[group].isHeldByScripts
         if runsScripts {
@@ -59,7 +65,7 @@ extension NodeState {
             loggedSettings, holdsBack: holdsBack, isAlone: peers.isEmpty, moment(now))
         if runsScripts {
             replicas[group].countReceivers = nil
-            logLines(ofScriptsIn: group, now: now)
+            log(replicas[group].takeLogLines(), ofScriptsIn: group, now: now)
         }
         if replicas[group].takeRefusal() { tellRefusal(group, now: now) }
         sendIndexAnswers(group)

@@ -13,33 +13,39 @@ extension ReplicatedState {
         guard let sequence = OnceCall.sequence(of: request) else {
             invariantFailed("a request in the log without a sequence")
         }
-        guard let session = OnceSession(request[1], sessionKey) else {
-            context.reply.error(OnceCall.expired)
-            return .complete
-        }
+
         let first = isTransaction ? LoggedTransaction.firstCommand(of: command) : 1
         let digest = OnceCall.digest(of: command, from: first, database: context.database)
-        let time = context.keyspace.logTime
-        switch sessions.admit(session, sequence, digest: digest, at: time) {
+        guard let session = admit(request[1], sequence, digest: digest) else { return .complete }
+        let start = context.reply.bytes.count
+        let status = Self.run(
+            command, isTransaction: isTransaction, slots: slots, context: &context)
+        // The keys belong to another group: the command was not executed, so record nothing.
+        guard status == .complete else { return status }
+        var reply: [UInt8]?
+        if !isLong(from: start) {
+            let end = context.reply.bytes.count
+            reply = context.reply.bytes.readable.extracting(start..<end).copied
+        }
+        sessions.record(session, sequence, digest: digest, reply: reply)
+        return .complete
+    }
+
+    /// The client session if the request is to be executed. Otherwise this appends the reply to it.
+    mutating func admit(_ id: Span<UInt8>, _ sequence: UInt64, digest: UInt64) -> OnceSession? {
+        guard let session = OnceSession(id, sessionKey) else {
+            context.reply.error(OnceCall.expired)
+            return nil
+        }
+        switch sessions.admit(session, sequence, digest: digest, at: context.keyspace.logTime) {
         case .repeated(let reply): context.reply.raw(reply.span)
         case .answerDropped: context.reply.error(OnceCall.answerDropped)
         case .mismatch: context.reply.error(OnceCall.mismatch)
         case .behind: context.reply.error(OnceCall.behind)
         case .expired: context.reply.error(OnceCall.expired)
-        case .fresh:
-            let start = context.reply.bytes.count
-            let status = Self.run(
-                command, isTransaction: isTransaction, slots: slots, context: &context)
-            // The keys belong to another group: the command was not executed, so record nothing.
-            guard status == .complete else { return status }
-            var reply: [UInt8]?
-            if !isLong(from: start) {
-                let end = context.reply.bytes.count
-                reply = context.reply.bytes.readable.extracting(start..<end).copied
-            }
-            sessions.record(session, sequence, digest: digest, reply: reply)
+        case .fresh: return session
         }
-        return .complete
+        return nil
     }
 
     /// Opens a session; the reply is its id.

@@ -74,10 +74,8 @@ struct PlacedReads: ~Copyable {
         return lastNumber
     }
 
-    func execute(
-        _ position: Int, _ context: inout CommandContext, _ decoder: inout ArgumentDecoder
-    ) -> CommandContext.WaitedRead {
-        context.read(bytes.readable.extracting(arguments(of: position)), &decoder)
+    func execute(_ position: Int, _ state: inout ReplicatedState) -> ReplicatedState.WaitedRead {
+        state.read(bytes.readable.extracting(arguments(of: position)))
     }
 
     /// Appends a read as it would be in a run.
@@ -219,7 +217,17 @@ extension ReplicatedState {
             context.random = SeededGenerator(seed: seed)
             context.reply.limitAnswer(
                 to: max(ReplicationLimits.answerRoomMin, delivery.answerRoom - start))
-            switch delivery.placed.execute(position, &context, &arguments) {
+            if returned.contains(read.previous, of: delivery.here) {
+                delivery.placed.copy(position, into: &context.reply.bytes)
+                answerPlaced(position, .returned, from: start, &delivery)
+                continue
+            }
+            switch delivery.placed.execute(position, &self) {
+            case .locked, .divided:
+                // It was placed while there was one group. Later it would see the write behind it.
+                context.reply.error(
+                    "TRYAGAIN The group was split meanwhile, the command was not executed")
+                answerPlaced(position, .complete, from: start, &delivery)
             case .pastDue: invariantFailed("a key past due by a time that is in the log")
             case .moved:
                 // The node has no copy of the command, and must send it to another group.

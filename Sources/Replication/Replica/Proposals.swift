@@ -48,6 +48,8 @@ struct Proposals: ~Copyable {
     var configurationIndex: LogIndex = 0
     /// The last entry that splits the group, likewise.
     var splitIndex: LogIndex = 0
+    /// Commands of the lock queue that are on their way into the log again, with their `triedAt` of then.
+    var retried: [LockQueue.CommandID: LogIndex] = [:]
 
     /// Leadership was gained or lost: entries of before may never be committed.
     mutating func forgetLeadership() {
@@ -55,6 +57,7 @@ struct Proposals: ~Copyable {
         expiryIndex = 0
         configurationIndex = 0
         splitIndex = 0
+        retried = [:]
         lastChange = 0
         newestTime = 0
     }

@@ -101,11 +101,9 @@ struct ReadBacklog: ~Copyable {
     }
 
     /// Executes the first read.
-    func executeFirst(
-        _ context: inout CommandContext, _ decoder: inout ArgumentDecoder
-    ) -> CommandContext.WaitedRead {
+    func executeFirst(_ state: inout ReplicatedState) -> ReplicatedState.WaitedRead {
         guard let first = items.first else { invariantFailed("no read to execute") }
-        return context.read(bytes.readable.extracting(0..<first.length), &decoder)
+        return state.read(bytes.readable.extracting(0..<first.length))
     }
 
     mutating func removeFirst() {

@@ -70,11 +70,18 @@ extension Replica {
         if command.flags.contains(.abandoned) { return .none }
         if command.flags.contains(.large) {
             let reference = try LargeReference(decoding: command.arguments)
+            if command.kind == .step {
+                let adds = state.reassembly.lend(origin: origin, reference) {
+                    CommandKind.step.version(for: $0) != nil && TransactionStep.addsData($0[0])
+                }
+                return adds == false ? .none : .command
+            }
             return state.reassembly.startsGrowth(origin: origin, reference, command.kind)
                 ? .command : .none
         }
         _ = try decoder.decode(command.arguments)
         var request = decoder.request(over: command.arguments)
+        if command.kind == .step { return TransactionStep.addsData(request[0]) ? .command : .none }
         if command.kind.isOnce {
             // A repeated command adds nothing, and its client waits for the first answer.
             if state.knowsOnce(request) { return .none }
@@ -97,12 +104,21 @@ extension ReplicatedState {
         guard let refusal = GrowthRefusal(rawValue: try reader.read()) else {
             throw .invalid("refusal")
         }
-        if command.flags.contains(.large) {
-            let rest = reader.remaining
-            let reference = try LargeReference(decoding: try reader.readBytes(rest))
-            _ = reassembly.take(origin: origin, reference: reference)
-        }
+        try dropFragments(of: command, from: origin)
         context.reply.error(text: refusal.error)
+    }
+}
+
+extension TransactionStep {
+    /// Whether a checked step stages a write that may add data. A commit is never refused.
+    static func addsData(_ bytes: Span<UInt8>) -> Bool {
+        let (step, rest) = decoding(bytes)
+        guard step.action == .stage else { return false }
+        var adds = false
+        Operation.forEach(in: bytes.extracting(rest)) { operation, _, spec, _ in
+            if operation.use.isKept, spec.flags.contains(.denyoom) { adds = true }
+        }
+        return adds
     }
 }
 

@@ -148,7 +148,9 @@ extension Replica {
         // there is time for it, because the second must wait for the log anyway.
         var isOpen = !isHeldByScripts
         if !isOpen, !holdsBack || isRunningScript { isOpen = proposeRuns(moment) == .proposed }
-        if !isRunningScript, !waiters.isEmpty || !delivery.served.isEmpty {
+        if !isRunningScript,
+            !waiters.isEmpty || !delivery.served.isEmpty || !delivery.lockedOut.isEmpty
+        {
             lookAfterWaiters(moment)
         }
         if isOpen {
@@ -184,6 +186,7 @@ extension Replica {
         proposals.runs.removeAll(keepingCapacityUpTo: 1 << 20)
         proposals.queuedAt = nil
         if !delivery.served.isEmpty { delivery.served.removeAll() }
+        if !delivery.lockedOut.isEmpty { delivery.lockedOut.removeAll() }
     }
 
     /// Proposes an entry that moves the log's time up to `time`, unless the log is there already or such an entry is in
@@ -223,7 +226,7 @@ extension Replica {
         guard group != .system, core.committedInTerm, proposals.expiryIndex <= state.applied,
             let time = logTime(at: moment)
         else { return }
-        let isDue = state.context.keyspace.nextExpiry.map { $0 <= time.time } ?? false
+        let isDue = nextExpiry.map { $0 <= time.time } ?? false
         guard isDue || time.ahead != state.context.keyspace.ahead else { return }
         var payload = ByteBuffer()
         ExpirePayload(time: time, atMost: ReplicationLimits.expirePerEntry).encode(into: &payload)
@@ -245,9 +248,16 @@ extension Replica {
         }
     }
 
+    /// The earliest expiry that no transaction holds up.
+    private var nextExpiry: Int64? {
+        guard let due = state.context.keyspace.nextExpiry, due <= state.transactions.expiryLimit
+        else { return nil }
+        return due
+    }
+
     /// How long nothing needs to be deleted, in milliseconds; nil when this replica need not care.
     public func timeToExpiry(at moment: Moment) -> Int64? {
-        guard isLeader, let due = state.context.keyspace.nextExpiry, let time = logTime(at: moment)
+        guard isLeader, let due = nextExpiry, let time = logTime(at: moment)
         else { return nil }
         return max(1, due - time.time)
     }

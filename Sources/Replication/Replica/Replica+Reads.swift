@@ -18,7 +18,7 @@ extension Replica {
         /// The answer would be longer than permitted; a part of it was written.
         case tooLong
         /// The read must wait in the backlog: it met a key that has expired by the clock, but not by the log's time, or
-        /// it is a WATCH or a WAIT. Or its keys belong to another group, which the client's node will learn then.
+        /// it is a WATCH or a WAIT. Or its keys are locked or in another group, which the client's node will learn then.
         case mustWait
     }
 
@@ -33,7 +33,9 @@ extension Replica {
         // WATCH waits in the backlog until everything proposed before it is applied, and WAIT needs what
         // the backlog tells it.
         if flags.contains(.watches) || flags.contains(.countsReplicas) { return .mustWait }
-        guard ReplicatedState.owns(request, spec, state.slots) else { return .mustWait }
+        guard ReplicatedState.owns(request, spec, state.slots),
+            !state.isLocked(reading: request, spec)
+        else { return .mustWait }
         state.context.mode = .read
         state.context.prepare(flags, database: database)
         state.context.clock = clock
@@ -160,8 +162,8 @@ extension Replica {
                 hasMoreToServe = true
                 return nil
             }
-            var isMoved = !state.hasSlots(upTo: item.slotsEnd)
-            if !item.flags.contains(.abandoned), !isMoved {
+            var status: ReplyStatus = state.hasSlots(upTo: item.slotsEnd) ? .complete : .moved
+            if !item.flags.contains(.abandoned), status == .complete {
                 state.context.mode = .read
                 state.context.prepare(item.flags, database: item.database)
                 state.context.clock = time
@@ -172,8 +174,10 @@ extension Replica {
                     item.flags.contains(.countsReplicas) ? positions(upTo: item.index) : nil
                 state.context.random = SeededGenerator(seed: random.next())
                 state.context.reply.limitAnswer(to: delivery.answerRoom)
-                let outcome = backlog.executeFirst(&state.context, &state.arguments)
-                isMoved = outcome == .moved
+                let outcome = backlog.executeFirst(&state)
+                if outcome == .moved || outcome == .divided { status = .moved }
+                // In the log it gets its turn, and here it would hold up all other reads.
+                if outcome == .locked { status = .returned }
                 guard outcome != .pastDue else {
                     state.context.reply.bytes.truncate(to: start)
                     if clock != nil {
@@ -184,12 +188,12 @@ extension Replica {
                 }
             }
             let isCut =
-                !item.flags.contains(.abandoned) && !isMoved && state.context.reply.isCut
+                !item.flags.contains(.abandoned) && status == .complete && state.context.reply.isCut
             if isCut { state.context.reply.bytes.truncate(to: start) }
             delivery.answers.append(
                 Answer(
                     origin: item.origin, sequence: item.sequence,
-                    status: isMoved ? .moved : isCut ? .tooLong : .complete,
+                    status: isCut ? .tooLong : status,
                     queue: item.queue, order: item.order,
                     start: start, count: state.context.reply.bytes.count - start))
             backlog.removeFirst()
@@ -203,30 +207,40 @@ extension Replica {
     }
 }
 
-extension CommandContext {
+extension ReplicatedState {
     enum WaitedRead {
         case done
         /// It met a key that has expired by the clock, but not by the log's time.
         case pastDue
         /// Its keys belong to another group. There is no reply.
         case moved
+        /// Some of them do.
+        case divided
+        /// A transaction has locked some of them. There is no reply.
+        case locked
     }
 
     /// Executes a read that waited.
-    mutating func read(
-        _ arguments: Span<UInt8>, _ decoder: inout ArgumentDecoder
-    ) -> WaitedRead {
+    mutating func read(_ arguments: Span<UInt8>) -> WaitedRead {
+        var decoder = ArgumentDecoder()
+        swap(&decoder, &self.arguments)
+        defer { swap(&decoder, &self.arguments) }
         guard (try? decoder.decode(arguments)) != nil else {
-            reply.error("ERR unreadable command")
+            context.reply.error("ERR unreadable command")
             return .done
         }
         let request = decoder.request(over: arguments)
         guard case .found(let spec) = CommandTable.resolve(request), case .some = spec.handler
         else {
-            reply.error("ERR unreadable command")
+            context.reply.error("ERR unreadable command")
             return .done
         }
-        guard ReplicatedState.owns(request, spec, keyspace.ranges.first) else { return .moved }
-        return spec.run(&self, request) == .done ? .done : .pastDue
+        guard Self.owns(request, spec, slots) else {
+            var own = Footprint()
+            own.add(request, spec, sessionKey, in: slots)
+            return own.keys.isEmpty ? .moved : .divided
+        }
+        if isLocked(reading: request, spec) { return .locked }
+        return spec.run(&context, request) == .done ? .done : .pastDue
     }
 }

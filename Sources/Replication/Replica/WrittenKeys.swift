@@ -56,7 +56,7 @@ struct WrittenKeys: ~Copyable {
     ) -> Bool {
         self.time = max(self.time, time)
         switch kind {
-        case .sessionOpening, .effects: return false
+        case .sessionOpening, .effects, .step, .returned: return false
         case .command: record(request, in: index)
         case .once: record(OnceCall.command(of: request), in: index)
         case .transaction: return recordQueued(request, in: index, term: term)
@@ -82,11 +82,16 @@ struct WrittenKeys: ~Copyable {
                 continue
             }
             // Without this condition none of its commands is executed.
-            guard mark.term == term, time < mark.dueAt, isUnchanged(command, since: mark.index)
-            else { return false }
+            guard holds(mark, of: command, term: term, time: time) else { return false }
             isWatching = true
         }
         return isWatching
+    }
+
+    /// Whether the condition of a logged WATCH is met at log time `time`.
+    func holds(_ mark: WatchMark, of watch: Request, term: Term, time: Int64) -> Bool {
+        mark.term == term && max(time, self.time) < mark.dueAt
+            && isUnchanged(watch, since: mark.index)
     }
 
     /// Records a write to unknown keys.
@@ -159,22 +164,25 @@ extension Replica {
         _ command: borrowing LoggedCommand, from origin: Origin, time: Int64
     ) throws(DecodeError) -> Bool {
         guard command.flags.isDisjoint(with: [.abandoned, .growthRefused]) else { return false }
-        let (index, term) = (core.lastIndex + 1, core.term)
+
         guard command.flags.contains(.large) else {
             var decoder = ArgumentDecoder()
             _ = try decoder.decode(command.arguments)
-            return written.record(
-                decoder.request(over: command.arguments), command.kind, in: index, term: term,
-                time: time)
+            return record(decoder.request(over: command.arguments), command.kind, time: time)
         }
         let reference = try LargeReference(decoding: command.arguments)
         let (kind, reassembly) = (command.kind, state.reassembly)
         let isUnchanged = reassembly.lend(origin: origin, reference) { request in
             guard kind.version(for: request) != nil else { return false }
-            return written.record(request, kind, in: index, term: term, time: time)
+            return record(request, kind, time: time)
         }
         // Its origin may have applied fragments that this leader has not applied yet.
-        if isUnchanged == nil { written.recordAll(in: index) }
+        if isUnchanged == nil { written.recordAll(in: core.lastIndex + 1) }
         return isUnchanged ?? false
+    }
+
+    private mutating func record(_ request: Request, _ kind: CommandKind, time: Int64) -> Bool {
+        if kind == .step { return record(step: request[0], time: time) }
+        return written.record(request, kind, in: core.lastIndex + 1, term: core.term, time: time)
     }
 }

@@ -13,6 +13,8 @@ extension Replica {
         case paused
         /// It was killed, or its answer is too long. Nothing of it will happen.
         case failed
+        /// It needs keys that are locked or in other groups. Nothing of it happens here.
+        case returned
     }
 
     /// Goes on with a command.
@@ -22,6 +24,10 @@ extension Replica {
         let isDone = execute(&task, &instructions)
         swap(&state.context.reply, &task.reply)
         if !task.effects.lines.isEmpty { task.effects.takeLines(into: &proposals.logLines) }
+        if task.remote?.question != nil {
+            machine.abandon()
+            return .returned
+        }
         guard isDone else { return .paused }
         if task.reply.isCut {
             return fail(&task, with: Array("-ERR The answer of the script is too long\r\n".utf8))
@@ -136,7 +142,9 @@ extension Replica {
         call.isReadOnly = spec.flags.contains(.readonly)
         call.version = state.context.reply.version
         call.database = task.database
-        call.slots = state.slots ?? .all
+        task.remote = remoteCalls()
+        call.remote = task.remote
+        if task.remote == nil { call.slots = state.slots ?? .all }
         call.time = (state.context.keyspace.logTime - state.context.keyspace.ahead) * 1000
         call.growthError = proposals.refusal?.error
         if task.isTransaction { task.effects.place = task.next - 1 - task.first }
@@ -150,7 +158,7 @@ extension Replica {
             {
                 machine.start(call, request, body: body.span, named: digest)
             } else {
-                refuseUnknown(request)
+                state.context.reply.error(text: ScriptMachine.error(forUnknown: request))
             }
         case .call: callFunction(request, call)
         case .loadScript: loadScript(request, &task)
@@ -159,17 +167,20 @@ extension Replica {
         }
     }
 
-    /// As in Redis, a wrong number of keys is noticed first if the digest has the right length.
-    private mutating func refuseUnknown(_ request: Request) {
-        let count = request.integer(at: 2)
-        if request[1].count == 40, count == nil {
-            state.context.reply.error(ErrorText.notAnInteger)
-        } else if request[1].count == 40, let count, count > request.count - 3 {
-            state.context.reply.error("ERR Number of keys can't be greater than number of args")
-        } else if request[1].count == 40, let count, count < 0 {
-            state.context.reply.error("ERR Number of keys can't be negative")
-        } else {
-            state.context.reply.error("NOSCRIPT No matching script. Please use EVAL.")
+    /// Finds the commands of a script that this group cannot execute now; nil if no coordinator could either.
+    private func remoteCalls() -> RemoteCalls? {
+        guard let slots = state.slots, slots != .all && spansGroups || state.hasLocks else {
+            return nil
+        }
+        let (transactions, hash) = (state.transactions, state.sessionKey)
+        return RemoteCalls { request, spec in
+            guard case .keyed = spec.scope, ReplicatedState.owns(request, spec, slots) else {
+                return true
+            }
+            guard !transactions.parts.isEmpty else { return false }
+            var footprint = Footprint()
+            footprint.add(request, spec, hash, in: nil)
+            return transactions.blocks(footprint)
         }
     }
 

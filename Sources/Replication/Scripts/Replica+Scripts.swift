@@ -108,6 +108,7 @@ extension Replica {
         proposals.runs.removeAll(keepingCapacityUpTo: 1 << 20)
         proposals.hasScripts = false
         proposals.queuedAt = nil
+        proposals.retried = [:]
         proposals.isRefusing = true
         proposals.mustTellRefusal = true
     }
@@ -152,7 +153,11 @@ extension Replica {
             }
             // Also when it wrote nothing. A second copy of the command could write, if it ran later.
             batch.admitted.finish(number, of: header.origin)
-            log(task, command, number, header, &batch)
+            if outcome == .returned {
+                logReturn(of: command, number, header, &batch)
+            } else {
+                log(task, command, number, header, &batch)
+            }
             // What a script did that has failed as a whole is still in the trial.
             goesOn = outcome == .finished
         }
@@ -183,7 +188,14 @@ extension Replica {
         if flags.contains(.scripted) { batch.scriptsLeft -= 1 }
         let random = batch.entries.random(forCommandOf: command.arguments.count + 32)
         let previous = command.after == 0 ? 0 : number - min(command.after, number)
-        let isNew = batch.admitted.isNew(number, after: previous, of: header.origin)
+        var isNew = batch.admitted.isNew(number, after: previous, of: header.origin)
+        // Replicas will give it back or let it wait, and with it all that its client has sent behind it.
+        if isNew, state.returned.contains(previous, of: header.origin) { isNew = false }
+        if isNew, command.kind != .step,
+            try state.awaitedKeys(of: command, number, from: header.origin) != nil
+        {
+            isNew = false
+        }
         let isIdle = !isNew || !flags.isDisjoint(with: [.abandoned, .growthRefused])
         if !isIdle, flags.contains(.scripted) {
             if let session = onceSession(of: command), batch.onceSessions.contains(session) {
@@ -200,8 +212,7 @@ extension Replica {
         guard command.kind == .command || command.kind == .transaction, !flags.contains(.large),
             !flags.contains(.scripted)
         else { return .ends }
-        state.attempt(command, flags, random)
-        return .logged
+        return state.attempt(command, flags, random) ? .logged : .ends
     }
 
     /// The client session of a SKEIN.ONCE. A session's second script must wait for the next batch,
@@ -255,21 +266,20 @@ extension Replica {
                 random: random)
         }
         let command = OnceCall.command(of: request)
-        guard let sequence = OnceCall.sequence(of: request),
+        guard
+            let once = OnceRequest(request, isTransaction: kind.isTransaction, database: database),
             let session = OnceSession(request[1], state.sessionKey),
             owns(command, isTransaction: kind.isTransaction)
         else { return nil }
-        let first = kind.isTransaction ? LoggedTransaction.firstCommand(of: command) : 1
-        let digest = OnceCall.digest(of: command, from: first, database: database)
-        guard state.sessions.isNew(session, sequence, at: state.context.keyspace.logTime) else {
+        guard state.sessions.isNew(session, once.sequence, at: state.context.keyspace.logTime)
+        else {
             return nil
         }
         onceSessions.append(session)
         var task = ScriptTask(
             command, isTransaction: kind.isTransaction, flags: flags, database: database,
             random: random)
-        task.once = ScriptRun.Once(
-            session: request[1].copied, sequence: sequence, digest: digest)
+        task.once = once
         return task
     }
 
@@ -297,6 +307,18 @@ extension Replica {
         } catch {
             invariantFailed("a script's effects cannot be read: \(error)")
         }
+    }
+
+    /// Logs that a command goes back to its origin, which runs it as a transaction over several groups.
+    private func logReturn(
+        of command: borrowing LoggedCommand, _ number: UInt64, _ header: RunHeader,
+        _ batch: inout ScriptBatch
+    ) {
+        let reference = command.arguments.extracting(
+            first: command.flags.contains(.large) ? .max : 0)
+        batch.entries.add(
+            command, kind: .returned, flags: command.flags.subtracting(.scripted), reference,
+            number: number, of: header)
     }
 
     /// Logs what a command with scripts has led to.

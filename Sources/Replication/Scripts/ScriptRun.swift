@@ -23,13 +23,6 @@ enum ScriptRun {
     /// Database, flags and seed, in front of an effect's arguments.
     static let effectHeadBytes = 10
 
-    /// A SKEIN.ONCE that carried the command.
-    struct Once {
-        var session: [UInt8]
-        var sequence: UInt64
-        var digest: UInt64
-    }
-
     private struct Parts: OptionSet {
         let rawValue: UInt8
         static let large = Parts(rawValue: 1)
@@ -39,7 +32,7 @@ enum ScriptRun {
 
     static func encode(
         _ effects: borrowing ScriptEffects, reply: Span<UInt8>, large: LargeReference?,
-        once: Once?, into bytes: inout ByteBuffer
+        once: OnceRequest?, into bytes: inout ByteBuffer
     ) {
         var parts: Parts = []
         if large != nil { parts.insert(.large) }
@@ -47,11 +40,7 @@ enum ScriptRun {
         if !effects.published.isEmpty { parts.insert(.messages) }
         bytes.append(parts.rawValue)
         if let large { large.encode(into: &bytes) }
-        if let once {
-            bytes.append(lengthPrefixed: once.session.span)
-            bytes.append(varint: once.sequence)
-            bytes.append(littleEndian: once.digest)
-        }
+        once?.encode(into: &bytes)
         bytes.append(littleEndian: effects.digest)
         bytes.append(varint: UInt64(effects.count))
         bytes.append(effects.bytes.readable)
@@ -62,7 +51,7 @@ enum ScriptRun {
     /// The head of a record; the reader is then at the first effect.
     struct Head {
         var large: LargeReference?
-        var once: Once?
+        var once: OnceRequest?
         var digest: UInt32
         var count: Int
         var hasMessages: Bool
@@ -74,9 +63,7 @@ enum ScriptRun {
                     command: try reader.readVarint(), length: try reader.readVarint())
             }
             if parts.contains(.once) {
-                once = Once(
-                    session: try reader.readLengthPrefixed().copied,
-                    sequence: try reader.readVarint(), digest: try reader.read())
+                once = try OnceRequest(from: &reader)
             }
             digest = try reader.read()
             count = try reader.readCount()

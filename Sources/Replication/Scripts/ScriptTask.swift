@@ -21,7 +21,9 @@ struct ScriptTask: ~Copyable {
     /// If the command came in fragments.
     var large: LargeReference?
     /// If the command came in SKEIN.ONCE.
-    var once: ScriptRun.Once?
+    var once: OnceRequest?
+    /// Stops its scripts at keys that are locked or in other groups.
+    var remote: RemoteCalls?
 
     init(
         _ request: Request, isTransaction: Bool, flags: LoggedCommand.Flags, database: Int,

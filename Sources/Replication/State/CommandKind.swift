@@ -18,9 +18,13 @@ public enum CommandKind: UInt8 {
     /// What scripts have written, instead of the command that ran them (`ScriptRun`). Only leaders
     /// log it.
     case effects = 5
+    /// A `TransactionStep`.
+    case step = 6
+    /// In place of a command whose script needs keys that are locked or in other groups. Only leaders log it.
+    case returned = 7
 
-    var isOnce: Bool { self == .once || self == .onceTransaction }
-    var isTransaction: Bool { self == .transaction || self == .onceTransaction }
+    public var isOnce: Bool { self == .once || self == .onceTransaction }
+    public var isTransaction: Bool { self == .transaction || self == .onceTransaction }
 
     /// The cluster version since which every replica can decode and execute the request, now and on
     /// every replay; nil if the request is not a sound one of this kind.
@@ -41,25 +45,33 @@ public enum CommandKind: UInt8 {
             return spec.since
         case .sessionOpening:
             return OnceCall.window(ofOpening: request) == nil ? nil : 1
-        case .effects: return nil
+        case .step: return request.count == 1 ? TransactionStep.version(of: request[0]) : nil
+        case .effects, .returned: return nil
         }
     }
 
     /// Calls `body` with each command of the table that a sound request of this kind executes, and with
     /// its database.
+    ///
+    /// - Parameter withConditions: whether the WATCHes in front of a transaction count.
     public func forEachCommand(
-        of request: Request, database: Int, _ body: (Request, CommandSpec, Int) -> Void
+        of request: Request, database: Int, withConditions: Bool = false,
+        _ body: (Request, CommandSpec, Int) -> Void
     ) {
         switch self {
-        case .sessionOpening, .effects: return
+        case .sessionOpening, .effects, .step, .returned: return
         case .once, .onceTransaction:
             let inner: CommandKind = isTransaction ? .transaction : .command
-            inner.forEachCommand(of: OnceCall.command(of: request), database: database, body)
+            inner.forEachCommand(
+                of: OnceCall.command(of: request), database: database,
+                withConditions: withConditions, body)
         case .command:
             if case .found(let spec) = CommandTable.resolve(request) {
                 body(request, spec, database)
             }
-        case .transaction: LoggedTransaction.forEachCommand(of: request, database: database, body)
+        case .transaction:
+            LoggedTransaction.forEachCommand(
+                of: request, database: database, withConditions: withConditions, body)
         }
     }
 
@@ -70,7 +82,7 @@ public enum CommandKind: UInt8 {
         case .transaction: LoggedTransaction.runsScript(request)
         case .once: Self.script(of: OnceCall.command(of: request))
         case .onceTransaction: LoggedTransaction.runsScript(OnceCall.command(of: request))
-        case .sessionOpening, .effects: false
+        case .sessionOpening, .effects, .step, .returned: false
         }
     }
 

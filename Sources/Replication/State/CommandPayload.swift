@@ -35,7 +35,7 @@ internal import Store
 /// - 16: the command does not count as a use of its keys.
 /// - 32: on reads: the command is WATCH. On waiters: the client has waited before.
 /// - 64: the leader found the watched keys of this transaction unchanged. Without this flag, a
-///   transaction that begins with WATCH changes nothing, and its reply is nil.
+///   transaction that begins with WATCH changes nothing, and its reply is nil. On waiters: it only peeks.
 /// - 128: the command runs scripts. The leader executes it, and logs a `ScriptRun` instead.
 enum CommandPayload {
     static let version: UInt8 = 3
@@ -60,6 +60,16 @@ public struct Origin: Hashable, Sendable {
     public init(node: UInt16, boot: UInt64) {
         self.node = node
         self.boot = boot
+    }
+
+    func encode(into bytes: inout ByteBuffer) {
+        bytes.append(varint: UInt64(node))
+        bytes.append(varint: boot)
+    }
+
+    init(from reader: inout ByteReader) throws(DecodeError) {
+        guard let node = UInt16(exactly: try reader.readVarint()) else { throw .invalid("origin") }
+        self.init(node: node, boot: try reader.readVarint())
     }
 
     /// No node has an id with this bit (`ClusterMap.reservedNodes`).
@@ -87,8 +97,7 @@ public struct RunHeader: Equatable {
 
     public func encode(into bytes: inout ByteBuffer) {
         invariant(answered.ranges.count <= Self.rangesMax, "a run names too many ranges")
-        bytes.append(varint: UInt64(origin.node))
-        bytes.append(varint: origin.boot)
+        origin.encode(into: &bytes)
         answered.encode(into: &bytes)
         bytes.append(varint: first)
         bytes.append(varint: UInt64(count))
@@ -102,8 +111,7 @@ public struct RunHeader: Equatable {
     }
 
     public init(from reader: inout ByteReader) throws(DecodeError) {
-        guard let node = UInt16(exactly: try reader.readVarint()) else { throw .invalid("origin") }
-        origin = Origin(node: node, boot: try reader.readVarint())
+        origin = try Origin(from: &reader)
         answered = try NumberSet(from: &reader)
         guard answered.ranges.count <= Self.rangesMax else { throw .invalid("answered") }
         first = try reader.readVarint()
@@ -137,6 +145,8 @@ public struct LoggedCommand: ~Escapable {
         public static let hasWaited = Flags(rawValue: 32)
         /// The leader found the transaction's watched keys unchanged.
         public static let unchanged = Flags(rawValue: 64)
+        /// The waiter takes nothing. It only hears that there is something.
+        public static let peeks = Flags(rawValue: 64)
         /// The command runs scripts, so the leader must execute it.
         public static let scripted = Flags(rawValue: 128)
         /// What only leaders set.

@@ -16,6 +16,8 @@ struct Delivery: ~Copyable {
     var answers: [Answer] = []
     /// Waiters that were answered, for the leader.
     var served: [WaiterID] = []
+    /// Waiters that have met a lock, likewise.
+    var lockedOut: [WaiterID] = []
     /// Applied fragments of large commands, to be acknowledged to their origins.
     var fragments: [AppliedFragment] = []
     /// Results of the audits that were applied in this turn.

@@ -2,7 +2,7 @@ internal import Bytes
 internal import Cluster
 public import Commands
 internal import PeerProtocol
-internal import RESP
+public import RESP
 internal import Store
 
 /// A transaction in the log: `EXEC`, with each queued command in binary form as one argument. In front
@@ -56,7 +56,7 @@ public enum LoggedTransaction {
     }
 
     /// The position of the first queued command, behind the conditions.
-    static func firstCommand(of request: Request) -> Int {
+    public static func firstCommand(of request: Request) -> Int {
         var decoder = ArgumentDecoder()
         var position = 1
         while position < request.count, (try? decoder.decode(request[position])) != nil,
@@ -69,11 +69,12 @@ public enum LoggedTransaction {
 
     /// Calls `body` with each queued command and its database.
     static func forEachCommand(
-        of request: Request, database: Int, _ body: (Request, CommandSpec, Int) -> Void
+        of request: Request, database: Int, withConditions: Bool,
+        _ body: (Request, CommandSpec, Int) -> Void
     ) {
         var decoder = ArgumentDecoder()
         var database = database
-        for position in firstCommand(of: request)..<request.count {
+        for position in (withConditions ? 1 : firstCommand(of: request))..<request.count {
             let encoded = request[position]
             guard (try? decoder.decode(encoded)) != nil else { continue }
             let command = decoder.request(over: encoded)
@@ -87,7 +88,7 @@ public enum LoggedTransaction {
     }
 
     /// The database that a queued SELECT chooses; nil if it names none.
-    private static func selected(by command: Request) -> Int? {
+    public static func selected(by command: Request) -> Int? {
         guard let number = command.integer(at: 1),
             (0..<Keyspace.databaseCount).contains(Int(number))
         else { return nil }
@@ -121,7 +122,8 @@ public enum LoggedTransaction {
         return .complete
     }
 
-    static func runOne(_ command: Request, _ context: inout CommandContext) {
+    /// Executes a queued command.
+    public static func runOne(_ command: Request, _ context: inout CommandContext) {
         guard case .found(let spec) = CommandTable.resolve(command) else {
             invariantFailed("a queued command that is not in the table")
         }

@@ -37,11 +37,21 @@ extension ReplicatedState {
         var upper = ReplicatedState(
             group: split.group, slots: SlotRange(split.slot, slots.last), sessionKey: sessionKey,
             context: CommandContext(keyspace: context.keyspace.split(at: split.slot)))
+        invariant(!transactions.isClosed || !hasLocks, "a group is split while keys are locked")
+        transactions.isClosed = false
         upper.sessions = sessions
         upper.context.scripts.restore(context.scripts)
         upper.applied = applied
         self.slots = context.keyspace.ranges.first
         delivery.offspring = Offspring(upper)
+    }
+
+    /// Lets the transactions over several groups run out, so that the split need not divide them.
+    mutating func applyClosing(_ payload: Span<UInt8>) throws(DecodeError) {
+        let split = try SplitPayload(decoding: payload)
+        guard let slots, slots.first < split.slot, split.slot <= slots.last else { return }
+        transactions.isClosed = true
+        returned.includesMoved = true
     }
 
     /// Sets the slots that the group owns.
@@ -59,7 +69,7 @@ extension Replica {
         return offspring
     }
 
-    /// Logs that the slots from `slot` on go to a new group. False when the core accepts no entry now.
+    /// Logs that the slots from `slot` on go to a new group. False when that is not possible yet.
     public mutating func proposeSplit(
         into group: GroupID, at slot: HashSlot, _ moment: Moment
     ) -> Bool {
@@ -69,10 +79,21 @@ extension Replica {
         else { return false }
         var payload = ByteBuffer()
         SplitPayload(time: time, group: group, slot: slot).encode(into: &payload)
-        guard propose(.split, payload.readable, moment) else { return false }
+        if spansGroups, !state.transactions.isClosed {
+            if propose(.closing, payload.readable, moment) { proposals.splitIndex = core.lastIndex }
+            return false
+        }
+        guard !state.hasLocks, propose(.split, payload.readable, moment) else { return false }
+        // This leader will not see writes to the keys that leave.
+        if written.isRecording { written.recordAll(in: core.lastIndex) }
         proposals.splitIndex = core.lastIndex
         waiters.checkAll(after: core.lastIndex)
         return true
+    }
+
+    /// Whether the transactions that a split has waited for are over, and `proposeSplit` is due.
+    public var isClosedForSplit: Bool {
+        state.transactions.isClosed && !state.hasLocks && proposals.splitIndex <= state.applied
     }
 
     /// Has a replica of a new group seek election before the others, because its node leads the old group.

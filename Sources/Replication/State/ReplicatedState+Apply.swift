@@ -37,7 +37,8 @@ extension ReplicatedState {
                 delivery.auditDigests.append((index, audit(try AuditPayload(decoding: payload))))
             case .configuration: try applySettings(payload)
             case .split: try applySplit(payload, &delivery)
-            case .guardedEffects, .session, .prepare, .commit, .abort:
+            case .closing: try applyClosing(payload)
+            case .guardedEffects, .session, .commit, .abort:
                 failure =
                     "entry \(index) of \(group) has kind \(kind), which this program does not know"
             }
@@ -67,7 +68,7 @@ extension ReplicatedState {
     private mutating func applyExpiry(_ payload: Span<UInt8>) throws(DecodeError) {
         let expiry = try ExpirePayload(decoding: payload)
         advance(to: expiry.time)
-        let (time, count) = (context.keyspace.logTime, expiry.atMost)
+        let (time, count) = (min(context.keyspace.logTime, transactions.expiryLimit), expiry.atMost)
         guard let events = context.events else {
             context.keyspace.expire(upTo: time, atMost: count)
             return
@@ -162,8 +163,14 @@ extension ReplicatedState {
         context.lookedAt = 0
         var status = ReplyStatus.complete
         let previous = command.after == 0 ? 0 : sequence - min(command.after, sequence)
+        let id = LockQueue.CommandID(origin: origin, number: sequence)
         switch deduplication.arrival(of: sequence, after: previous, origin: origin) {
         case .early:
+            if lockQueue.contains(LockQueue.CommandID(origin: origin, number: previous)),
+                queue(command, id, behind: previous)
+            {
+                return
+            }
             status = .skipped
         case .forgotten:
             status = .evicted
@@ -171,21 +178,41 @@ extension ReplicatedState {
             deduplication.appendReply(of: sequence, origin: origin, to: &context.reply.bytes)
             // Only a command that was not executed has no reply.
             if context.reply.bytes.count == start, !command.flags.contains(.abandoned) {
-                status = .moved
+                status = returned.contains(sequence, of: origin) ? .returned : .moved
             }
         case .fresh:
-            if !command.flags.contains(.abandoned) {
+            if command.kind == .returned || returned.contains(previous, of: origin) {
+                status = .returned
+                try dropFragments(of: command, from: origin)
+            } else if command.flags.contains(.abandoned) {
+                try dropFragments(of: command, from: origin)
+            } else if let keys = try awaitedKeys(of: command, sequence, from: origin) {
+                if queue(command, id, for: keys) { return }
+                status = .skipped
+                break
+            } else {
                 status = try execute(command, origin: origin)
-            } else if command.flags.contains(.large) {
-                // Drop the fragments, since nothing else will use them.
-                _ = reassembly.take(
-                    origin: origin, reference: try LargeReference(decoding: command.arguments))
+            }
+            if status == .returned || status == .moved && returned.includesMoved {
+                returned.add(sequence, of: origin)
             }
             deduplication.record(
                 sequence, origin: origin, reply: context.reply.bytes, from: start,
                 isKept: !isLong(from: start))
         }
+        if !lockQueue.isEmpty { lockQueue.remove(id) }
         answer(sequence, of: origin, .writes, status, from: start, &delivery)
+    }
+
+    /// Drops the fragments of a command that is not executed, since nothing else will use them.
+    mutating func dropFragments(of command: borrowing LoggedCommand, from origin: Origin)
+        throws(DecodeError)
+    {
+        guard command.flags.contains(.large) else { return }
+        // The reason of a refusal stands in front of the reference.
+        let reference = command.arguments.extracting(
+            droppingFirst: command.flags.contains(.growthRefused) ? 1 : 0)
+        _ = reassembly.take(origin: origin, reference: try LargeReference(decoding: reference))
     }
 
     /// Leaves the answer to a logged command, the reply's bytes from `start` on, for delivery.

@@ -2,7 +2,7 @@ internal import Bytes
 internal import Cluster
 internal import Commands
 internal import PeerProtocol
-internal import RESP
+public import RESP
 internal import Raft
 internal import Store
 
@@ -19,7 +19,7 @@ extension CommandContext {
 // Executes logged commands, with the same result on every replica.
 extension ReplicatedState {
     /// No limits here: the origin checked its own when the command arrived.
-    static let anyLength = RESPLimits(
+    public static let anyLength = RESPLimits(
         bulkBytesMax: 1 << 60, argumentsMax: 1 << 60, inlineBytesMax: 1 << 60)
 
     public static let givenUpError =
@@ -81,14 +81,18 @@ extension ReplicatedState {
         case .sessionOpening:
             openOnce(request)
             return .complete
-        case .effects: invariantFailed("effects are no request")
+        case .step:
+            applyStep(request[0])
+            return .complete
+        case .effects, .returned: invariantFailed("what a leader logs for a script is no request")
         }
     }
 
-    /// Executes a command or a transaction within a trial, for the scripts behind it.
+    /// Executes a command or a transaction within a trial, for the scripts behind it. False if its keys are not here.
     mutating func attempt(
         _ command: borrowing LoggedCommand, _ flags: LoggedCommand.Flags, _ random: SeededGenerator
-    ) {
+    ) -> Bool {
+        guard hasSlots(upTo: command.slotsEnd) else { return false }
         let start = context.reply.bytes.count
         context.mode = .apply
         context.prepare(flags, database: Int(command.database))
@@ -102,8 +106,9 @@ extension ReplicatedState {
         guard (try? decoder.decode(command.arguments)) != nil else {
             invariantFailed("a checked command cannot be read")
         }
-        _ = run(decoder.request(over: command.arguments), command.kind)
+        let status = run(decoder.request(over: command.arguments), command.kind)
         context.reply.bytes.truncate(to: start)
+        return status == .complete
     }
 
     /// Executes a command or a transaction.

@@ -28,6 +28,9 @@ public struct ReplicatedState: ~Copyable {
     public private(set) var mapVersion = 0
     var deduplication = DeduplicationTable()
     var reassembly = Reassembly()
+    var transactions = TransactionTable()
+    var lockQueue = LockQueue()
+    var returned = ReturnedCommands()
     /// The client sessions of SKEIN.ONCE.
     public internal(set) var sessions = ClientSessions()
     /// Key for the seal in session ids: the cluster's secret hash seed.
@@ -62,11 +65,14 @@ public struct ReplicatedState: ~Copyable {
 
     /// The components of the state, in the order of a snapshot.
     enum Part: CaseIterable {
-        case map, deduplication, reassembly, sessions, scripts, slots, keyspace
+        case map, deduplication, reassembly, sessions, scripts, slots, transactions, keyspace
     }
 
     /// Whether the group was split since its birth.
     var wasSplit: Bool { slots != slotsAtBirth }
+
+    /// Whether transactions over several groups have left anything in the state.
+    var knowsTransactions: Bool { !transactions.isEmpty || !lockQueue.isEmpty || !returned.isEmpty }
 
     /// A digest of the whole state, for comparing replicas at equal `applied`.
     func hash() -> UInt64 {
@@ -84,6 +90,11 @@ public struct ReplicatedState: ~Copyable {
         // Replicas that know no scripts must get the same digest.
         case .scripts: if !context.scripts.isEmpty { context.scripts.feed(into: &hash) }
         case .slots: if wasSplit { hash.feed(slots.map { Int($0.last.raw) } ?? -1) }
+        case .transactions:
+            guard knowsTransactions else { break }
+            var bytes = ByteBuffer()
+            encode(part, into: &bytes)
+            hash.feed(bytes.readable)
         case .keyspace: hash.feed(context.keyspace.stateHash())
         }
     }
@@ -100,6 +111,10 @@ public struct ReplicatedState: ~Copyable {
         case .sessions: sessions.encode(into: &image)
         case .scripts: context.scripts.encode(into: &image)
         case .slots: image.append(littleEndian: slots?.last.raw ?? 0)
+        case .transactions:
+            transactions.encode(into: &image)
+            lockQueue.encode(into: &image)
+            returned.encode(into: &image)
         case .keyspace: break
         }
     }
@@ -121,10 +136,14 @@ public struct ReplicatedState: ~Copyable {
         case .scripts: context.scripts.restore(try ScriptRegistry(decoding: &reader))
         case .slots:
             let last: UInt16 = try reader.read()
-            guard let slots = slotsAtBirth, slots.first.raw <= last, last < slots.last.raw else {
+            guard let slots = slotsAtBirth, slots.first.raw <= last, last <= slots.last.raw else {
                 throw .invalid("slots")
             }
             own(SlotRange(slots.first, HashSlot(last)))
+        case .transactions:
+            transactions = try TransactionTable(decoding: &reader)
+            lockQueue = try LockQueue(decoding: &reader)
+            returned = try ReturnedCommands(decoding: &reader)
         case .keyspace: break
         }
         return []
@@ -156,9 +175,12 @@ public struct ReplicatedState: ~Copyable {
         case .deduplication: deduplication.checkInvariants()
         case .reassembly: reassembly.checkInvariants()
         case .sessions: sessions.checkInvariants()
-        case .scripts: context.scripts.checkInvariants()
+        case .scripts: if walksKeys { context.scripts.checkInvariants() }
         case .slots:
             invariant(context.keyspace.ranges == (slots.map { [$0] } ?? []), "keys of other slots")
+        case .transactions:
+            transactions.checkInvariants()
+            lockQueue.checkInvariants()
         case .keyspace: if walksKeys { context.keyspace.checkInvariants() }
         }
     }
@@ -177,6 +199,10 @@ public struct ReplicatedState: ~Copyable {
         case .sessions: sessions = ClientSessions()
         case .scripts: context.scripts.restore(ScriptRegistry())
         case .slots: if let slotsAtBirth { own(slotsAtBirth) }
+        case .transactions:
+            (transactions, lockQueue, returned) = (
+                TransactionTable(), LockQueue(), ReturnedCommands()
+            )
         case .keyspace:
             if context.keyspace.isImaging { context.keyspace.abandonImage() }
             context.keyspace.reset()

@@ -8,22 +8,24 @@ internal import Store
 ///
 ///     u32 length of the head | head | bytes of unfinished large commands | image of the keyspace
 ///     head: u8 version | varint group | cluster map, length first | deduplication table |
-///           large commands | client sessions | scripts | u16 last slot
+///           large commands | client sessions | scripts | u16 last slot | transactions | lock queue | returned commands
 ///
 /// The head is small enough to be copied at once: its size is limited by
-/// `ReplicationLimits.keptReplyBytesMax` per node, and by `once-max-size`.
+/// `ReplicationLimits.keptReplyBytesMax` per node, by `once-max-size`, and by `stagedBytesMax`.
 public struct StateImage: ~Copyable {
     /// Without scripts, the image has the version that nodes of cluster version 1 read, and no part for
-    /// them. Only an image of a group that was split has the last part.
+    /// them. The same goes for the later parts.
     enum Version: UInt8 {
         case plain = 3
         case withScripts = 4
         case withSlots = 5
+        case withTransactions = 6
 
         func has(_ part: ReplicatedState.Part) -> Bool {
             switch part {
             case .scripts: self != .plain
-            case .slots: self == .withSlots
+            case .slots: self == .withSlots || self == .withTransactions
+            case .transactions: self == .withTransactions
             default: true
             }
         }
@@ -46,7 +48,9 @@ public struct StateImage: ~Copyable {
         parts = state.reassembly.parts
         head.append(littleEndian: UInt32(0))
         let version: Version =
-            state.wasSplit ? .withSlots : state.context.scripts.isEmpty ? .plain : .withScripts
+            if state.knowsTransactions { .withTransactions } else if state.wasSplit {
+                .withSlots
+            } else { state.context.scripts.isEmpty ? .plain : .withScripts }
         head.append(version.rawValue)
         head.append(varint: UInt64(state.group.raw))
         for part in ReplicatedState.Part.allCases where version.has(part) {

@@ -202,10 +202,21 @@ extension ReplicatedState {
             if context.reply.bytes.count == start { status = .moved }
         case .fresh:
             var reader = ByteReader(payload.extracting(place))
+            let command = try LoggedCommand(from: &reader)
+            if try awaitedKeys(of: command, id.number, from: id.origin) != nil {
+                delivery.lockedOut.append(id)
+                return false
+            }
             context.attempt = attempt
             context.attempt?.lastIDs = present.waiters[waiter].lastIDs
             defer { context.attempt = nil }
-            status = try execute(try LoggedCommand(from: &reader), origin: id.origin)
+            if command.flags.contains(.peeks) {
+                var ignored: [StreamID] = []
+                guard try wouldAnswer(command, &ignored) else { return false }
+                context.reply.ok()
+            } else {
+                status = try execute(command, origin: id.origin)
+            }
             if context.attempt?.mustWait == true {
                 invariant(context.reply.bytes.count == start, "a client waits, and has an answer")
                 present.keep(context.attempt?.lastIDs ?? [], of: waiter)

@@ -45,7 +45,7 @@ extension Replica {
         let command = try LoggedCommand(from: &reader)
         var decoder = ArgumentDecoder()
         guard reader.remaining == 0, command.kind == .command, command.after == 0,
-            command.flags.isSubset(of: [.resp3, .noTouch, .hasWaited]),
+            command.flags.isSubset(of: [.resp3, .noTouch, .hasWaited, .peeks]),
             bytes.count <= ReplicationLimits.waiterCommandBytesMax,
             try decoder.decode(command.arguments) == command.arguments.count
         else { throw .invalid("waiter") }
@@ -107,20 +107,52 @@ extension Replica {
     /// Finds the waiters that the next entry must name, and ends waits.
     mutating func lookAfterWaiters(_ moment: Moment) {
         removeServed()
+        if !delivery.lockedOut.isEmpty || !waiters.lockedOut.isEmpty { checkLockedOut() }
         while let subject = waiters.takeCheck(applied: state.applied) {
             switch subject {
             case .waiter(let id): check(id)
-            case .queue(let queue):
-                if waiters.isShared(queue) {
-                    // Those who wait for later entries must not take the room of the others.
-                    for id in waiters.all(in: queue) where wouldAnswer(id) { waiters.serve(id) }
-                } else if let first = waiters.first(in: queue), wouldAnswer(first) {
-                    waiters.fill(queue, with: .max)
-                }
+            case .queue(let queue): check(queue: queue)
             }
         }
         // From the back, where `remove` looks first.
         for id in waiters.ending.reversed() { proceed(toEnd: id, moment) }
+    }
+
+    private mutating func check(queue: UInt64) {
+        if waiters.isShared(queue) {
+            // Those who wait for later entries must not take the room of the others.
+            for id in waiters.all(in: queue) where wouldAnswer(id) { waiters.serve(id) }
+        } else if let first = waiters.first(in: queue), wouldAnswer(first) {
+            waiters.fill(queue, with: .max)
+        }
+    }
+
+    /// Looks at the waiters whose keys were locked, and at those behind them.
+    private mutating func checkLockedOut() {
+        for id in delivery.lockedOut {
+            waiters.lockOut(id)
+            // That was no last try.
+            if waiters[id]?.end != nil { waiters.update(Waiters.End(), of: id) }
+        }
+        delivery.lockedOut.removeAll()
+        for id in waiters.takeLockedOut() where !meetsLock(id) {
+            check(id)
+            for queue in waiters[id]?.queues ?? [] { check(queue: queue) }
+        }
+    }
+
+    /// Whether a transaction has locked one of a waiter's keys. The waiter is checked again later then.
+    private mutating func meetsLock(_ id: WaiterID) -> Bool {
+        guard state.hasLocks, let bytes = waiters[id]?.command else { return false }
+        var reader = ByteReader(bytes.span)
+        guard let command = try? LoggedCommand(from: &reader) else {
+            invariantFailed("a checked command cannot be read")
+        }
+        guard (try? state.awaitedKeys(of: command, id.number, from: id.origin)) != nil else {
+            return false
+        }
+        waiters.lockOut(id)
+        return true
     }
 
     private mutating func removeServed() {
@@ -131,7 +163,7 @@ extension Replica {
     /// Looks at a new waiter, now that everything is applied that was proposed before it came.
     private mutating func check(_ id: WaiterID) {
         guard let waiter = waiters[id] else { return }
-        if answerAgain(id) { return }
+        if answerAgain(id) || meetsLock(id) { return }
         var lastIDs: [StreamID] = []
         if wouldAnswer(id, &lastIDs) { return waiters.serve(id) }
         if !lastIDs.isEmpty { waiters.fix(id, Self.fixed(waiter.command, lastIDs)) }
@@ -213,6 +245,10 @@ extension Replica {
     /// still nothing for the client. Otherwise an element that was there all the time could be missed.
     private mutating func proceed(toEnd id: WaiterID, _ moment: Moment) {
         guard var end = waiters[id]?.end, core.committedInTerm else { return }
+        // Nobody has seen its keys empty yet.
+        if waiters[id]?.hasWaited == false, meetsLock(id) {
+            return waiters.update(Waiters.End(), of: id)
+        }
         guard let round = end.round else {
             let hasLease = core.holdsLease(now: moment.now, liveness: moment.liveness)
             end.round = hasLease ? 0 : core.beginReadRound()
@@ -236,7 +272,7 @@ extension Replica {
 
     private mutating func wouldAnswer(_ id: WaiterID) -> Bool {
         var ignored: [StreamID] = []
-        return wouldAnswer(id, &ignored)
+        return !meetsLock(id) && wouldAnswer(id, &ignored)
     }
 
     /// Whether a waiter's command would be answered now. Sets `lastIDs` as in `BlockingAttempt`.
@@ -308,6 +344,14 @@ extension Replica {
     }
 
     mutating func noteFilling(by request: Request, _ kind: CommandKind, _ database: Int) {
+        if kind == .step {
+            guard let writes = writes(committedBy: TransactionStep.decoding(request[0]).step) else {
+                return waiters.checkAll(after: core.lastIndex + 1)
+            }
+            return Operation.forEach(in: writes.span) { operation, command, _, _ in
+                noteFilling(by: command, .command, operation.database)
+            }
+        }
         let key = state.sessionKey
         var fillings: [(queue: UInt64, count: Int)] = []
         var removals: [UInt64] = []

@@ -88,6 +88,8 @@ struct Waiters: ~Copyable {
     private var wanted: [(queue: UInt64, count: Int)] = []
     /// Waiters whose wait ends.
     private(set) var ending: [WaiterID] = []
+    /// Waiters to look at again when their keys are no longer locked.
+    private(set) var lockedOut: Set<WaiterID> = []
     /// The waiters of each node that need no answer, so that none of them comes back.
     private var answered: [(origin: Origin, epoch: UInt64, numbers: NumberSet, nextRange: Int)] = []
 
@@ -163,6 +165,7 @@ struct Waiters: ~Copyable {
 
     mutating func remove(_ id: WaiterID) {
         guard let waiter = waiters.removeValue(forKey: id) else { return }
+        if !lockedOut.isEmpty { lockedOut.remove(id) }
         for name in waiter.queues {
             guard var queue = queues.removeValue(forKey: name) else { continue }
             if queue.waiters.first?.id == id {
@@ -223,6 +226,17 @@ struct Waiters: ~Copyable {
     mutating func update(_ end: End, of id: WaiterID) { waiters[id]?.end = end }
 
     // MARK: Checks
+
+    mutating func lockOut(_ id: WaiterID) { if waiters[id] != nil { lockedOut.insert(id) } }
+
+    /// Takes the waiters that have met locks, those who have waited longest first.
+    mutating func takeLockedOut() -> [WaiterID] {
+        defer { lockedOut = [] }
+        let waiters = waiters
+        return lockedOut.compactMap { id in waiters[id].map { (id, $0.turn) } }.sorted {
+            $0.1 < $1.1
+        }.map(\.0)
+    }
 
     /// The next check that is due when everything up to `applied` is applied.
     mutating func takeCheck(applied: LogIndex) -> Check.Subject? {

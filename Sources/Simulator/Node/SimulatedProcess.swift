@@ -375,6 +375,7 @@ final class SimulatedProcess {
 
     /// The newest version that each connected peer speaks.
     var peerVersions: [UInt32] { engine.peerVersions }
+    var hasOpenTransactions: Bool { engine.hasOpenTransactions }
 
     /// The ids of the members of its cluster, as far as it knows.
     var memberIDs: [Int] { engine.memberIDs.map { Int($0.raw) } }

@@ -40,7 +40,7 @@ extension Scenario {
     }
 
     /// A key in the given eighth of the slots.
-    private static func key(_ name: String, in eighth: Int) -> String {
+    static func key(_ name: String, in eighth: Int) -> String {
         var number = 0
         while true {
             let key = "\(name):\(number)"
@@ -57,7 +57,7 @@ extension Scenario {
     }
 
     /// Splits a group at an eighth of the slots, and waits until the new one serves.
-    private static func split(
+    static func split(
         _ stage: Stage, _ group: UInt32, at eighth: Int, through node: Int
     ) throws(ScenarioError) {
         let slot = HashSlot.count / 8 * eighth
@@ -71,7 +71,7 @@ extension Scenario {
         try stage.expect(reply == .integer(Int64(slot)), "SKEIN.SPLIT: \(reply.summary)")
     }
 
-    private static func awaitGroup(_ stage: Stage, _ group: UInt32) throws(ScenarioError) {
+    static func awaitGroup(_ stage: Stage, _ group: UInt32) throws(ScenarioError) {
         try stage.wait(
             "group \(group) to have a leader, and all its replicas", within: .seconds(20)
         ) {
@@ -180,7 +180,7 @@ extension Scenario {
         try stage.expect(
             count == .integer(watched == .null ? 201 : 202), "DBSIZE: \(count.summary)")
         let both = try stage.call(1, ClientCommand("MGET", kept, moved))
-        try stage.expect(both.isError, "MGET over two groups: \(both.summary)")
+        try stage.expect(both == .array([.null, .null]), "MGET over two groups: \(both.summary)")
         try stage.call(1, ClientCommand("FLUSHALL"))
         let none = try stage.call(2, ClientCommand("DBSIZE"))
         try stage.expect(none == .integer(0), "DBSIZE after FLUSHALL: \(none.summary)")

@@ -70,6 +70,8 @@ public struct SwarmOptions: Sendable {
     public var turn: ClosedRange<Interval> = .microseconds(5) ... .microseconds(100)
 
     public var workloads: [WorkloadKind] = [.register, .list, .counter]
+    /// Commands with several keys use no hash tags.
+    public var spansGroups = false
     /// Chance that a register's value is large, and the largest size.
     public var largeChance = 0.0
     public var largeBytesMax = 1
@@ -157,6 +159,9 @@ public struct SwarmOptions: Sendable {
         // The few keys of a run weigh enough to move replicas and leaders.
         if later.happens(0.4) { (limits.slightBytes, limits.slightRate) = (1000, 20) }
         if disk.mode == .always, later.happens(0.25) { splitSize = later.pick([500, 5000]) }
+        // Entries that are lost may be one group's part of a transaction.
+        spansGroups = !mixesVersions && disk.mode == .always && later.happens(0.8)
+        if spansGroups { workloads.append(.transfers) }
         drawWitnesses(seed: seed)
     }
 
@@ -262,6 +267,8 @@ public struct SwarmOptions: Sendable {
         self.init(seed: seed)
         disk.mode = mode
         if mode != .always { witnesses = [] }
+        spansGroups = false
+        workloads.removeAll { $0 == .transfers }
         // A node may lose its directory only if a majority of the others has all data.
         spares = 0
         splitSize = 0
@@ -336,7 +343,7 @@ public struct SwarmOptions: Sendable {
 /// The workloads that a run may mix.
 public enum WorkloadKind: CaseIterable, Sendable {
     case register, expiry, list, counter, multiKey, churn, once, names, queue, messages, fields,
-        watch
+        watch, transfers
 
     /// The workloads that a seed draws first; newer ones are drawn later.
     static let drawnFirst: [WorkloadKind] = [
@@ -352,14 +359,15 @@ public enum WorkloadKind: CaseIterable, Sendable {
         case .expiry: RegisterWorkload(keys: 3, expiring: true)
         case .list: ListWorkload(keys: 4)
         case .counter: CounterWorkload(keys: 4)
-        case .multiKey: MultiKeyWorkload(keys: 3)
+        case .multiKey: MultiKeyWorkload(keys: 3, spansGroups: options.spansGroups)
         case .churn: ChurnWorkload(keys: 5)
         case .once: OnceWorkload(keys: 4)
         case .names: NamesWorkload(keys: 4)
-        case .queue: QueueWorkload(keys: 3)
+        case .queue: QueueWorkload(keys: 3, spansGroups: options.spansGroups)
         case .messages: MessageWorkload(channels: 3)
         case .fields: RegisterWorkload(keys: 4, expiring: true, inHashes: true)
-        case .watch: WatchWorkload(keys: 2)
+        case .transfers: TransferWorkload(pairs: 3, usesMulti: !options.workloads.contains(.watch))
+        case .watch: WatchWorkload(keys: 2, spansGroups: options.spansGroups)
         }
     }
 }

@@ -1,6 +1,6 @@
 public import Bytes
 
-/// MSET and MGET of three keys in one slot. All three always
+/// MSET and MGET of three keys. All three always
 /// have the same value, so together they act as one register.
 public final class MultiKeyWorkload: Workload {
     public let name = "multikey"
@@ -9,10 +9,16 @@ public final class MultiKeyWorkload: Workload {
     private var lastValue: UInt64 = 0
     private var broken: [Violation] = []
 
-    public init(keys: Int) { objects = RotatingObjects(active: keys, usesMax: 150) }
+    private let spansGroups: Bool
+
+    /// - Parameter spansGroups: whether commands have keys of several slots.
+    public init(keys: Int, spansGroups: Bool = false) {
+        objects = RotatingObjects(active: keys, usesMax: 150)
+        self.spansGroups = spansGroups
+    }
 
     private func keys(_ object: Int) -> [String] {
-        ["{m\(object)}a", "{m\(object)}b", "{m\(object)}c"]
+        ["a", "b", "c"].map { (spansGroups ? "m\(object)" : "{m\(object)}") + $0 }
     }
 
     public func step(session: Int, now: Moment, random: inout SeededGenerator) -> Call {

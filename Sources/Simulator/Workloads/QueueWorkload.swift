@@ -11,7 +11,13 @@ public final class QueueWorkload: Workload {
     private var lastElement: UInt64 = 0
     private var broken: [Violation] = []
 
-    public init(keys: Int) { objects = RotatingObjects(active: keys, usesMax: 50) }
+    private let spansGroups: Bool
+
+    /// - Parameter spansGroups: whether commands have keys of several slots.
+    public init(keys: Int, spansGroups: Bool = false) {
+        objects = RotatingObjects(active: keys, usesMax: 50)
+        self.spansGroups = spansGroups
+    }
 
     private func key(_ object: Int) -> String { "queue:\(object)" }
 
@@ -30,8 +36,8 @@ public final class QueueWorkload: Workload {
             return Call(ClientCommand("BLMPOP", timeout, "1", key(object), "LEFT"), token: token)
         // Nobody fills the first one.
         case 2:
-            return Call(
-                ClientCommand("BLPOP", "{\(key(object))}x", key(object), timeout), token: token)
+            let empty = spansGroups ? "empty:\(object)" : "{\(key(object))}x"
+            return Call(ClientCommand("BLPOP", empty, key(object), timeout), token: token)
         default: return Call(ClientCommand("BLPOP", key(object), timeout), token: token)
         }
     }

@@ -16,7 +16,13 @@ public final class WatchWorkload: Workload {
     /// What the transactions in flight write.
     private var written: [Int: Int64] = [:]
 
-    public init(keys: Int) { objects = RotatingObjects(active: keys, usesMax: 120) }
+    private let spansGroups: Bool
+
+    /// - Parameter spansGroups: whether commands have keys of several slots.
+    public init(keys: Int, spansGroups: Bool = false) {
+        objects = RotatingObjects(active: keys, usesMax: 120)
+        self.spansGroups = spansGroups
+    }
 
     private func key(_ object: Int) -> String { "watched:\(object)" }
 
@@ -38,9 +44,11 @@ public final class WatchWorkload: Workload {
         watched[session] = nil
         let token = journal.began(.increment, on: object, session: session, now: now)
         written[token] = value + 1
-        return Call(
-            ClientCommand("EXEC"), token: token,
-            behind: [ClientCommand("MULTI"), ClientCommand("SET", key(object), "\(value + 1)")])
+        var queued = [ClientCommand("MULTI"), ClientCommand("SET", key(object), "\(value + 1)")]
+        if spansGroups, random.happens(0.5) {
+            queued.insert(ClientCommand("SET", "writer:\(object)", "\(session)"), at: 1)
+        }
+        return Call(ClientCommand("EXEC"), token: token, behind: queued)
     }
 
     private func read(_ object: Int, session: Int, now: Moment) -> Int {
@@ -61,7 +69,7 @@ public final class WatchWorkload: Workload {
         // SET was refused for lack of memory.
         case (.increment, .reply(.error(let text))) where text.hasPrefix("EXECABORT"):
             journal.rejected(token)
-        case (.increment, .reply(.array([.simple("OK")]))):
+        case (.increment, .reply(.array(let replies))) where replies.last == .simple("OK"):
             if let value { journal.answered(token, value, now: now) }
         case (.get, .reply(let reply)) where reply == .null || reply.number != nil:
             let value = reply.number ?? 0

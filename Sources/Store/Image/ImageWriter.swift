@@ -240,7 +240,7 @@ extension Item {
 
 extension EncodingLimits {
     /// The limits in the order of an image's header.
-    var fields: [Int] {
+    public var fields: [Int] {
         [
             hashMaxListpackEntries, hashMaxListpackValue, setMaxIntsetEntries,
             zsetMaxListpackEntries, zsetMaxListpackValue,
@@ -248,7 +248,7 @@ extension EncodingLimits {
     }
 
     /// Sets the limit at `index` in that order.
-    mutating func setField(_ index: Int, to value: Int) {
+    public mutating func setField(_ index: Int, to value: Int) {
         switch index {
         case 0: hashMaxListpackEntries = value
         case 1: hashMaxListpackValue = value

@@ -3,13 +3,13 @@ internal import Bytes
 /// Iterates over the elements of an array reply, as raw bytes. The statistics use it to classify
 /// the replies in a transaction, and listings to read the answers of groups. Skein wrote the reply itself, so bytes that cannot be parsed just
 /// end the iteration.
-struct ReplyElements: ~Escapable {
+public struct ReplyElements: ~Escapable {
     private let bytes: Span<UInt8>
     private var position = 0
     private var left: Int
 
     @_lifetime(copy reply)
-    init(of reply: Span<UInt8>) {
+    public init(of reply: Span<UInt8>) {
         bytes = reply
         left = 0
         guard !reply.isEmpty, reply[0] == UInt8(ascii: "*"), let line = Self.line(reply, from: 0)
@@ -20,7 +20,7 @@ struct ReplyElements: ~Escapable {
 
     /// The next element; nil after the last one.
     @_lifetime(copy self)
-    mutating func next() -> Span<UInt8>? {
+    public mutating func next() -> Span<UInt8>? {
         guard left > 0 else { return nil }
         left -= 1
         let start = position
@@ -52,7 +52,7 @@ struct ReplyElements: ~Escapable {
     }
 
     /// The contents of the next element, a bulk string; nil for null and after the last one.
-    mutating func nextText() -> [UInt8]? {
+    public mutating func nextText() -> [UInt8]? {
         guard let element = next(), element[0] == UInt8(ascii: "$"),
             element[1] != UInt8(ascii: "-")
         else { return nil }

@@ -1,0 +1,108 @@
+internal import Bytes
+internal import Commands
+internal import Raft
+internal import Replication
+
+// The second phase: the decision, and the reply.
+extension Coordinator {
+    /// The errors for commands that have waited longer than `request-timeout`.
+    public static let downError =
+        "CLUSTERDOWN No leader answered in time, the command was not executed"
+    public static let uncertainError =
+        "UNCERTAIN No leader answered in time, the command may have been executed"
+
+    /// All locks are held, and the reply is known.
+    func conclude(_ job: Job, _ attempt: Attempt, _ reply: Reply) {
+        var answer = reply
+        if let runner = attempt.scripts.take() {
+
+            answer = runner.announcements + reply
+            workbench.takeBack(runner)
+
+        }
+        guard !job.isAbandoned else {
+            abort(attempt)
+            return finish(job, .nullArray(job.version))
+        }
+        guard job.once == nil, !attempt.calls.contains(where: { $0.operation.use.isKept }) else {
+            return decide(job, attempt, reply: reply, answer: answer)
+        }
+        endTurn(of: job)
+        // There is nothing to commit. The reply holds unless the attempt was taken for an orphan and lost locks.
+        send(.abort, attempt.id, to: attempt.groups) { [unowned self, answer] answers in
+            guard isCurrent(attempt, of: job) else { return }
+            guard answers.allSatisfy({ $0 == .verdict(.done) }) else {
+                return failed(job, attempt, answers)
+            }
+            complete(job, answer)
+        }
+    }
+
+    /// - Parameter answer: the reply with the messages of scripts.
+    private func decide(_ job: Job, _ attempt: Attempt, reply: Reply, answer: Reply) {
+        var step = TransactionStep(.decide, attempt.id)
+        (step.others, step.once) = (attempt.others, job.once)
+        var bytes = ByteBuffer()
+        step.encode(into: &bytes)
+        if job.once != nil, reply.count <= ReplicationLimits.keptAnswerBytesMax {
+            bytes.append(reply)
+        }
+        job.phase = .deciding(attempt)
+        send([(attempt.home, bytes.copyBytes())]) { [unowned self] answers in
+            guard isCurrent(attempt, of: job) else { return }
+            switch answers[0] {
+            case .verdict(.done):
+                job.phase = .committing(answer)
+                endTurn(of: job)
+                commit(attempt.id, home: attempt.home, others: attempt.others) { [unowned self] in
+                    if case .committing = job.phase { complete(job, answer) }
+                }
+            case .replies(let earlier):
+                abort(attempt)
+                finish(job, Reply(earlier.joined()))
+            case .verdict, .error: failed(job, attempt, answers)
+            case .unknown: giveUp(job)
+            }
+        }
+    }
+
+    /// Tells the other groups that a transaction is committed.
+    func commit(_ id: TransactionID, home: GroupID, others: [GroupID], then: @escaping () -> Void) {
+        send(.commit, id, to: others) { [unowned self] answers in
+            // Otherwise the decision stays, and the home group's leader repeats this.
+            if !others.isEmpty,
+                answers.allSatisfy({ $0 == .verdict(.done) || $0 == .verdict(.gone) })
+            {
+                send(.forget, id, to: [home])
+            }
+            then()
+        }
+    }
+
+    /// The job's time is over: tells the client what is known.
+    func giveUp(_ job: Job) {
+        switch job.phase {
+        case .staging(let attempt):
+            abort(attempt, hasStepsInFlight: true)
+            finish(job, .error(Self.downError))
+        case .queued, .pausing: finish(job, .error(Self.downError))
+        // The groups' leaders find out.
+        case .deciding: finish(job, .error(Self.uncertainError))
+        case .committing(let reply): finish(job, reply)
+        case .new, .waiting, .answered: invariantFailed("a transaction is late that does not run")
+        }
+    }
+
+    private func complete(_ job: Job, _ reply: Reply) {
+        if job.waitsUntil != nil, reply.isNull { wait(job) } else { finish(job, reply) }
+    }
+
+    func finish(_ job: Job, _ reply: Reply) {
+        invariant(jobs[job.number] != nil, "a transaction is answered twice")
+        jobs[job.number] = nil
+        job.phase = .answered
+        outbox.append(.reply(reply, job: job.number))
+        endTurn(of: job)
+        leaveLine(job)
+    }
+}

@@ -1,0 +1,190 @@
+internal import Bytes
+internal import Commands
+internal import RESP
+internal import Raft
+internal import Replication
+
+// The first phase: locks are taken, and commands answered.
+//
+// The first attempt asks all groups at once and waits for no lock. If it meets one, it releases everything, and later
+// attempts wait for the locks of one group after the other.
+extension Coordinator {
+    /// Pauses between attempts double up to this, in milliseconds.
+    private static let pauseMax: UInt64 = 32
+
+    func attempt(_ job: Job) {
+        let attempt = Attempt(nextNumber(), at: job, surroundings)
+        job.phase = .staging(attempt)
+        watchDeadline(of: job)
+        for watch in job.conditions {
+            let groups = Set(watch.words[WatchMark.firstKey...].map(surroundings.group))
+            // Their group was split since.
+            if groups.count > 1 { job.isOutdated = true }
+            attempt.conditions += groups.map { watch.call(.lock, in: $0) }
+        }
+        guard !job.isOutdated else {
+            attempt.conditions = []
+            return follow(.reply(.nullArray(job.version)), job, attempt)
+        }
+        if job.runsScripts {
+            attempt.scripts = workbench.lendRunner(slots: job.scriptSlots, seed: random.next())
+            guard attempt.scripts != nil else { return pause(job) }
+        }
+        lock(job.failures == 0 ? [] : knownLocks(of: job)[...], job, attempt)
+    }
+
+    /// What the job is known to need: one call for each group, ascending.
+    private func knownLocks(of job: Job) -> [Call] {
+        var keys = job.foundKeys
+        for command in job.commands { keys.formUnion(command.keys.map { command.words[$0] }) }
+        for watch in job.conditions { keys.formUnion(watch.words[WatchMark.firstKey...]) }
+        let divided = Dictionary(
+            grouping: keys.sorted { $0.lexicographicallyPrecedes($1) }, by: surroundings.group)
+        return job.wholeGroups.union(divided.keys).sorted().map {
+            .locking(job.wholeGroups.contains($0) ? nil : divided[$0], in: $0)
+        }
+    }
+
+    /// Waits for the locks in their order, and then begins with the commands.
+    private func lock(_ locks: ArraySlice<Call>, _ job: Job, _ attempt: Attempt) {
+        guard let next = locks.first else {
+            let planner = Planner(
+                surroundings: attempt.surroundings, workbench: workbench, scripts: attempt.scripts,
+                home: attempt.home)
+            return follow(planner.plan(job), job, attempt)
+        }
+        stage([next], waits: true, job, attempt) { [unowned self] _ in
+            lock(locks.dropFirst(), job, attempt)
+        }
+    }
+
+    private func follow(_ plan: Plan, _ job: Job, _ attempt: Attempt) {
+        var plan = plan
+        while case .ask(let calls, _, let then) = plan, calls.isEmpty { plan = then([]) }
+        if let lines = attempt.scripts?.takeLines(), !lines.isEmpty {
+            outbox.append(.log(lines, attempt.home))
+        }
+        switch plan {
+        case .ask(let calls, _, let then):
+            stage(calls, job, attempt) { [unowned self] in follow(then($0), job, attempt) }
+        case .fail(let error): failed(job, attempt, [.error(error)])
+        case .pause(let then):
+            due.append { [unowned self] in
+                if isCurrent(attempt, of: job) { follow(then(), job, attempt) }
+            }
+        case .reply(let reply):
+            guard
+                !attempt.conditions.isEmpty
+                    || job.once != nil && !attempt.groups.contains(attempt.home)
+            else {
+                return conclude(job, attempt, reply)
+            }
+            stage([], job, attempt) { [unowned self] _ in conclude(job, attempt, reply) }
+        }
+    }
+
+    func isCurrent(_ attempt: Attempt, of job: Job) -> Bool {
+        switch job.phase {
+        case .staging(let current), .deciding(let current): current === attempt
+        default: false
+        }
+    }
+
+    /// Sends one round of calls. If all groups take them, `then` gets the replies of those that are answered.
+    private func stage(
+        _ asked: [Call], waits: Bool = false, _ job: Job, _ attempt: Attempt,
+        then: @escaping ([Reply]) -> Void
+    ) {
+        let calls = waits ? asked : attempt.conditions + asked
+        if !waits {
+            attempt.conditions = []
+            attempt.calls += asked
+        }
+        var groups = waits || attempt.groups.contains(attempt.home) ? [] : [attempt.home]
+        var positions: [[Int]] = groups.map { _ in [] }
+        for position in calls.indices {
+            if let at = groups.firstIndex(of: calls[position].group) {
+                positions[at].append(position)
+            } else {
+                groups.append(calls[position].group)
+                positions.append([position])
+            }
+        }
+        var bytes = ByteBuffer()
+        var steps: [(group: GroupID, bytes: [UInt8])] = []
+        for (group, own) in zip(groups, positions) {
+            bytes.removeAll()
+            step(of: attempt, in: group, waits: waits).encode(into: &bytes)
+            for position in own { calls[position].encode(into: &bytes) }
+            steps.append((group, bytes.copyBytes()))
+        }
+        send(steps, locks: true) { [unowned self, positions] answers in
+            guard isCurrent(attempt, of: job) else { return }
+            attempt.answerBytes += answers.reduce(0) { $0 + $1.byteCount }
+            guard attempt.answerBytes <= StepAnswer.bytesMax else {
+                return failed(job, attempt, [.tooLong])
+            }
+            var replies = [Reply?](repeating: nil, count: calls.count)
+            for (answer, own) in zip(answers, positions) {
+                let answered = own.filter { calls[$0].operation.use.isAnswered }
+                guard case .replies(let list) = answer, list.count == answered.count else {
+                    return failed(job, attempt, answers)
+                }
+                for (position, reply) in zip(answered, list) { replies[position] = reply }
+            }
+            then(replies.compactMap { $0 })
+        }
+    }
+
+    private func step(of attempt: Attempt, in group: GroupID, waits: Bool) -> TransactionStep {
+        var step = TransactionStep(.stage, attempt.id)
+        (step.home, step.slotsEnd) = (attempt.home, attempt.surroundings.slotsEnds[group] ?? 0)
+        if waits { step.options.insert(.waits) }
+        if attempt.isShared { step.options.insert(.shares) }
+        if !attempt.groups.contains(group) {
+            step.options.insert(.first)
+            attempt.groups.append(group)
+        }
+        return step
+    }
+
+    /// Some group has not taken its step: ends the attempt, and makes another one unless there is an error.
+    func failed(_ job: Job, _ attempt: Attempt, _ answers: [StepAnswer]) {
+        abort(attempt, hasStepsInFlight: answers.contains(.unknown))
+        for case .error(let error) in answers {
+            let discarded = Reply("-EXECABORT Transaction discarded because of: ".utf8)
+            return finish(job, job.isTransaction ? discarded + error.dropFirst() : error)
+        }
+        for call in attempt.calls {
+            let command = Command(call.words, database: 0, version: .two)
+            job.foundKeys.formUnion(command.keys.map { command.words[$0] })
+            if command.inspect({ command.spec.mayUseAnyKey($0) }) {
+                job.wholeGroups.insert(call.group)
+            }
+        }
+        if answers.contains(.verdict(.changed)) {
+            job.isOutdated = true
+            return self.attempt(job)
+        }
+        job.failures += 1
+        counts.retries += 1
+        if job.failures == 1, answers.contains(.verdict(.locked)) { return self.attempt(job) }
+        pause(job)
+    }
+
+    private func pause(_ job: Job) {
+        endTurn(of: job)
+        let longest = min(Self.pauseMax, 2 << UInt64(min(job.failures, 8)))
+        job.phase = .pausing(
+            until: surroundings.now + .milliseconds(Int64(1 + random.below(longest))))
+        watchDeadline(of: job)
+    }
+
+    /// Releases the locks of an attempt that is not committed, and never will be.
+    ///
+    /// - Parameter hasStepsInFlight: they must not take locks afterwards.
+    func abort(_ attempt: Attempt, hasStepsInFlight: Bool = false) {
+        if let runner = attempt.scripts.take() { workbench.takeBack(runner) }
+        send(hasStepsInFlight ? .resolve : .abort, attempt.id, to: attempt.groups)
+    }
+}

@@ -1,0 +1,227 @@
+public import Bytes
+public import Cluster
+public import Commands
+public import RESP
+public import Raft
+public import Replication
+
+/// Runs the commands of this node's clients whose keys are in several groups, by two-phase locking and two-phase commit.
+///
+///     stage     each group locks its keys, answers its commands, and keeps their writes      one or more rounds
+///     decide    the home group, that of the first key, commits its part: the commit point
+///     commit    the other groups commit theirs; then the client gets its reply
+///     forget    the home group drops the decision
+///
+/// Each step is a logged command (`TransactionStep`), so it survives leaders and takes effect once. The coordinator keeps
+/// nothing on disk: if its node dies, the groups' leaders end what it has left (`Coordinator+Orphans`).
+///
+/// 1. A transaction is committed if and only if its home group has applied `decide` while it had its part.
+/// 2. No lock is released before all are taken. So transactions are strictly serializable.
+/// 3. A transaction waits for a lock only while all its other locks are in groups with lower ids. So there is no deadlock.
+///
+/// Like the engine, it does no I/O. The node takes `outbox`, reports answers, and calls `proceed`.
+public final class Coordinator {
+    /// What the coordinator needs to know of its node.
+    public struct Surroundings {
+        let origin: Origin
+        let map: ClusterMap
+        let slotsEnds: [GroupID: UInt16]
+        let now: Instant
+        /// The cluster's time of day, in milliseconds.
+        let date: Int64
+        let timeout: Interval
+
+        /// - Parameters:
+        ///   - slotsEnds: each group's last slot plus one.
+        ///   - timeout: `request-timeout`.
+        public init(
+            origin: Origin, map: ClusterMap, slotsEnds: [GroupID: UInt16], now: Instant,
+            date: Int64, timeout: Interval
+        ) {
+            (self.origin, self.map, self.slotsEnds) = (origin, map, slotsEnds)
+            (self.now, self.date, self.timeout) = (now, date, timeout)
+        }
+
+        func group(of key: Word) -> GroupID { GroupID(map.group(for: HashSlot.of(key: key.span))) }
+        var groups: [GroupID] { map.groups.map { GroupID($0.id) }.sorted() }
+    }
+
+    /// What the node is to do. It reports each answer with the number of the round.
+    public enum Effect {
+        /// Log a step. One that `locks` had better not wait for a leader, because other keys stay locked meanwhile.
+        case step([UInt8], GroupID, round: UInt32, locks: Bool)
+        /// Wait until a blocking command would get something.
+        case peek([[UInt8]], GroupID, round: UInt32, database: Int)
+        case endPeeks(round: UInt32)
+        /// Answer the client. Messages of scripts may stand in front of the reply (`Announcement`).
+        case reply([UInt8], job: UInt64)
+        case log([ScriptLogLine], GroupID)
+    }
+
+    /// For INFO, since the start of the process.
+    public struct Counts {
+        public internal(set) var commands = 0
+        /// Attempts that met a lock or a group that could not take them.
+        public internal(set) var retries = 0
+        /// Transactions that were ended here for a coordinator that was gone or late.
+        public internal(set) var orphans = 0
+    }
+
+    private struct Round {
+        let groups: [GroupID]
+        var answers: [StepAnswer?]
+        var missing: Int
+        var byteCount = 0
+        let then: ([StepAnswer]) -> Void
+    }
+
+    public var surroundings: Surroundings
+    public var outbox: [Effect] = []
+    public internal(set) var counts = Counts()
+
+    var jobs: [UInt64: Job] = [:]
+    /// By the digest of a key, the last job in turn for it.
+    var newestJobs: [UInt64: Job] = [:]
+    var lines = WaitingLines()
+    /// What is being ended for other coordinators.
+    var orphans: Set<Orphan> = []
+    let workbench: Workbench
+    var random: SeededGenerator
+    private var rounds: [UInt32: Round] = [:]
+    private var lastRound: UInt32 = 0
+    private var lastNumber: UInt64 = 0
+    /// What `proceed` does next.
+    var due: [() -> Void] = []
+    /// When `tick` must be called at the latest.
+    public private(set) var deadline = Instant.distantFuture
+
+    public init(_ surroundings: Surroundings, seed: UInt64) {
+        self.surroundings = surroundings
+        random = SeededGenerator(seed: seed)
+        workbench = Workbench(hash: surroundings.map.hashSeed)
+    }
+
+    public var hasWork: Bool { !due.isEmpty || !outbox.isEmpty }
+    /// Clients that wait in blocking commands.
+    public var blockedCount: Int { lines.jobCount }
+
+    /// Takes a client's command as it would be logged. Returns the number with which the reply will come.
+    ///
+    /// - Parameters:
+    ///   - waitsUntil: for a blocking command whose client waits.
+    ///   - scriptSlots: the slots whose keys scripts may use.
+    public func begin(
+        _ request: Request, _ kind: CommandKind, flags: LoggedCommand.Flags, database: Int,
+        waitsUntil: Instant?, scriptSlots: SlotRange
+    ) -> UInt64 {
+        let job = Job(
+            nextNumber(), request, kind, flags: flags, database: database, scriptSlots: scriptSlots)
+        job.waitsUntil = waitsUntil
+        jobs[job.number] = job
+        counts.commands += 1
+        due.append { [unowned self] in start(job) }
+        return job.number
+    }
+
+    /// Takes a group's answer to a step or a peek.
+    public func receive(_ answer: StepAnswer, of group: GroupID, round number: UInt32) {
+        guard var round = rounds.removeValue(forKey: number) else { return peeked(round: number) }
+        guard let at = round.groups.firstIndex(of: group), round.answers[at] == nil else {
+            invariantFailed("\(group) answered a step twice, or was not asked")
+        }
+        round.byteCount += answer.byteCount
+        round.answers[at] = round.byteCount > StepAnswer.bytesMax ? .tooLong : answer
+        round.missing -= 1
+        guard round.missing == 0 else { return rounds[number] = round }
+        let (then, answers) = (round.then, round.answers.compactMap { $0 })
+        due.append { then(answers) }
+    }
+
+    /// Goes on with all that has its answers. Scripts run for one slice.
+    ///
+    /// - Parameter receivers: for PUBLISH in scripts.
+    public func proceed(receivers: @escaping ReceiverCount) {
+        workbench.beginSlice(receivers: receivers)
+        defer { workbench.endSlice() }
+        let work = due
+        due = []
+        for each in work { each() }
+    }
+
+    /// Ends pauses and waits, and the commands that have been running since `limit` or longer.
+    public func tick(givingUpSince limit: Instant) {
+        let (now, timeout) = (surroundings.now, surroundings.timeout)
+        let late = jobs.values.filter { $0.deadline(timeout) <= now }.sorted {
+            $0.number < $1.number
+        }
+        // Giving one up may let another begin.
+        for job in late where job.deadline(timeout) <= now {
+            if case .waiting = job.phase {
+                _ = endWait(of: job.number)
+            } else if job.startedAt <= limit {
+                giveUp(job)
+            } else if case .pausing(let until) = job.phase, until <= now {
+                job.phase = .new
+                due.append { [unowned self] in attempt(job) }
+            } else if job.startedAt + timeout <= now {
+                // The process was suspended, and answers may be on their way.
+                job.startedAt = now
+            }
+        }
+        deadline = jobs.values.reduce(.distantFuture) { min($0, $1.deadline(timeout)) }
+    }
+
+    func watchDeadline(of job: Job) { deadline = min(deadline, job.deadline(surroundings.timeout)) }
+
+    func nextNumber() -> UInt64 {
+        lastNumber += 1
+        return lastNumber
+    }
+
+    func nextRound() -> UInt32 {
+        repeat { lastRound &+= 1 } while lines.isPeeking(lastRound)
+        return lastRound
+    }
+
+    /// Sends steps to their groups, and calls `then` with the answers in the same order.
+    func send(
+        _ steps: [(group: GroupID, bytes: [UInt8])], locks: Bool = false,
+        then: (([StepAnswer]) -> Void)?
+    ) {
+        let round = nextRound()
+        for (group, bytes) in steps {
+            outbox.append(.step(bytes, group, round: round, locks: locks))
+        }
+        guard let then else { return }
+        guard !steps.isEmpty else { return then([]) }
+        rounds[round] = Round(
+            groups: steps.map(\.group), answers: steps.map { _ in nil }, missing: steps.count,
+            then: then)
+    }
+
+    /// The same for a step that has nothing but the transaction's id.
+    func send(
+        _ action: TransactionStep.Action, _ id: TransactionID, to groups: [GroupID],
+        then: (([StepAnswer]) -> Void)? = nil
+    ) {
+        var step = ByteBuffer()
+        TransactionStep(action, id).encode(into: &step)
+        let bytes = step.copyBytes()
+        send(groups.map { ($0, bytes) }, then: then)
+    }
+
+    /// - Parameter awaited: the jobs whose replies the node waits for.
+    public func checkInvariants(awaited: Int) {
+        let answered = outbox.count { if case .reply = $0 { true } else { false } }
+        invariant(jobs.count + answered == awaited, "a command over several groups is lost")
+        for job in jobs.values {
+            invariant(
+                deadline <= job.deadline(surroundings.timeout),
+                "nobody looks at a transaction's time")
+        }
+        invariant(
+            newestJobs.values.allSatisfy { jobs[$0.number] != nil },
+            "a job is answered, and keeps its turn")
+        lines.checkInvariants()
+    }
+}

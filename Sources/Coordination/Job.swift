@@ -1,0 +1,137 @@
+internal import Bytes
+internal import Cluster
+internal import Commands
+internal import RESP
+internal import Raft
+internal import Replication
+
+/// A client's command or transaction, through all attempts at it.
+final class Job {
+    enum Phase {
+        /// An attempt is about to begin.
+        case new
+        /// Behind other jobs of this node.
+        case queued
+        /// Nothing is decided.
+        case staging(Attempt)
+        case deciding(Attempt)
+        /// It is committed, and the other groups are told.
+        case committing(Reply)
+        /// Between two attempts.
+        case pausing(until: Instant)
+        /// A blocking command has found nothing.
+        case waiting
+        case answered
+    }
+
+    let number: UInt64
+    let isTransaction: Bool
+    var commands: [Command] = []
+    /// The WATCHes with their marks.
+    private(set) var conditions: [Command] = []
+    let once: OnceRequest?
+    let version: RESPVersion
+    let database: Int
+    let scriptSlots: SlotRange
+
+    var phase = Phase.new
+    /// The digests of its keys, how many jobs it waits for, and which wait for it: see `Coordinator.start`.
+    var turn: (keys: [UInt64], ahead: Int, followers: [Job]) = ([], 0, [])
+    var startedAt = Instant(nanoseconds: 0)
+    /// Attempts in a row that could not be completed.
+    var failures = 0
+    /// What earlier attempts have needed besides the keys that the commands name.
+    var foundKeys: Set<Word> = []
+    var wholeGroups: Set<GroupID> = []
+    /// A watched key has changed.
+    var isOutdated = false
+
+    /// For a blocking command whose client waits.
+    var waitsUntil: Instant?
+    var hasWaited: Bool
+    /// The reply if the wait ends without an element, unless that is nil.
+    var unserved: Reply?
+    /// The client is gone, and must not get an element.
+    var isAbandoned = false
+    var line: WaitingLines.Line?
+
+    init(
+        _ number: UInt64, _ whole: Request, _ kind: CommandKind, flags: LoggedCommand.Flags,
+        database: Int,
+        scriptSlots: SlotRange
+    ) {
+        (self.number, self.database, self.scriptSlots) = (number, database, scriptSlots)
+        isTransaction = kind.isTransaction
+        version = flags.contains(.resp3) ? .three : .two
+        hasWaited = flags.contains(.hasWaited)
+        once =
+            kind.isOnce
+            ? OnceRequest(whole, isTransaction: kind.isTransaction, database: database) : nil
+        let request = whole.dropFirst(kind.isOnce ? CommandTable.onceCommandStart : 0)
+        guard isTransaction else {
+            commands = [Command(request, database: database, version: version)]
+            return
+        }
+        let first = LoggedTransaction.firstCommand(of: request)
+        var decoder = ArgumentDecoder()
+        var selected = database
+        for position in 1..<request.count {
+            guard (try? decoder.decode(request[position])) != nil else {
+                invariantFailed("a queued command that cannot be read")
+            }
+            let queued = decoder.request(over: request[position])
+            let command = Command(queued, database: selected, version: version)
+            if position < first { conditions.append(command) } else { commands.append(command) }
+            if case .node(.select) = command.spec.scope {
+                selected = LoggedTransaction.selected(by: queued) ?? selected
+            }
+        }
+    }
+
+    var isReadOnly: Bool {
+        commands.allSatisfy {
+            !$0.spec.isWrite || $0.spec.script != nil && $0.spec.flags.contains(.readonly)
+        }
+    }
+
+    var runsScripts: Bool { commands.contains { $0.spec.script != nil } }
+
+    /// Its group is the home. That group, or the one it was split off, also has the reply to an earlier SKEIN.ONCE.
+    var firstKey: Word? { commands.first { !$0.keys.isEmpty }.map { $0.words[$0.keys[0]] } }
+
+    func deadline(_ timeout: Interval) -> Instant {
+        switch phase {
+        case .new, .answered: .distantFuture
+        case .waiting: waitsUntil ?? .distantFuture
+        case .pausing(let until): min(until, startedAt + timeout)
+        case .queued, .staging, .deciding, .committing: startedAt + timeout
+        }
+    }
+}
+
+/// One try to take a job's locks and commit it.
+final class Attempt {
+    let id: TransactionID
+    let home: GroupID
+    let isShared: Bool
+    /// As of its beginning. A group that was split since refuses its steps.
+    let surroundings: Coordinator.Surroundings
+    /// The groups that were sent a stage.
+    var groups: [GroupID] = []
+    /// Everything that they were asked for.
+    var calls: [Call] = []
+    /// Goes with the next round.
+    var conditions: [Call] = []
+    var scripts: ScriptRunner?
+    /// Of all answers so far.
+    var answerBytes = 0
+
+    init(_ number: UInt64, at job: Job, _ surroundings: Coordinator.Surroundings) {
+        id = TransactionID(origin: surroundings.origin, number: number)
+        home = job.firstKey.map(surroundings.group) ?? surroundings.groups[0]
+        isShared = job.isReadOnly
+        self.surroundings = surroundings
+    }
+
+    var others: [GroupID] { groups.filter { $0 != home } }
+}

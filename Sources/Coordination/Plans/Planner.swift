@@ -1,0 +1,152 @@
+internal import Bytes
+internal import Cluster
+internal import Commands
+internal import RESP
+internal import Raft
+internal import Replication
+internal import Store
+
+/// Turns commands into commands that each concern one group.
+///
+/// A command goes to its keys wherever that is possible, so that its cost does not depend on the size of the values. Only
+/// commands that combine whole values copy them (`Planner+Copies`).
+struct Planner {
+
+    let surroundings: Coordinator.Surroundings
+    let workbench: Workbench
+    let scripts: ScriptRunner?
+    let home: GroupID
+
+    func plan(_ job: Job) -> Plan {
+        let commands = job.commands
+        if job.isTransaction { return .row(of: commands.count) { plan(commands[$0], place: $0) } }
+        guard job.waitsUntil != nil else { return plan(commands[0]) }
+        if commands[0].spec.awaits == .stream { return awaitEntries(job) }
+        return spread(commands[0], hasWaited: job.hasWaited)
+    }
+
+    /// - Parameter place: the command's position in its transaction.
+    func plan(_ command: Command, place: Int = 0) -> Plan {
+        switch command.spec.scope {
+        case .node, .container: return .reply(workbench.reply(to: command))
+        case .everyGroup(let kind): return askAll(command, kind)
+        case .keyed:
+            if command.spec.script != nil { return run(script: command, place: place) }
+            let first = firstGroup(of: command)
+            guard command.keys.dropFirst().allSatisfy({ group(command, $0) == first }) else {
+                return spread(command)
+            }
+            return .last([command.call(in: first)])
+        }
+    }
+
+    func group(_ command: Command, _ position: Int) -> GroupID {
+        surroundings.group(of: command.words[position])
+    }
+
+    func firstGroup(of command: Command) -> GroupID {
+        command.keys.first.map { group(command, $0) } ?? home
+    }
+
+    /// The command `name` on the key at a position.
+    func call(
+        _ name: String, _ command: Command, _ position: Int, _ arguments: Word...,
+        use: Operation.Use = .ask
+    ) -> Call {
+        command.call(
+            use, [word(name), command.words[position]] + arguments, in: group(command, position))
+    }
+
+    /// The positions of the keys by their groups.
+    func divide(_ command: Command) -> [(group: GroupID, keys: [Int])] {
+        var parts: [(group: GroupID, keys: [Int])] = []
+        for position in command.keys {
+            let owner = group(command, position)
+            if let at = parts.firstIndex(where: { $0.group == owner }) {
+                parts[at].keys.append(position)
+            } else {
+                parts.append((owner, [position]))
+            }
+        }
+        return parts
+    }
+
+    /// The command `name` for each group's keys, each followed by `values` arguments.
+    private func calls(
+        _ name: String, _ command: Command, values: Int = 0, use: Operation.Use? = nil
+    ) -> [Call] {
+        let name = word(name)
+        return divide(command).map { group, keys in
+            var words: [Word] = []
+            words.reserveCapacity(1 + keys.count * (1 + values))
+            words.append(name)
+            for key in keys { words += command.words[key...key + values] }
+            return command.call(use, words, in: group)
+        }
+    }
+
+    /// A command whose keys are in several groups.
+    private func spread(_ command: Command, hasWaited: Bool = false) -> Plan {
+        switch command.name {
+        case "mset", "msetnx": set(command)
+        case "mget": get(command)
+        case "del", "unlink", "exists", "touch": .last(calls(command.name, command), Reply.sum)
+        case "blpop", "brpop", "bzpopmin", "bzpopmax", "lmpop", "blmpop", "zmpop", "bzmpop":
+            pop(command, hasWaited: hasWaited)
+        case "lmove", "blmove", "rpoplpush", "brpoplpush":
+            moveElement(command, hasWaited: hasWaited)
+        case "smove": moveMember(command)
+        case "xread", "xreadgroup": readStreams(command)
+        case "rename", "renamenx": rename(command)
+        default: command.spec.isWrite ? store(command) : combine(command)
+        }
+    }
+
+    private func set(_ command: Command) -> Plan {
+        guard command.words.count % 2 == 1 else { return .reply(workbench.reply(to: command)) }
+        let writes = calls("MSET", command, values: 1, use: .writeBlindly)
+        guard command.name == "msetnx" else { return .last(writes) { _ in .ok } }
+        return .first(calls("EXISTS", command, use: .ask)) { counts in
+            counts.contains { $0.number > 0 }
+                ? .reply(.integer(0)) : .last(writes) { _ in .integer(1) }
+        }
+    }
+
+    private func get(_ command: Command) -> Plan {
+        .last(calls("MGET", command)) { parts in
+            var values = [Reply](repeating: [], count: command.keys.count)
+            for (part, reply) in zip(divide(command), parts) {
+                for (position, value) in zip(part.keys, reply.elements) {
+                    values[position - 1] = value
+                }
+            }
+            return .array(values)
+        }
+    }
+
+    /// A command on all keys, within a transaction or a script.
+    private func askAll(_ command: Command, _ kind: EveryGroupCommand) -> Plan {
+        let calls = surroundings.groups.map { command.call(in: $0) }
+        switch kind {
+        case .size: return .last(calls, Reply.sum)
+        case .keys: return .last(calls, Reply.joining)
+        case .flush, .swapDatabases: return .last(calls)
+        case .randomKey:
+            return .last(calls) { keys in
+                let found = keys.filter { !$0.isNull }
+                return found.isEmpty
+                    ? keys[0] : found[Int(workbench.context.random.below(UInt64(found.count)))]
+            }
+        case .scan:
+            let cursor = command.words[1]
+            let slot = CommandTable.scanCursor(cursor.span).map { ScanCursor(raw: $0).slot } ?? 0
+            let owner = surroundings.map.group(
+                for: HashSlot(UInt16(min(max(0, slot), HashSlot.count - 1))))
+            return .last([command.call(in: GroupID(owner))])
+        case .scripts(.list): return .last([command.call(in: home)])
+        case .scripts, .range, .watch, .replicas:
+            return .reply(
+                .error("ERR '\(command.name)' cannot be part of a transaction over several groups"))
+        }
+    }
+}

@@ -1,0 +1,78 @@
+internal import Bytes
+internal import Cluster
+internal import Commands
+internal import RESP
+internal import Replication
+internal import Store
+
+/// Where the coordinator executes commands and scripts itself: a keyspace that is empty between two uses.
+final class Workbench {
+    /// Transactions with scripts that run at a time, each with an interpreter. Others wait before they take locks.
+    private static let runnersMax = 32
+
+    var context: CommandContext
+    /// Instructions of Lua that all scripts together may still execute before the node goes on with other work.
+    var instructions = 0
+    private var spareRunners: [ScriptRunner] = []
+    private var lentRunners = 0
+
+    init(hash: SipHash) {
+        context = CommandContext(
+            keyspace: Keyspace(ranges: [.all], hash: hash, limits: EncodingLimits()))
+        context.mode = .apply
+    }
+
+    func beginSlice(receivers: @escaping ReceiverCount) {
+        instructions = ReplicationLimits.scriptInstructionsPerTurn
+        context.countReceivers = receivers
+    }
+
+    func endSlice() { context.countReceivers = nil }
+
+    /// The reply to a command if there were no keys but those that `preparations` make.
+    func reply(to command: Command, after preparations: [[Word]] = []) -> Reply {
+        let replies = replies(to: preparations + [command.words], like: command)
+        return replies.first(where: \.isError) ?? replies[preparations.count]
+    }
+
+    /// Executes commands one after the other, with the database and protocol of `command`.
+    func replies(to commands: [[Word]], like command: Command) -> [Reply] {
+        context.keyspace.beginTrial()
+        defer {
+            context.keyspace.endTrial()
+            context.keyspace.reclaim(budget: .max)
+        }
+        return commands.map { words in
+            beginReply(to: command, limit: StepAnswer.bytesMax)
+            let packed = PackedRequest(words)
+            LoggedTransaction.runOne(packed.request, &context)
+            return takeReply() ?? .error(StepAnswer.tooLongError)
+        }
+    }
+
+    func beginReply(to command: Command, limit: Int) {
+        (context.database, context.lookedAt) = (command.database, 0)
+        context.reply.version = command.version
+        context.reply.limitAnswer(to: limit)
+    }
+
+    /// Nil if it is longer than the limit.
+    func takeReply() -> Reply? {
+        let bytes = context.reply.bytes.take()
+        return context.reply.isCut ? nil : bytes.copyBytes()
+    }
+
+    func lendRunner(slots: SlotRange, seed: UInt64) -> ScriptRunner? {
+        guard lentRunners < Self.runnersMax else { return nil }
+        lentRunners += 1
+        let runner = spareRunners.popLast() ?? ScriptRunner()
+        (runner.slots, runner.seeds) = (slots, SeededGenerator(seed: seed))
+        return runner
+    }
+
+    func takeBack(_ runner: ScriptRunner) {
+        runner.reset()
+        lentRunners -= 1
+        spareRunners.append(runner)
+    }
+}

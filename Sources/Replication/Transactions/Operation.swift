@@ -1,0 +1,87 @@
+public import Bytes
+internal import Commands
+public import RESP
+internal import Store
+
+/// One command in a `TransactionStep`: `u8 use | u8 database | u8 version of RESP | arguments`.
+///
+/// Keys outside the group's slots are *guests*: copies that the coordinator restores for a command like SINTERSTORE, and
+/// deletes right behind it. They are not locked, and cause no events.
+public struct Operation {
+    /// What happens besides the locking of the command's keys.
+    public enum Use: UInt8, Sendable {
+        /// Nothing. A WATCH with its mark is a condition of the step.
+        case lock
+        /// The command is answered, and never takes effect. Commands that run scripts are answered with their code.
+        case ask
+        /// The command is answered, and takes effect with the commit.
+        case write
+        /// The same without an answer, which saves trying the command out.
+        case writeBlindly
+        /// A DUMP that is answered with an error if the key is large, is a stream, or can expire.
+        case copy
+
+        public var isAnswered: Bool { self == .ask || self == .write || self == .copy }
+        public var isKept: Bool { self == .write || self == .writeBlindly }
+    }
+
+    public var use: Use
+    public var database: Int
+    public var version: RESPVersion
+
+    public init(_ use: Use, database: Int, version: RESPVersion) {
+        (self.use, self.database, self.version) = (use, database, version)
+    }
+
+    /// Appends everything in front of the arguments.
+    public func encode(into bytes: inout ByteBuffer) {
+        bytes.append(use.rawValue)
+        bytes.append(UInt8(database))
+        bytes.append(version.rawValue)
+    }
+
+    private static let headBytes = 3
+
+    /// Calls `body` with each operation of a checked list, and with the place of its bytes.
+    static func forEach(
+        in list: Span<UInt8>, _ body: (Operation, Request, CommandSpec, Range<Int>) -> Void
+    ) {
+        let isSound = visit(list, body)
+        invariant(isSound, "checked operations cannot be read")
+    }
+
+    /// The cluster version since which every replica can execute the list; nil if it is not sound.
+    static func version(of list: Span<UInt8>, mayWrite: Bool) -> UInt32? {
+        var (version, isAllowed) = (TransactionStep.version, true)
+        let isSound = visit(list) { operation, command, spec, _ in
+            if operation.use == .copy, !command.matches(0, "dump") { isAllowed = false }
+            version = max(version, spec.since)
+            if operation.use.isKept, !mayWrite || spec.script != nil { isAllowed = false }
+        }
+        return isSound && isAllowed ? version : nil
+    }
+
+    private static func visit(
+        _ list: Span<UInt8>, _ body: (Operation, Request, CommandSpec, Range<Int>) -> Void
+    ) -> Bool {
+        var decoder = ArgumentDecoder()
+        var start = 0
+        while start < list.count {
+            guard start + headBytes < list.count, let use = Use(rawValue: list[start]),
+                list[start + 1] < Keyspace.databaseCount,
+                let version = RESPVersion(rawValue: list[start + 2])
+            else { return false }
+            let arguments = list.extracting(start + headBytes..<list.count)
+            guard let length = try? decoder.decode(arguments) else { return false }
+            let request = decoder.request(over: arguments)
+            guard case .found(let spec) = CommandTable.resolve(request), case .some = spec.handler
+            else { return false }
+            let end = start + headBytes + length
+            body(
+                Operation(use, database: Int(list[start + 1]), version: version), request, spec,
+                start..<end)
+            start = end
+        }
+        return true
+    }
+}

@@ -1,0 +1,256 @@
+internal import Bytes
+internal import Cluster
+internal import Commands
+internal import RESP
+internal import Raft
+internal import Store
+
+// Applies the steps of transactions over several groups.
+extension ReplicatedState {
+    private typealias Circumstances = TransactionTable.Circumstances
+
+    /// Applies a checked step, and appends the answer to `context.reply`.
+    mutating func applyStep(_ bytes: Span<UInt8>) {
+        let (step, rest) = TransactionStep.decoding(bytes)
+        switch step.action {
+        case .stage: stage(step, bytes.extracting(rest))
+        case .decide: decide(step, reply: bytes.extracting(rest))
+        case .commit, .abort:
+            guard let part = transactions.remove(step.id) else { return answer(.gone) }
+            if step.action == .commit { commit(part) }
+            answer(.done)
+        case .resolve:
+            if transactions.decisions[step.id] != nil { return answer(.done) }
+            // Its first step may still be on its way.
+            if transactions.remove(step.id) == nil { transactions.fence(step.id) }
+            answer(.gone)
+        case .forget:
+            transactions.decisions[step.id] = nil
+            answer(.done)
+        }
+    }
+
+    private mutating func answer(_ verdict: StepVerdict) {
+        context.reply.integer(Int64(verdict.rawValue))
+    }
+
+    // MARK: Staging
+
+    private mutating func stage(_ step: TransactionStep, _ operations: Span<UInt8>) {
+        let footprint = footprint(of: step, operations)
+        let bytes = operations.count + 32 * footprint.keys.count
+        guard
+            bytes + (transactions.parts[step.id]?.byteCount ?? 0) <= ReplicationLimits
+                .stagedBytesMax / 2
+        else {
+            return context.reply.error("ERR The command is too large for keys of several groups")
+        }
+        if let refusal = refusal(of: step, footprint, bytes: bytes) { return answer(refusal) }
+        let now = context.keyspace.logTime
+        var part =
+            transactions.remove(step.id)
+            ?? TransactionTable.Part(
+                home: step.home, isShared: step.options.contains(.shares),
+                since: LogTime(time: now, ahead: context.keyspace.ahead),
+                limits: context.keyspace.limits)
+        for key in footprint.keys where part.keys[key] == nil {
+            part.keys[key] = part.allSince ?? now
+        }
+        if footprint.isAll, part.allSince == nil { part.allSince = now }
+        extend(&part, by: operations)
+        transactions.add(part, as: step.id)
+    }
+
+    private func refusal(of step: TransactionStep, _ footprint: Footprint, bytes: Int)
+        -> StepVerdict?
+    {
+        guard hasSlots(upTo: step.slotsEnd),
+            transactions.byteCount + bytes <= ReplicationLimits.stagedBytesMax
+        else { return .unavailable }
+        if step.options.contains(.first) {
+            if transactions.isClosed { return .unavailable }
+            guard transactions.mayBegin(step.id), transactions.decisions[step.id] == nil else {
+                return .gone
+            }
+            // One that waits is here because its turn has come.
+            if !step.options.contains(.waits), lockQueue.claims(footprint) { return .locked }
+        } else if transactions.parts[step.id]?.isShared != step.options.contains(.shares) {
+            return .gone
+        }
+        return transactions.blocks(footprint, for: step.id) ? .locked : nil
+    }
+
+    /// Answers operations whose keys the part has locked, and adds their writes to it.
+    private mutating func extend(_ part: inout TransactionTable.Part, by operations: Span<UInt8>) {
+        var all: [Circumstances] = []
+        var kept: [(place: Range<Int>, circumstances: Circumstances)] = []
+        var (answers, isWatching) = (0, false)
+        Operation.forEach(in: operations) { operation, command, spec, place in
+            let circumstances = Circumstances(
+                time: time(for: command, spec, in: &part), seed: context.random.next())
+            all.append(circumstances)
+            if operation.use.isKept { kept.append((place, circumstances)) }
+            if operation.use.isAnswered { answers += 1 }
+            if case .everyGroup(.watch) = spec.scope { isWatching = true }
+        }
+        guard !isWatching || context.areWatchedUnchanged else { return answer(.changed) }
+        context.reply.array(answers)
+        if answers > 0 { tryOut(operations, all, behind: part) }
+        for (place, circumstances) in kept {
+            part.writes += operations.extracting(place).copied
+            part.circumstances.append(circumstances)
+        }
+    }
+
+    /// The log time that a command sees: when the last of its keys was locked. As in Redis, a key does not expire in the
+    /// middle of a transaction. But one that others have seen expired does not come back either.
+    private func time(
+        for command: Request, _ spec: CommandSpec, in part: inout TransactionTable.Part
+    ) -> Int64 {
+        var time = part.allSince ?? part.since.time
+        guard time < context.keyspace.logTime else { return time }
+        var footprint = Footprint()
+        footprint.add(command, spec, sessionKey, in: slots)
+        for key in footprint.keys { time = max(time, part.keys[key] ?? time) }
+        for key in footprint.keys { part.keys[key] = time }
+        return time
+    }
+
+    /// Executes the part's writes and then the operations, appends the replies to these, and takes all changes back.
+    private mutating func tryOut(
+        _ operations: Span<UInt8>, _ circumstances: [Circumstances],
+        behind part: TransactionTable.Part
+    ) {
+        let events = context.events.take()
+        context.keyspace.beginTrial()
+        // The bound on work must stop the same writes at the commit, where the reads are missing.
+        var effort = (writes: executeWrites(of: part), reads: 0)
+        var next = 0
+        Operation.forEach(in: operations) { operation, command, spec, _ in
+            defer { next += 1 }
+            guard operation.use != .lock else { return }
+            if let script = spec.script { return answerCode(script, command) }
+            if operation.use == .copy, !mayCopy(command[1], in: operation.database) {
+                return context.reply.error("NOCOPY")
+            }
+            context.lookedAt = operation.use.isKept ? effort.writes : effort.reads
+            execute(
+                operation, command, spec, circumstances[next], of: part,
+                answers: operation.use.isAnswered)
+            if operation.use.isKept {
+                effort.writes = context.lookedAt
+            } else {
+                effort.reads = context.lookedAt
+            }
+        }
+        context.keyspace.endTrial()
+        context.events = events
+    }
+
+    private mutating func mayCopy(_ key: Span<UInt8>, in database: Int) -> Bool {
+        guard let handle = context.keyspace.locate(key, in: database) else { return true }
+        // First the elements, because the whole effort takes long to find for many of them.
+        let elements: Int =
+            switch context.keyspace.kind(of: handle) {
+            case .string: 0
+            case .list: context.keyspace.list(handle).count
+            case .hash: context.keyspace.hash(handle).count
+            case .set: context.keyspace.set(handle).count
+            case .sortedSet: context.keyspace.sortedSet(handle).count
+            case .stream: .max
+            }
+        return !context.keyspace.isMortal(handle) && elements <= ReplicationLimits.copiedEffortMax
+            && context.keyspace.copyingEffort(handle) <= ReplicationLimits.copiedEffortMax
+    }
+
+    /// Gives the coordinator what it needs to run a script: a function's flags and library, or the text for a digest.
+    private mutating func answerCode(_ script: ScriptCommand, _ command: Request) {
+        var code: [UInt8]?
+        switch script {
+        case .evaluate:
+            if !context.scripts.contains(SHA1(of: command[1])) {
+                context.scripts.add(command[1].copied, isLoaded: false)
+            }
+        case .evaluateKnown:
+            if let digest = SHA1(hex: command[1]) { code = context.scripts.body(of: digest) }
+        case .call:
+            guard let (position, function) = context.scripts.function(command[1]) else { break }
+            code = [function.flags.rawValue] + context.scripts.libraries[position].code
+        case .loadScript, .loadLibrary, .restoreLibraries: break
+        }
+        if let code { context.reply.bulk(code.span) } else { context.reply.null() }
+    }
+
+    /// Returns the number of elements that they have looked at.
+    private mutating func executeWrites(of part: TransactionTable.Part) -> Int {
+        context.lookedAt = 0
+        var next = 0
+        let writes = part.writes
+        Operation.forEach(in: writes.span) { operation, command, spec, _ in
+            execute(operation, command, spec, part.circumstances[next], of: part, answers: false)
+            if !present.isEmpty, !context.keyspace.isInTrial { noteWrites(of: command, .command) }
+            next += 1
+        }
+        return context.lookedAt
+    }
+
+    private mutating func execute(
+        _ operation: Operation, _ command: Request, _ spec: CommandSpec,
+        _ circumstances: Circumstances,
+        of part: TransactionTable.Part, answers: Bool
+    ) {
+        let (time, ahead, limits) = (
+            context.keyspace.logTime, context.keyspace.ahead, context.keyspace.limits
+        )
+        context.keyspace.pretend(
+            time: circumstances.time, ahead: part.since.ahead, limits: part.limits)
+        defer { context.keyspace.pretend(time: time, ahead: ahead, limits: limits) }
+        if !answers {
+            swap(&effectReplies, &context.reply)
+            context.reply.bytes.removeAll(keepingCapacityUpTo: ReplicationLimits.idleBufferBytes)
+            context.reply.limitAnswer(to: ReplicationLimits.idleBufferBytes)
+        }
+        defer { if !answers { swap(&effectReplies, &context.reply) } }
+        // Nobody would hear that the bound on work has stopped a blind write. They all do little.
+        let effort = context.lookedAt
+        if operation.use == .writeBlindly { context.lookedAt = 0 }
+        defer { if operation.use == .writeBlindly { context.lookedAt = effort } }
+        context.argumentOwner = nil
+        context.database = operation.database
+        context.reply.version = operation.version
+        context.random = SeededGenerator(seed: circumstances.seed)
+        let outcome = spec.run(&context, command)
+        invariant(outcome == .done, "a command of a transaction did not finish")
+    }
+
+    // MARK: Committing
+
+    /// - Parameter reply: the client's, under SKEIN.ONCE; empty if it is too long to keep.
+    private mutating func decide(_ step: TransactionStep, reply: Span<UInt8>) {
+        guard let part = transactions.remove(step.id) else { return answer(.gone) }
+        if let once = step.once {
+            let start = context.reply.bytes.count
+            context.reply.array(1)
+            guard let session = admit(once.session.span, once.sequence, digest: once.digest) else {
+                return
+            }
+            context.reply.bytes.truncate(to: start)
+            sessions.record(
+                session, once.sequence, digest: once.digest,
+                reply: reply.isEmpty ? nil : reply.copied)
+        }
+        commit(part)
+        if !step.others.isEmpty {
+            transactions.decisions[step.id] = TransactionTable.Decision(
+                others: step.others, time: context.keyspace.logTime)
+        }
+        answer(.done)
+    }
+
+    private mutating func commit(_ part: TransactionTable.Part) {
+        let earlier = context.events?.list.count ?? 0
+        _ = executeWrites(of: part)
+        guard let events = context.events, let slots else { return }
+        events.remove(from: earlier) { !slots.contains(HashSlot.of(key: $0.span)) }
+    }
+}

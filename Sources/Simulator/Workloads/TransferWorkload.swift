@@ -1,0 +1,95 @@
+public import Bytes
+
+/// Transfers of 1 between two accounts, which are in different groups if there are several.
+///
+/// Whoever reads both must find the sum 0. And either account tells the number of transfers, so together they must be
+/// as linearizable as one counter.
+public final class TransferWorkload: Workload {
+    public let name = "transfers"
+
+    private var journal = Journal<CounterModel>()
+    private var objects: RotatingObjects
+    private var broken: [Violation] = []
+    private let usesMulti: Bool
+
+    /// - Parameter usesMulti: false if another workload uses WATCH, which each EXEC of its connection would end.
+    public init(pairs: Int, usesMulti: Bool) {
+        objects = RotatingObjects(active: pairs, usesMax: 60)
+        self.usesMulti = usesMulti
+    }
+
+    private func accounts(_ object: Int) -> [String] { ["payer:\(object)", "payee:\(object)"] }
+
+    private static let transfer =
+        "return {redis.call('DECR', ARGV[1]), redis.call('INCR', ARGV[2])}"
+    private static let audit = "return {redis.call('GET', ARGV[2]), redis.call('GET', ARGV[1])}"
+
+    public func step(session: Int, now: Moment, random: inout SeededGenerator) -> Call {
+        let object = objects.pick(&random)
+        let both = accounts(object)
+        // Always the same one for a connection: its pipelined commands to different groups have no order.
+        let one = both[session % 2]
+        let choice = random.below(8)
+        let token = journal.began(
+            choice < 4 ? .increment : .get, on: object, session: session, now: now)
+        if choice < 2, usesMulti {
+            let queued = [
+                ClientCommand("MULTI"), ClientCommand("DECR", both[0]),
+                ClientCommand("INCR", both[1]),
+            ]
+            return Call(ClientCommand("EXEC"), token: token, behind: queued)
+        }
+        let words =
+            switch choice {
+            case 0, 2: ["EVAL", Self.transfer, "2"] + both + both
+            case 1, 3: ["EVAL", Self.transfer, "1", one] + both
+            case 4: ["EVAL_RO", Self.audit, "1", one] + both
+            case 5: ["MGET"] + both
+            default: ["GET", one]
+            }
+        return Call(ClientCommand(words), token: token)
+    }
+
+    public func finish(_ token: Int, _ outcome: Outcome, now: Moment) {
+        switch outcome {
+        case .rejected: journal.rejected(token)
+        case .unknown: break
+        // Memory or a disk is full.
+        case .reply(.error(let text)) where text.hasPrefix("EXECABORT"): journal.rejected(token)
+        case .reply(let reply):
+            guard let count = Self.transfers(in: reply) else {
+                return broken.append(
+                    Violation(
+                        name, "\(accounts(journal.items[token].object)) hold \(reply.summary)"))
+            }
+            journal.answered(token, count, now: now)
+        }
+    }
+
+    /// Nil if the reply is no balance, or two that do not add up.
+    private static func transfers(in reply: Reply) -> Int64? {
+        func balance(_ reply: Reply) -> Int64? { reply == .null ? 0 : reply.number }
+        guard case .array(let items) = reply else { return balance(reply).map(abs) }
+        let balances = items.compactMap(balance)
+        return balances.count == 2 && balances[0] == -balances[1] ? abs(balances[0]) : nil
+    }
+
+    public func beginAnew() { objects.beginAnew() }
+
+    public func finalRead(_ number: Int, session: Int, now: Moment) -> Call? {
+        let object = objects.firstCounted + number
+        guard object < objects.count else { return nil }
+        let token = journal.began(.get, on: object, session: session, now: now)
+        return Call(ClientCommand(["MGET"] + accounts(object)), token: token)
+    }
+
+    public func check() -> WorkloadVerdict {
+        var verdict = journal.verdict()
+        verdict.violations = broken
+        for (object, history) in journal.histories() where object >= objects.firstCounted {
+            journal.judge(
+                Preparation.counter(history), of: "\(accounts(object))", in: name, &verdict)
+        }
+        return verdict
+    }
+}

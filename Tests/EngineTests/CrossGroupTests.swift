@@ -1,0 +1,131 @@
+import Bytes
+import Configuration
+import Testing
+
+@testable import Engine
+
+/// Commands whose keys are in several groups. Of four groups, `a`, `b`, `c` and `d` are each in another one. The scenarios
+/// `cross-*` of the simulator play conflicts and faults.
+@Suite struct CrossGroupTests {
+    private static func node(groups: Int) throws -> SingleNode {
+        var configuration = Configuration()
+        configuration.initialGroups = groups
+        configuration.requestTimeout = .seconds(60)
+        return try SingleNode(configuration)
+    }
+
+    private static let commands = """
+        MSET a 1 b 2 c 3; MSET a 1 b; MSETNX d 1 a 2; MGET c d a c; EXISTS a b a d; INCR a; APPEND a x; GET a; INCR a; LCS a b;\
+        BITOP OR d a b; EXPIRE a 5000; RENAME a b; PERSIST b; RENAME a b; RENAMENX b c; COPY b a DB 1; DBSIZE; DEL a b c d;\
+        RPUSH a 1 2 3; LMOVE a b RIGHT LEFT; RPOPLPUSH c a; LMOVE a b UP DOWN; LMPOP 2 c a LEFT; BLPOP c b a 1; SORT a STORE d;\
+        LRANGE d 0 -1; SADD b 1 2; LMOVE a b LEFT LEFT; SMOVE b a 1; SMOVE b c 1; SUNION b c; SUNIONSTORE a b c; SCARD a;\
+        ZUNIONSTORE d 2 a b; ZRANGE d 0 -1 WITHSCORES; GEOADD g 0 0 m; GEORADIUS g 0 0 1 km STORE store ASC;\
+        ZCARD store; GEORADIUS g 0 0 1 km STORE store DESC; ZCARD store; FLUSHDB; EXISTS a d; XADD a 1-1 f v; XADD b 2-1 g w;\
+        XREAD STREAMS a c b 0 0 0; XGROUP CREATE a g 0; XREADGROUP GROUP g me STREAMS a b > >; XGROUP CREATE b g 0;\
+        XREADGROUP GROUP g me STREAMS a b > >; MSET c 5 d 6; INCR c; INCR c; KEYS c*
+        """.split(separator: ";").map { $0.split(separator: " ").map(String.init) }
+
+    enum Form: CaseIterable { case alone, transaction, script, function }
+
+    private static func input(_ form: Form) -> String {
+        let lines = commands.map { $0.joined(separator: " ") + "\r\n" }.joined()
+        let calls = commands.map { "redis.pcall('\($0.joined(separator: "','"))')" }.joined(
+            separator: ",")
+        let body = "redis.call('PUBLISH', 'news', 'once') return {\(calls)}"
+        switch form {
+        case .alone: return lines
+        case .transaction: return "MULTI\r\nSELECT 2\r\n\(lines)PING\r\nEXEC\r\n"
+        case .script: return command("EVAL", body, "0")
+        case .function:
+            return command(
+                "FUNCTION", "LOAD",
+                "#!lua name=l\nredis.register_function('f', function() \(body) end)")
+                + "FCALL f 2 a b\r\n"
+        }
+    }
+
+    @Test(arguments: Form.allCases) func `replies and events are those of one group`(form: Form)
+        throws
+    {
+        let results = try [1, 4].map { groups in
+            let node = try Self.node(groups: groups)
+            let (client, listener) = (try node.open(), try node.open())
+            _ = node.ask("CONFIG SET notify-keyspace-events KA\r\nPSUBSCRIBE *\r\n", listener)
+            var replies = node.ask(Self.input(form) + "MGET c d\r\nDBSIZE\r\nECHO end\r\n", client)
+            for _ in 0..<1000 where !replies.hasSuffix("end\r\n") {
+                replies += node.ask("", client)
+            }
+            return (
+                replies: replies, events: node.output(listener).split(separator: "*4\r\n").sorted()
+            )
+        }
+        #expect(results[0].replies.hasSuffix("$1\r\n7\r\n$1\r\n6\r\n:4\r\n$3\r\nend\r\n"))
+        #expect(results[0].replies == results[1].replies)
+        #expect(results[0].events == results[1].events)
+    }
+
+    @Test func `values may be longer than an entry, and than a kept answer`() throws {
+        let cluster = try EngineCluster.formed(groups: 4)
+        let value = String(repeating: "v", count: 100_000)
+        let commands = command("MSET", "a", value, "b", "1") + "RENAME a c\r\nMGET a c\r\n"
+        #expect(
+            cluster.expect(
+                "+OK\r\n+OK\r\n*2\r\n$-1\r\n$100000\r\n\(value)\r\n", to: commands,
+                try cluster.open(0)) == nil)
+    }
+
+    @Test func `a script longer than an entry is loaded into every group`() throws {
+        let node = try Self.node(groups: 4)
+        let client = try node.open()
+        let script = "return #KEYS --" + String(repeating: "x", count: 100_000)
+        let digest = node.ask(command("SCRIPT", "LOAD", script), client).dropFirst(4).dropLast()
+        #expect(
+            node.ask("EVALSHA \(digest) 1 c\r\nEVALSHA \(digest) 2 a b\r\n", client)
+                == ":1\r\n:2\r\n")
+    }
+
+    @Test func `without memory nothing is added to any group, and keys can be removed`() throws {
+        let node = try Self.node(groups: 4)
+        let client = try node.open()
+        #expect(node.ask("MSET a 1 b 2\r\nCONFIG SET maxmemory 1\r\n", client) == "+OK\r\n+OK\r\n")
+        #expect(node.ask("MSET c 1 d 2\r\n", client).hasPrefix("-OOM "))
+        #expect(node.ask("MULTI\r\nDEL a\r\nSET c 1\r\nEXEC\r\n", client).contains("-EXECABORT "))
+        #expect(node.ask("DEL a b c d\r\n", client) == ":2\r\n")
+    }
+
+    @Test func `an endless script is given up, and leaves neither writes nor locks`() throws {
+        let cluster = try EngineCluster.formed(groups: 4) { $0.requestTimeout = .milliseconds(300) }
+        let script = command(
+            "EVAL", "redis.call('SETEX', 'a', 100, 1) while true do end", "2", "a", "b")
+        #expect(
+            cluster.expect(
+                "-\(Engine.downError)\r\n:1\r\n", to: script + "INCR a\r\n", try cluster.open(0))
+                == nil)
+    }
+
+    @Test func `CLIENT UNBLOCK ends a wait, and the client takes nothing afterwards`() throws {
+        let node = try Self.node(groups: 4)
+        let (waiter, other) = (try node.open(), try node.open())
+        #expect(node.ask("CLIENT ID\r\nBLPOP a b 0\r\n", waiter) == ":1\r\n")
+        #expect(node.ask("CLIENT UNBLOCK 1 ERROR\r\nRPUSH b x\r\n", other) == ":1\r\n:1\r\n")
+        #expect(node.output(waiter).hasPrefix("-UNBLOCKED "))
+        #expect(node.ask("LLEN b\r\n", other) == ":1\r\n")
+    }
+
+    @Test func `clients in cluster mode need cross-slot, also for their scripts`() throws {
+        let node = try Self.node(groups: 4)
+        let client = try node.open(isInClusterMode: true)
+        let script = command("EVAL", "return redis.call('INCR', 'b')", "1", "a")
+        #expect(node.ask("MSET a 1 b 2\r\n", client).hasPrefix("-CROSSSLOT "))
+        #expect(node.ask(script, client).contains("non local key"))
+        #expect(
+            node.ask("CONFIG SET cross-slot yes\r\nMSET a 1 b 2\r\n", client) == "+OK\r\n+OK\r\n")
+        #expect(node.ask(script, client) == ":3\r\n")
+    }
+
+    @Test func `they are refused until all nodes know them`() throws {
+        let cluster = try EngineCluster(nodes: 3, groups: 4, versions: [1...6, 1...6, 1...5])
+        #expect(cluster.run(until: { cluster.isServing(groups: 4) }))
+        #expect(cluster.ask("MSET a 1 b 2\r\n", try cluster.open(0)).hasPrefix("-CROSSSLOT "))
+    }
+}
