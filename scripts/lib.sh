@@ -63,6 +63,13 @@ need_schemathesis() {
         { python3 -m venv --clear "$place" && "$place/bin/pip" install -q schemathesis==4.32.5; }
 }
 
+# install_redis_py: installs the version that docs/clients.md names, from PyPI.
+install_redis_py() {
+    version=$(sed -n 's/^Tested with redis-py \([0-9.]*[0-9]\).*/\1/p' "$root/docs/clients.md")
+    python3 -c 'import ensurepip' 2>/dev/null || need no-such-command python3-venv
+    python3 -m venv "$root/.build/clients" && "$root/.build/clients/bin/pip" install --quiet "redis==$version"
+}
+
 # tell_commit: writes the checked-out commit, with -dirty if files differ, to where the build finds it.
 tell_commit() {
     SKEIN_COMMIT=${SKEIN_COMMIT:-$(git -C "$root" describe --always --dirty --abbrev=12 --exclude '*' 2>/dev/null || true)}
