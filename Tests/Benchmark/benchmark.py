@@ -18,6 +18,8 @@ TESTS = ("set", "get", "incr", "lpush", "hset")
 # same one.
 RELEASE = b"if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('del', KEYS[1]) else return 0 end"
 SCRIPTS = {"evalsha": "key:__rand_int__", "evalsha-hot": "key:hot"}
+# MSET of ten random keys: anywhere, or with one hash tag and so in one group.
+PREFIXES = {"mset-spread": "", "mset-tagged": "{tag}"}
 VALUE = "x" * 64  # what redis-benchmark writes with -d 64
 TICK = os.sysconf("SC_CLK_TCK")
 
@@ -29,7 +31,7 @@ def arguments():
     parser.add_argument("--requests", type=int, default=50000, metavar="N",
                         help="per run at -P 1, four times as many at -P 16 (50000)")
     parser.add_argument("--tests", default=",".join(TESTS),
-                        help="of redis-benchmark (%s), or %s" % (",".join(TESTS), " and ".join(SCRIPTS)))
+                        help="of redis-benchmark (%s), or %s" % (",".join(TESTS), ", ".join([*SCRIPTS, *PREFIXES])))
     parser.add_argument("--pipelines", default="1,16", help="values for -P (1,16)")
     parser.add_argument("--clients", default="50", help="value for -c (50)")
     parser.add_argument("--nodes", type=int, default=3, help="Skein nodes (3)")
@@ -79,6 +81,8 @@ class Contender:
             digest = connection.call([b"SCRIPT", b"LOAD", RELEASE])[1:].decode()
             connection.close()
             command = ["evalsha", digest, "1", SCRIPTS[test], VALUE]
+        if test in PREFIXES:
+            command = ["mset"] + [PREFIXES[test] + "key:__rand_int__", VALUE] * 10
         before = self.cpu_seconds()
         done = self.run(command, pipeline, clients, requests)
         used = self.cpu_seconds() - before

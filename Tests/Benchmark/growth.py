@@ -1,5 +1,6 @@
 """A cluster that grows and shrinks under load: two nodes join three, one of the old ones is drained and removed, another
 is killed for good and replaced. Clients of a node that stays count up, one command at a time, and check every count.
+A RedisCluster client writes and reads back through all nodes.
 Prints what they noticed in each phase, and how groups, leaders and data are spread."""
 
 import argparse
@@ -12,6 +13,8 @@ import subprocess
 import sys
 import threading
 import time
+
+import redis
 
 from failover import wait
 from loading import call, encode, info, load
@@ -57,16 +60,34 @@ class Counter(threading.Thread):
         connection.close()
 
 
+class ClusterClient(Counter):
+    """Uses SET, since RedisCluster repeats a command whose node has died. Its times do not count."""
+
+    def run(self):
+        cluster, written = redis.RedisCluster("127.0.0.1", self.port), {}
+        while not self.stopping:
+            key = "routed:%d" % random.randrange(200)
+            try:
+                if int(cluster.get(key) or 0) != written.get(key, 0):
+                    self.errors.append("%s has lost a write" % key)
+                cluster.set(key, written.get(key, 0) + 1)
+                written[key] = written.get(key, 0) + 1
+            except (redis.RedisError, redis.exceptions.RedisClusterException) as error:
+                self.errors.append("RedisCluster: %r" % error)
+            time.sleep(0.01)
+        print("RedisCluster: %d writes" % sum(written.values()))
+
+
 class Node:
     """A node that joins the cluster by one line."""
 
     def __init__(self, number, parent, through):
-        self.port = servers.free_base_port(1)
+        self.port = servers.free_base_port(2)
         self.dir = os.path.join(parent, "joined%d" % number)
         os.makedirs(self.dir)
         with open(self.dir + ".conf", "w") as file:
-            file.write('node-name n%d\nport %d\ncluster-port %d\ndir "%s"\n' %
-                       (number, self.port, self.port + 10000, self.dir))
+            file.write('node-name n%d\nport %d\nredirect-port %d\ncluster-port %d\ndir "%s"\n' %
+                       (number, self.port, self.port + 1, self.port + 10000, self.dir))
         binary = os.environ.get("SKEIN_SERVER") or os.path.join(servers.ROOT, ".build/release/skein-server")
         with open(self.dir + ".log", "w") as log:
             self.process = subprocess.Popen([binary, self.dir + ".conf", "--join", "127.0.0.1:%d" % through],
@@ -110,10 +131,11 @@ def spread(values):
 class Play:
     def __init__(self, options):
         self.options = options
+        redirect = servers.free_base_port(8) + 5
         self.skein = servers.Skein(3, "--initial-groups", str(options.groups), "--node-replace-after", "5",
-                                   parent=options.dir)
+                                   "--redirect-port", str(redirect), parent=options.dir)
         self.base, self.joined = self.skein.base, []
-        self.counters = [Counter(self.base, number) for number in range(options.clients)]
+        self.counters = [Counter(self.base, number) for number in range(options.clients)] + [ClusterClient(redirect, 0)]
 
     def ports(self):
         return {int(node["number"]): int(node["port"]) for node in table(self.base, "SKEIN.NODES")
