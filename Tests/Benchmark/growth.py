@@ -17,7 +17,7 @@ import time
 import redis
 
 from failover import wait
-from loading import call, encode, info, load
+from loading import call, encode, info, load, table
 from resp import Connection
 import servers
 
@@ -90,14 +90,9 @@ class Node:
                        (number, self.port, self.port + 1, self.port + 10000, self.dir))
         binary = os.environ.get("SKEIN_SERVER") or os.path.join(servers.ROOT, ".build/release/skein-server")
         with open(self.dir + ".log", "w") as log:
-            self.process = subprocess.Popen([binary, self.dir + ".conf", "--join", "127.0.0.1:%d" % through],
+            self.process = subprocess.Popen([binary, self.dir + ".conf", "--node-replace-after", "5",
+                                             "--join", "127.0.0.1:%d" % through],
                                             stdout=log, stderr=log)
-
-
-def table(port, command):
-    """The maps of a reply such as that to SKEIN.NODES."""
-    _, lines = call(port, command)
-    return [{name[1:].decode(): value[1:].decode() for name, value in zip(line[1][::2], line[1][1::2])} for line in lines]
 
 
 def moves_data(port):

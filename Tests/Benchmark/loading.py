@@ -47,6 +47,12 @@ def info(port, section):
     return dict(line.split(":", 1) for line in text.split("\r\n") if ":" in line)
 
 
+def table(port, command):
+    """The maps of a reply such as that to SKEIN.NODES."""
+    _, lines = call(port, command)
+    return [{name[1:].decode(): value[1:].decode() for name, value in zip(line[1][::2], line[1][1::2])} for line in lines]
+
+
 def save(port):
     """Runs BGSAVE and waits until it has finished."""
     call(port, "BGSAVE")

@@ -12,8 +12,7 @@ import threading
 import time
 
 from failover import Cluster, is_zombie, wait
-from growth import table
-from loading import call, info
+from loading import call, info, table
 from overload import Load, percentile
 import servers
 
