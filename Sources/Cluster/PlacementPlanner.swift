@@ -161,27 +161,19 @@ public struct PlacementPlanner {
     public static func found(
         _ slots: [SlotRange], on members: [ClusterMap.Member], replicationFactor: Int
     ) -> [ClusterMap.Group] {
-        var loads: [UInt16: Int] = [:]
-        return slots.enumerated().map { number, slots in
+        var groups = slots.enumerated().map { ClusterMap.Group(id: UInt32($0 + 1), slots: $1) }
+        var planner = PlacementPlanner(
+            members: members, candidates: members, groups: groups,
+            replicationFactor: replicationFactor, Conditions())
+        for at in groups.indices {
             var nodes: [UInt16] = []
-            while nodes.count < min(replicationFactor, members.count) {
-                let witnesses = members.count { $0.isWitness && nodes.contains($0.id) }
-                let takesWitness = 2 * witnesses + 1 < nodes.count
-                let free = members.filter {
-                    !nodes.contains($0.id) && (takesWitness || !$0.isWitness)
-                }
-                let next = free.min {
-                    rank($0, beside: nodes, of: members, loads)
-                        < rank($1, beside: nodes, of: members, loads)
-                }
-                guard let next else { break }
+            while nodes.count < replicationFactor, let next = planner.newcomer(beside: nodes) {
                 nodes.append(next.id)
-                loads[next.id, default: 0] += 1
+                planner.give(at, to: next.id)
             }
-            return ClusterMap.Group(
-                id: UInt32(number + 1), slots: slots, placement: Placement(founders: nodes.sorted())
-            )
+            groups[at].placement = Placement(founders: nodes.sorted())
         }
+        return groups
     }
 
     // MARK: What each node carries
@@ -218,33 +210,13 @@ public struct PlacementPlanner {
 
     // MARK: Where a replica fits best
 
-    /// Lower is better: first another zone than those of the others, then a node with keys, then one with few groups.
-    private static func rank(
-        _ member: ClusterMap.Member, beside others: [UInt16], of members: [ClusterMap.Member],
-        _ loads: [UInt16: Int]
-    ) -> (Int, Int, Int, UInt16) {
-        (
-            isCrowded(member, beside: others, of: members) ? 1 : 0, member.isWitness ? 1 : 0,
-            loads[member.id] ?? 0, member.id
-        )
-    }
-
     /// Whether one of the others is in the same zone.
-    private static func isCrowded(
-        _ member: ClusterMap.Member, beside others: [UInt16], of members: [ClusterMap.Member]
-    ) -> Bool {
-        guard !member.zone.isEmpty else { return false }
-        return members.contains {
-            $0.id != member.id && others.contains($0.id) && $0.zone == member.zone
-        }
-    }
-
     private func isCrowded(_ node: UInt16, beside others: [UInt16]) -> Bool {
         guard let zone = members[node]?.zone, !zone.isEmpty else { return false }
         return others.contains { $0 != node && members[$0]?.zone == zone }
     }
 
-    /// The same order in a cluster that runs, where groups differ in weight.
+    /// Lower is better: first another zone than those of the others, then a node with keys, then one with little to carry.
     private func rank(_ node: UInt16, beside others: [UInt16]) -> (Int, Int, Int, UInt16) {
         (
             isCrowded(node, beside: others) ? 1 : 0, isWitness(node) ? 1 : 0,

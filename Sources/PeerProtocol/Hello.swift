@@ -72,7 +72,8 @@ public struct Hello: Equatable, Sendable {
     ///
     /// Version 2 has blocking commands, scripts, pub/sub, WATCH and all commands whose `since` is 2.
     /// Since version 3 a group need not be on every node (`Placement`). Since version 4 it can be split (`Splitting.swift`), and
-    /// since version 5 nodes can be drained (`Draining.swift`).
+    /// since version 5 nodes can be drained (`Draining.swift`). Version 6 has commands over several groups, load
+    /// reports and witnesses.
     public static let versions: ClosedRange<UInt32> = 1...6
     /// How precisely this machine's processor computes INCRBYFLOAT, in bits: see `LongDouble`.
     public static let floatBits = UInt8(LongDouble.significandBitCount)

@@ -28,7 +28,9 @@ extension NodeState {
             let (group, next) = (GroupID(transfer.group), NodeID(transfer.target))
             // The others may be unable to do their part.
             guard handedOver < Self.transfersAtOnce, plan.pays(transfer),
-                canTakeOver(next, group, now: now.boot),
+                replicas.contains(group),
+                let follower = replicas[group].core.followers.first(where: { $0.id == next }),
+                canTakeOver(follower, group, now: now.boot),
                 replicas[group].transferLeadership(to: next, moment)
             else { continue }
             plan.count(transfer)
@@ -42,10 +44,9 @@ extension NodeState {
 
     /// Whether a voter lacks almost nothing, and has been well for some time under this leader. That time is also the
     /// cool-down of a leadership.
-    private func canTakeOver(_ node: NodeID, _ group: GroupID, now: Instant) -> Bool {
-        guard replicas.contains(group), let since = replicas[group].core.leadsSince,
-            let at = peers.index(of: node), peers.isCalm(at, since: since, now: now),
-            let follower = replicas[group].core.followers.first(where: { $0.id == node })
+    func canTakeOver(_ follower: FollowerStatus, _ group: GroupID, now: Instant) -> Bool {
+        guard let since = replicas[group].core.leadsSince, let at = peers.index(of: follower.id),
+            peers.isCalm(at, since: since, now: now)
         else { return false }
         return follower.isVoter && follower.state == .replicate
             && follower.match + EngineLimits.transferLagMax >= replicas[group].core.lastIndex

@@ -40,7 +40,7 @@ extension NodeState {
     }
 
     /// Starts the session's next command, once all earlier ones are answered.
-    mutating func spanGroups(
+    mutating func beginCoordinated(
         _ session: inout Session, _ request: Request, _ spec: CommandSpec, now: ClockReading
     ) -> Step {
         guard session.wait == .nothing, session.leaseMark == nil else { return .wait }

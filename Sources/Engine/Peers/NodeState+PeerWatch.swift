@@ -96,12 +96,9 @@ extension NodeState {
     /// among those that have been healthy for long enough and lack almost no entries. nil if this
     /// node should continue to lead.
     private func preferredPeer(for group: GroupID, now: Instant) -> Int? {
-        guard let led = replicas[group].core.leadsSince else { return nil }
         var best: (at: Int, priority: Int)?
         for follower in replicas[group].followersWithKeys {
-            guard follower.isVoter, follower.state == .replicate,
-                follower.match + EngineLimits.transferLagMax >= replicas[group].core.lastIndex,
-                let at = peers.index(of: follower.id), peers.isCalm(at, since: led, now: now)
+            guard canTakeOver(follower, group, now: now), let at = peers.index(of: follower.id)
             else { continue }
             let priority = liveness.priority(of: follower.id)
             if priority > best?.priority ?? configuration.leaderPriority { best = (at, priority) }

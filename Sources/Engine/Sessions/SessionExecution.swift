@@ -246,7 +246,7 @@ extension NodeState {
             return answerInPlace(&session, spec) { $0.error(Self.crossSlot) }
         }
         if let refused = refuseForRoom(&session, carried, isWrite: spec.isWrite) { return refused }
-        guard let group = owner else { return spanGroups(&session, request, spec, now: now) }
+        guard let group = owner else { return beginCoordinated(&session, request, spec, now: now) }
         if let script = busyScript(in: group, now: now) {
             return answerInPlace(&session, spec, isRejection: true) { $0.error(script.busyError) }
         }
