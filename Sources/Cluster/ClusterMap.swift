@@ -90,6 +90,7 @@ public struct ClusterMap: Equatable, Sendable {
 
     /// Each slot's position in `groups`.
     private let groupOfSlot: [UInt16]
+    private let positionOfGroup: [UInt32: Int]
 
     /// The most members that a map can have. A genesis entry with that many, and the longest names,
     /// must fit one record.
@@ -129,6 +130,10 @@ public struct ClusterMap: Equatable, Sendable {
             }
         }
         groupOfSlot = try Self.slotTable(groups)
+        positionOfGroup = Dictionary(zip(groups.map(\.id), groups.indices)) { first, _ in first }
+        guard positionOfGroup.count == groups.count, positionOfGroup[0] == nil else {
+            throw .invalid("id of a group")
+        }
     }
 
     public static func == (left: ClusterMap, right: ClusterMap) -> Bool {
@@ -150,6 +155,9 @@ public struct ClusterMap: Equatable, Sendable {
     public func group(for slot: HashSlot) -> UInt32 {
         groups[Int(groupOfSlot[Int(slot.raw)])].id
     }
+
+    /// The group with `id`; O(1).
+    public func group(_ id: UInt32) -> Group? { positionOfGroup[id].map { groups[$0] } }
 
     /// The member called `name`; the newest one if an older one of that name is leaving.
     public func member(named name: String) -> Member? {
@@ -191,9 +199,7 @@ public struct ClusterMap: Equatable, Sendable {
         var table: [UInt16] = []
         table.reserveCapacity(HashSlot.count)
         for (position, group) in groups.enumerated() {
-            guard group.id > 0, !groups[..<position].contains(where: { $0.id == group.id }) else {
-                throw .invalid("id of a group")
-            }
+
             guard Int(group.slots.first.raw) == table.count else {
                 throw .invalid("slots of a group")
             }

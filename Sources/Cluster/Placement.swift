@@ -50,7 +50,7 @@ extension ClusterMap {
 
     /// Where a group's replicas are; nil if it is unknown, or on every node.
     public func placement(of group: UInt32) -> Placement? {
-        groups.first { $0.id == group }?.placement
+        self.group(group)?.placement
     }
 
     /// Whether the node holds the group, or is to hold it.

@@ -23,7 +23,7 @@ extension ClusterMap {
     /// Why a group cannot be split at a slot; nil if it can.
     public func refusal(ofSplitting id: UInt32, at slot: HashSlot) -> String? {
         guard canSplit else { return "not all nodes have a version that can split groups" }
-        guard let group = groups.first(where: { $0.id == id }) else {
+        guard let group = group(id) else {
             return "there is no group \(id)"
         }
         guard group.slots.first < slot, slot <= group.slots.last else {
@@ -45,7 +45,7 @@ extension ClusterMap {
 
     /// Where to split a group in two halves; nil if it is too small.
     public func middle(of id: UInt32) -> HashSlot? {
-        guard let slots = groups.first(where: { $0.id == id })?.slots else { return nil }
+        guard let slots = group(id)?.slots else { return nil }
         let middle = (Int(slots.first.raw) + Int(slots.last.raw) + 1) / 2
         let block = HashSlot.perBlock
         let next = (middle + block / 2) / block * block

@@ -15,6 +15,17 @@ extension Engine {
     /// The cluster's version, as far as this node knows; nil without a cluster.
     public var clusterVersion: UInt32? { node.map?.clusterVersion }
 
+    /// How often the nodes, and anything else, have changed in this node's map.
+    public var mapEpochs: (nodes: UInt64, rest: UInt64) {
+        (node.map?.epoch ?? 0, node.map?.revision ?? 0)
+    }
+
+    /// Whether this node has any replica.
+    public var hasReplicas: Bool { !node.replicas.ids.isEmpty }
+
+    /// The groups with keys whose replicas here do not sleep.
+    public var awakeGroups: Int { node.replicas.awake.data.count }
+
     /// Whether this node knows the cluster, and has exactly the replicas that the map gives to it.
     public var hasItsGroups: Bool {
         guard let map = node.map, node.replicas.contains(.system) else { return false }
@@ -34,12 +45,14 @@ extension Engine {
 
     /// Whether all replicas are where they belong, as far as this node knows.
     public var isPlacementSettled: Bool {
-        guard let map = node.map, hasItsGroups else { return false }
+        guard let map = node.map, hasItsGroups,
+            map.groups.allSatisfy({ $0.placement?.isMoving != true })
+        else { return false }
         // Moves for bytes or load may have to wait for a minute.
         var conditions = node.conditions
         conditions.resting = Set(map.groups.map(\.id))
         return PlacementPlanner.next(map, conditions) == nil
-            && map.groups.allSatisfy { $0.placement?.isMoving != true }
+
             && node.replicas.ids.data.allSatisfy {
                 let voters = map.placement(of: $0.raw)?.voters ?? map.staying.map(\.id)
                 return node.replicas[$0].core.members.voters.map(\.raw) == voters
@@ -82,6 +95,8 @@ extension Engine {
         public var isChanging: Bool
         /// It leads and has committed an entry of its term.
         public var hasCommittedInTerm: Bool
+        /// The slots whose keys its state has; nil in the system group, and before anything is applied.
+        public var slots: ClosedRange<UInt16>?
     }
 
     /// All replicas of this node, the system group first.
@@ -106,7 +121,9 @@ extension Engine {
                 learners: node.replicas[group].core.members.learners,
                 isChanging: node.replicas[group].core.members.isChanging
                     || node.replicas[group].core.members.since > node.replicas[group].core.commit,
-                hasCommittedInTerm: node.replicas[group].core.committedInTerm)
+                hasCommittedInTerm: node.replicas[group].core.committedInTerm,
+                slots: node.replicas[group].state.applied == 0
+                    ? nil : node.replicas[group].state.slots.map { $0.first.raw...$0.last.raw })
         }
     }
 
@@ -161,7 +178,7 @@ extension Engine {
     ///   - walksLogs: false skips the logs in memory.
     ///   - walksKeys: false skips the keys.
     public func checkInvariants(walksLogs: Bool = true, walksKeys: Bool = true) {
-        for group in node.replicas.ids {
+        for group in walksKeys ? node.replicas.ids : node.replicas.awake {
             node.replicas[group].checkInvariants(walksLog: walksLogs, walksKeys: walksKeys)
         }
         node.checkGroups()
@@ -192,7 +209,7 @@ extension Engine {
     /// Compares what the sessions wait for with the routes' queues.
     private func checkCommandsInFlight() {
         var awaited: [SessionID: Int] = [:]
-        for group in node.routes.ids { node.routes[group].countAwaited(&awaited) }
+        for group in node.routes.awake { node.routes[group].countAwaited(&awaited) }
         node.moved.countAwaited(&awaited)
         node.coordinated.countAwaited(&awaited)
         for index in sessions.openIndices where !sessions[index].isClosing {

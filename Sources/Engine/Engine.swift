@@ -259,7 +259,7 @@ public struct Engine: ~Copyable {
         settle(now: now, mayRead: false)
         // Not before the lease check, which the reads of this turn need.
         removeRetiredGroups(now: now)
-        node.applyAllowance.renew(groups: node.replicas.ids.count)
+        node.applyAllowance.renew(groups: node.replicas.awake.count)
         invariant(node.waiting.leaseReaders.isEmpty, "a lease read after the end of the turn")
         flush(now: now)
     }
@@ -269,19 +269,18 @@ public struct Engine: ~Copyable {
     /// - Parameter used: processor time of the loop's thread since the previous call.
     public mutating func turnEnded(at now: Instant, used: Interval) {
         node.diagnostics.turnEnded(at: now, used: used)
-        for group in node.replicas.ids { node.replicas[group].sent(now: now) }
+        for group in node.replicas.awake { node.replicas[group].sent(now: now) }
     }
 
     // MARK: Inside a turn
 
     /// Applies committed entries, delivers answers, and lets sessions continue.
     private mutating func settle(now: ClockReading, mayRead: Bool = true) {
-        let groups = node.replicas.ids
-        invariant(
-            groups.isEmpty || node.applyAllowance.first < groups.count,
-            "a group that is gone applies first")
+        let groups = node.replicas.awake
+        // Groups may have fallen asleep since.
+        let first = node.applyAllowance.first < groups.count ? node.applyAllowance.first : 0
         for offset in 0..<groups.count {
-            let at = node.applyAllowance.first + offset
+            let at = first + offset
             let group = groups[at < groups.count ? at : at - groups.count]
             node.settle(group, sessions: &sessions, now: now)
         }
@@ -361,7 +360,7 @@ public struct Engine: ~Copyable {
         {
             hasMoreWork = true
         }
-        for group in node.replicas.ids
+        for group in node.replicas.awake
         where node.replicas[group].hasMoreToApply || node.replicas[group].hasMoreToServe
             || node.replicas[group].hasWaitersToCheck || node.replicas[group].isRunningScript
         {

@@ -6,13 +6,21 @@ internal import Raft
 ///
 /// Each value has an allocation of its own: it stays in place while others come and go, and the compiler need
 /// not look into it to check an access to another part of the node.
+///
+/// A value can be put to sleep, and any mutating access wakes it. So no caller can forget that: see `NodeState+Sleep`.
 @safe
 struct GroupTable<Value: ~Copyable>: ~Copyable {
     /// By the id's number.
     private var places: [UnsafeMutablePointer<Value>?]
+    private var awakeFlags: [Bool] = []
     private(set) var ids = GroupIDs()
+    private(set) var awake = GroupIDs()
+    /// Rises whenever a value falls asleep or wakes.
+    private(set) var sleepVersion = 0
 
-    init() { unsafe places = [] }
+    init() {
+        unsafe places = []
+    }
 
     deinit {
         for group in ids {
@@ -37,21 +45,46 @@ struct GroupTable<Value: ~Copyable>: ~Copyable {
         invariant(!contains(group), "\(group) is there already")
         invariant(group.raw < Self.idsMax, "\(group) is no group that a map can name")
         let number = Int(group.raw)
-        while unsafe places.count <= number { unsafe places.append(nil) }
+        while unsafe places.count <= number {
+            unsafe places.append(nil)
+            awakeFlags.append(false)
+        }
         let place = UnsafeMutablePointer<Value>.allocate(capacity: 1)
         unsafe place.initialize(to: value)
         unsafe places[number] = place
         ids.insert(group)
+        wake(group)
     }
 
     mutating func remove(_ group: GroupID) {
         guard contains(group), let place = unsafe places[Int(group.raw)] else {
             invariantFailed("\(group) is not there")
         }
+        putToSleep(group)
         unsafe places[Int(group.raw)] = nil
         ids.remove(group)
         unsafe place.deinitialize(count: 1)
         unsafe place.deallocate()
+    }
+
+    func isAwake(_ group: GroupID) -> Bool {
+        let number = Int(group.raw)
+        return number < awakeFlags.count && awakeFlags[number]
+    }
+
+    mutating func putToSleep(_ group: GroupID) {
+        awakeFlags[Int(group.raw)] = false
+        awake.remove(group)
+        sleepVersion += 1
+    }
+
+    /// Does nothing if the group is not here.
+    @inline(never)
+    mutating func wake(_ group: GroupID) {
+        guard !isAwake(group), contains(group) else { return }
+        awakeFlags[Int(group.raw)] = true
+        awake.insert(group)
+        sleepVersion += 1
     }
 
     /// Room for a thousand splits of every slot.
@@ -60,7 +93,7 @@ struct GroupTable<Value: ~Copyable>: ~Copyable {
     /// A group's value, in place. Addressors for the reason that `Slab` gives.
     subscript(group: GroupID) -> Value {
         unsafeAddress { unsafe UnsafePointer(place(of: group)) }
-        unsafeMutableAddress { unsafe place(of: group) }
+        unsafeMutableAddress { unsafe awakePlace(of: group) }
     }
 
     /// - Parameter others: the groups of a table that must have the same ones.
@@ -69,6 +102,9 @@ struct GroupTable<Value: ~Copyable>: ~Copyable {
         var count = 0
         for number in unsafe places.indices where unsafe places[number] != nil { count += 1 }
         invariant(count == ids.count, "\(count) values for \(ids.count) groups")
+        var awakeCount = 0
+        for group in ids where isAwake(group) { awakeCount += 1 }
+        invariant(awakeCount == awake.count, "a group is awake, and not listed")
         var last: GroupID?
         for group in ids {
             invariant(contains(group), "\(group) has no value")
@@ -80,11 +116,20 @@ struct GroupTable<Value: ~Copyable>: ~Copyable {
     private func place(of group: GroupID) -> UnsafeMutablePointer<Value> {
         let number = Int(group.raw)
         guard unsafe number < places.count, let place = unsafe places[number] else {
-            invariantFailed("\(group) is not on this node")
+            missing(group)
         }
         return unsafe place
     }
+
+    private mutating func awakePlace(of group: GroupID) -> UnsafeMutablePointer<Value> {
+        if !isAwake(group) { wake(group) }
+        return unsafe place(of: group)
+    }
 }
+
+/// A function of its own, so that the message is not built at each of a thousand accesses.
+@inline(never)
+private func missing(_ group: GroupID) -> Never { invariantFailed("\(group) is not on this node") }
 
 /// The groups of a table, ascending: the system group first, if it is there.
 struct GroupIDs: RandomAccessCollection, Equatable {

@@ -37,6 +37,8 @@ struct NodeState: ~Copyable {
     /// Attempts to change the members of each group that is here.
     var memberChanges = GroupTable<MemberChange>()
 
+    var sleepers = Sleepers()
+
     var peers = Peers()
 
     var wal: NodeLog

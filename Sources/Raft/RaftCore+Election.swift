@@ -113,7 +113,8 @@ extension RaftCore {
         pendingReason = reason
         setLeader(nil, effects: &effects)
         let soon = max(now, silentUntil) + randomUpTo(4)
-        electionDeadline = min(electionDeadline, soon)
+        // The deadlines of followers that have slept are all past, and they must not all campaign at once.
+        electionDeadline = electionDeadline < now ? soon : min(electionDeadline, soon)
     }
 
     /// When this replica last heard from the leader that it follows.
@@ -306,8 +307,9 @@ extension RaftCore {
         from sender: NodeID, term senderTerm: Term, asked: Term, leads: Bool, now: Instant,
         liveness: PairLiveness, effects: inout RaftEffects
     ) {
-        guard !leads, asked == term, senderTerm >= term, followed?.leader == sender else { return }
-        leaderIsGone(.leaderDenied, now: now, effects: &effects)
+        guard asked == term, senderTerm >= term, followed?.leader == sender else { return }
+        doubtsLeader = false
+        if !leads { leaderIsGone(.leaderDenied, now: now, effects: &effects) }
     }
 
     mutating func receiveSteppedDown(

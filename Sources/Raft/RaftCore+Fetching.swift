@@ -15,6 +15,8 @@ struct Staging: ~Copyable, Sendable {
         var count: Int
     }
 
+    var isEmpty: Bool { runs.isEmpty }
+
     /// Splits fetched records into appends for `follower`. The records must have been verified.
     mutating func stage(_ records: Span<UInt8>, for follower: NodeID, maxBytes: Int) {
         forgetOffered()

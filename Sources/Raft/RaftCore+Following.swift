@@ -131,6 +131,7 @@ extension RaftCore {
         }
         if followed?.gone == false {
             setLeader(sender, effects: &effects)
+            doubtsLeader = false
             probeAt = now + configuration.probeInterval + jitter
         }
     }

@@ -360,6 +360,7 @@ extension RaftCore {
     /// peer may lack entries that it acknowledged, so its match no longer counts.
     public mutating func linkUp(_ peer: NodeID, withGaps: Bool = false) {
         downLinks.removeAll { $0 == peer }
+        if peer == leader { doubtsLeader = true }
         guard role == .leader, let position = position(of: peer) else { return }
         if withGaps {
             progress[position].forgetMatch(commitKnown: 0)

@@ -155,8 +155,7 @@ extension RaftCore {
             return
         }
         if now >= probeAt, let leader {
-            probeAt = now + configuration.probeInterval + jitter
-            send(.probe, to: leader, effects: &effects)
+            probe(leader, now: now, effects: &effects)
             // The leader's `logIsWhole` may have been lost: ask again.
             if !isLogWhole { replyOwed = true }
         }
@@ -183,8 +182,7 @@ extension RaftCore {
             becomePreCandidate(.leaderRestarted, now: now, liveness: liveness, effects: &effects)
             return
         }
-        // The deadline moves only when it is reached, so an idle group wakes once per election
-        // timeout.
+        // The deadline moves only when it is reached, so it costs one tick per election timeout.
         electionDeadline = contact + configuration.electionTimeout + jitter
         if now >= electionDeadline {
             becomePreCandidate(.leaderSilent, now: now, liveness: liveness, effects: &effects)
@@ -218,7 +216,12 @@ extension RaftCore {
     private mutating func stand(by leader: NodeID, now: Instant, effects: inout RaftEffects) {
         setLeader(leader, effects: &effects)
         electionDeadline = now + configuration.electionTimeout + jitter
+        probe(leader, now: now, effects: &effects)
+    }
+
+    private mutating func probe(_ leader: NodeID, now: Instant, effects: inout RaftEffects) {
         probeAt = now + configuration.probeInterval + jitter
+        doubtsLeader = true
         send(.probe, to: leader, effects: &effects)
     }
 
@@ -268,12 +271,14 @@ extension RaftCore {
     /// the lease counts it again. Happens only after the follower stopped following this node in
     /// another group.
     private mutating func refreshEpochs(now: Instant, liveness: PairLiveness) {
-        guard configuration.readLease else { return }
-        for position in progress.indices where progress[position].state != .probe {
-            let epoch = liveness.promisedEpoch(of: peers[position])
-            if epoch > progress[position].followEpoch, liveness.isUp(peers[position], now: now) {
-                progress[position].heartbeatWanted = true
-            }
+        for position in progress.indices where hasNewEpoch(position, now: now, liveness: liveness) {
+            progress[position].heartbeatWanted = true
         }
+    }
+
+    func hasNewEpoch(_ position: Int, now: Instant, liveness: PairLiveness) -> Bool {
+        configuration.readLease && progress[position].state != .probe
+            && liveness.promisedEpoch(of: peers[position]) > progress[position].followEpoch
+            && liveness.isUp(peers[position], now: now)
     }
 }

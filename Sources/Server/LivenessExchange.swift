@@ -22,6 +22,7 @@ final class LivenessExchange {
     /// Pending connections, whose hello has not arrived.
     private var pendingConnections: [LivenessConnection] = []
     private var heartbeat: Timer?
+    private var nextWarningAt = Instant(nanoseconds: .min)
 
     init(_ loop: Loop, _ settings: LivenessSettings, _ liveness: PairLiveness, log: Logger) {
         self.loop = loop
@@ -110,10 +111,14 @@ final class LivenessExchange {
         guard let at = peers.firstIndex(where: { $0.settings.node == node }),
             settings.tokens.contains(token), connection.dialed == nil || connection.dialed == node
         else {
-            let address = connection.stream.peerAddress?.description ?? "unknown"
-            log.warning(
-                "liveness-refused addr=\(address) node=\(node.raw) reason=\"another cluster, or no member\""
-            )
+            // A node that was removed dials several times a second until it is stopped.
+            if bootInstant() >= nextWarningAt {
+                nextWarningAt = bootInstant() + .seconds(60)
+                let address = connection.stream.peerAddress?.description ?? "unknown"
+                log.warning(
+                    "liveness-refused addr=\(address) node=\(node.raw) reason=\"another cluster, or no member\""
+                )
+            }
             lost(connection, reason: "refused")
             return false
         }

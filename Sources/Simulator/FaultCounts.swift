@@ -33,6 +33,8 @@ public enum Fault: Int, CaseIterable, Sendable, Comparable {
     case joined, forgotten, takenIn
     /// The operator changed how many nodes hold each group.
     case replicated
+    /// The operator asked to drain a node; a node was gone for longer than `node-replace-after`.
+    case drained, givenUp
     /// A group was split in two.
     case groupSplit
     /// A node dropped a replica that others hold now.

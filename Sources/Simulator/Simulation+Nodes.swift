@@ -1,4 +1,5 @@
 internal import Bytes
+internal import Cluster
 internal import Engine
 internal import Raft
 internal import Snapshot
@@ -146,7 +147,7 @@ extension Simulation {
             return
         }
         let outbound = process.endTurn(now: node.clock.reading(at: now))
-        inspect(process, on: node)
+        inspect(process, on: node, hasSplit: outbound.lines.contains { $0.hasPrefix("group-born") })
         carryOut(outbound, of: process, on: node)
     }
 
@@ -158,6 +159,7 @@ extension Simulation {
                 for workload in workloads { workload.clocksStarted(at: now) }
             }
             node.note("\(now) \(line)")
+            if line.hasPrefix("node-given-up") { counts.add(.givenUp) }
             if line.contains("snapshot-damaged") { counts.add(.snapshotDamaged) }
             if line.contains("state-lost") {
                 counts.add(.stateLost)
@@ -369,13 +371,19 @@ extension Simulation {
 
     // Checks after a turn
 
-    func inspect(_ process: SimulatedProcess, on node: SimulatedNode) {
+    private func inspect(_ process: SimulatedProcess, on node: SimulatedNode, hasSplit: Bool) {
         process.turns += 1
         if process.isMember { node.raftID = process.nodeID }
+        let epochs = process.mapEpochs
+        if epochs.nodes < process.seenEpochs.nodes || epochs.rest < process.seenEpochs.rest {
+            fail("map", "node \(node.number) went from \(process.seenEpochs) back to \(epochs)")
+        }
+        process.seenEpochs = epochs
         // With hundreds of groups, checking all of them costs more than the turn itself.
-        guard process.turns % (1 + groupCount / 32) == 0 || phase == .settling else { return }
+        guard process.turns % (1 + groupCount / 16) == 0 || hasSplit else { return }
         let hashesNow = process.turns % hashEvery == 0 || phase == .settling
         let readings = process.readings()
+        if let overlap = checker.homes.note(readings), !checker.hasLost { fail("homes", overlap) }
         // Walking all entries in memory is slow when logs are long, so do it less often then.
         let entries = readings.reduce(0) {
             $0 + Int($1.lastIndex - min($1.firstIndex, $1.lastIndex))
@@ -387,13 +395,14 @@ extension Simulation {
         watchGap(process, of: node.number, readings)
         watchRepair(process, of: node.number, readings)
         watchVersions(process, of: node.number)
-        for group in process.groups where !readings.contains(where: { $0.group == group }) {
+        let held = readings.map(\.group)
+        for group in held == process.groups ? [] : process.groups where !held.contains(group) {
             counts.add(.replicaDropped)
             node.dropped.insert(group)
             checker.dropped(node: node.number, life: node.life, group: group)
             process.hashedUpTo[group] = nil
         }
-        process.groups = readings.map(\.group)
+        process.groups = held
         if let last = process.groups.last, last > UInt32(groupCount) {
             counts.add(.groupSplit, Int(last) - groupCount)
             groupCount = Int(last)
@@ -456,6 +465,10 @@ extension Simulation {
                 process.hashedUpTo[reading.group] = nil
                 compareState(of: process, reading, node: number)
             }
+            _ = checker.homes.note(process.readings())
+        }
+        if checker.homes.housedSlots < HashSlot.count, !checker.hasLost {
+            fail("homes", "some slots are in no group")
         }
     }
 

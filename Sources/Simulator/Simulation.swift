@@ -149,6 +149,9 @@ public final class Simulation {
     /// The numbers of all nodes.
     public var nodeNumbers: ClosedRange<Int> { 1...(options.nodes + options.spares) }
 
+    /// How often a condition on the whole cluster is checked: that is expensive with many groups.
+    var checkStep: Interval { .milliseconds(5 + Int64(groupCount) / 8) }
+
     func schedule(_ event: Event, after delay: Interval) { queue.schedule(event, at: now + delay) }
 
     /// All violations so far, grouped by where they were found.
@@ -299,14 +302,16 @@ public final class Simulation {
             before = replies
             _ = advance(within: options.healing, until: { finalReadsDone })
         }
-        if finalReadsDone, !advance(within: options.healing, until: { !hasOpenTransactions }) {
+        if finalReadsDone,
+            !advance(inSteps: checkStep, within: options.healing, until: { !hasOpenTransactions })
+        {
             return complainAboutLiveness("transactions have left locks or decisions behind")
         }
         guard finalReadsDone else {
             complainAboutLiveness("the last reads were not answered")
             return
         }
-        _ = advance(within: options.healing, until: { replicasAgree })
+        advance(inSteps: checkStep, within: options.healing) { replicasAgree }
         compareReplicas()
         demandRepair()
     }

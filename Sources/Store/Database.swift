@@ -28,6 +28,9 @@ struct Database: ~Copyable {
     var fieldExpiries = BlockedExpiries()
     /// The names of all keys in order, if the node keeps them (`ordered-index`).
     private(set) var names = NameIndex()
+    /// Older indexes, while `names` is being filled after a split.
+    private(set) var inheritedNames: [InheritedNames] = []
+    private var inheritedBytes = 0
     let isOrdered: Bool
     /// Heap bytes of the tables and their items.
     private(set) var bytes: Int
@@ -79,7 +82,9 @@ struct Database: ~Copyable {
     }
 
     /// Heap bytes of everything.
-    var heapBytes: Int { bytes + expiries.bytes + fieldExpiries.bytes + names.bytes }
+    var heapBytes: Int {
+        bytes + expiries.bytes + fieldExpiries.bytes + names.bytes + inheritedBytes
+    }
 
     /// Adds a change in the size of a slot's keys.
     mutating func charge(_ bytes: Int, slot: Int) {
@@ -141,7 +146,7 @@ struct Database: ~Copyable {
         charge(grown, slot: slot)
         unsafe blocks![slot / Self.slotsPerBlock].count -= 1
         count -= 1
-        if isOrdered { names.remove(key) }
+        if isOrdered, inheritedNames.isEmpty || names.contains(key) { names.remove(key) }
         return item
     }
 
@@ -211,7 +216,7 @@ struct Database: ~Copyable {
     }
 
     /// Takes out the keys of the slots from `slot` on, which must be the first of a block. What that takes does not
-    /// depend on the number of keys, unless the names are in order.
+    /// depend on the number of keys.
     mutating func takeSlots(from slot: Int) -> Database {
         invariant(slot % Self.slotsPerBlock == 0, "a block of slots is cut")
         var taken = Database(isOrdered: isOrdered)
@@ -228,8 +233,36 @@ struct Database: ~Copyable {
         }
         taken.expiries = expiries.takeBlocks(from: slot / Self.slotsPerBlock)
         taken.fieldExpiries = fieldExpiries.takeBlocks(from: slot / Self.slotsPerBlock)
-        if isOrdered { taken.names = names.take { HashSlot.of(key: $0).raw >= slot } }
+        if names.count > 0 {
+            var old = NameIndex()
+            swap(&old, &names)
+            inheritedNames.append(InheritedNames(old))
+        }
+        for at in inheritedNames.indices {
+            taken.inheritedNames.append(inheritedNames[at].divide())
+        }
+        inheritedBytes = inheritedNames.reduce(0) { $0 + $1.bytes }
+        taken.inheritedBytes = inheritedBytes
         return taken
+    }
+
+    /// Moves names from the inherited indexes to this database's own, as far as the budget allows.
+    mutating func adoptNames(budget: inout Int, order: SipHash) {
+        while budget > 0, var inherited = inheritedNames.popLast() {
+            inherited.takeNext(budget: &budget) { name in
+                let slot = Int(HashSlot.of(key: name).raw)
+                guard count(ofSlot: slot) > 0,
+                    find(name, slot: slot, hash: order.hash(name)) != nil, !names.contains(name)
+                else { return }
+                names.insert(name)
+            }
+            while budget > 0, inherited.freeNode() { budget -= 1 }
+            if budget > 0 {
+                inheritedBytes -= inherited.bytes
+            } else {
+                inheritedNames.append(inherited)
+            }
+        }
     }
 
     /// The progress of draining a whole database.
@@ -260,14 +293,20 @@ struct Database: ~Copyable {
 
     /// Frees one block of the indexes of a database being drained; returns false at the end.
     mutating func drainIndexes() -> Bool {
-        expiries.freeChunk() || fieldExpiries.freeChunk() || names.freeNode()
+        if inheritedNames.isEmpty {
+            return expiries.freeChunk() || fieldExpiries.freeChunk() || names.freeNode()
+        }
+        if !inheritedNames[0].freeNode() { inheritedBytes -= inheritedNames.removeFirst().bytes }
+        return true
     }
 
     func checkInvariants() {
         expiries.checkInvariants()
         fieldExpiries.checkInvariants()
         names.checkInvariants()
-        invariant(names.count == (isOrdered ? count : 0), "the index of names misses keys")
+        invariant(
+            !inheritedNames.isEmpty || names.count == (isOrdered ? count : 0),
+            "the index of names misses keys")
         guard let tables = unsafe tables, let blocks = unsafe blocks else {
             invariant(count == 0 && bytes == 0, "keys without tables")
             return
@@ -276,7 +315,8 @@ struct Database: ~Copyable {
         var sum = 0
         var expiring = 0
         var timed = 0
-        for block in 0..<Self.blockCount {
+        for block in 0..<Self.blockCount
+        where unsafe blocks[block].count != 0 || blocks[block].bytes != 0 {
             var inBlock = 0
             let before = found
             for slot in block * Self.slotsPerBlock..<(block + 1) * Self.slotsPerBlock {
@@ -291,7 +331,10 @@ struct Database: ~Copyable {
                     }
                     found += item.heapBytes
                     item.checkValue()
-                    invariant(!isOrdered || names.contains(item.key), "a key without its name")
+                    invariant(
+                        !isOrdered || names.contains(item.key)
+                            || inheritedNames.contains { $0.contains(item.key) },
+                        "a key without its name")
                     return true
                 }
             }

@@ -5,8 +5,7 @@ extension Keyspace {
     /// Takes out the keys of all slots from `slot` on, which must be the first of a block and not the first of this
     /// keyspace. All handles are stale afterwards. An image in progress is given up.
     ///
-    /// What this takes does not depend on the number of keys. Only an index of the names is built anew, name by
-    /// name.
+    /// What this takes does not depend on the number of keys. `reclaim` divides the index of names afterwards.
     public mutating func split(at slot: HashSlot) -> Keyspace {
         invariant(!isInTrial, "a keyspace is split in a trial")
         invariant(ranges.count == 1, "the slots of a keyspace that is split have gaps")

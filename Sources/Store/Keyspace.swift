@@ -217,10 +217,23 @@ public struct Keyspace: ~Copyable {
     }
 
     /// Frees memory of removed data, at most `budget` heap blocks (a key, or a node of a
-    /// collection). Returns whether any is left. This does not affect the replicated state, so call
-    /// it whenever there is time.
+    /// collection), and sorts as many names that a split has left. Returns whether any work is left.
+    /// This does not affect the replicated state, so call it whenever there is time.
     @discardableResult
-    public mutating func reclaim(budget: Int) -> Bool { core.reclaim(budget: budget) }
+    public mutating func reclaim(budget: Int) -> Bool {
+        var names = budget
+        for database in 0..<Self.databaseCount {
+            core.state.databases[database].adoptNames(budget: &names, order: order)
+        }
+        return core.reclaim(budget: budget) || hasChores
+    }
+
+    /// Whether `reclaim` has something to do.
+    public var hasChores: Bool {
+        for database in 0..<Self.databaseCount
+        where !core.state.databases[database].inheritedNames.isEmpty { return true }
+        return hasGarbage
+    }
 
     /// Whether `reclaim` has something to free.
     public var hasGarbage: Bool { !core.state.dropQueue.isEmpty }

@@ -36,7 +36,7 @@ struct Group: ParsableCommand {
                 "Gives half of a group's slots to a new group, so that other nodes can take it.",
             discussion: """
                 Sends SKEIN.SPLIT, and waits until the new group serves. From then on, a command whose keys are in both \
-                groups is refused with CROSSSLOT.
+                groups takes several syncs. Groups are never merged.
                 """)
 
         @OptionGroup var member: Node.Member

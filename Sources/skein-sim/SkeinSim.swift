@@ -45,11 +45,14 @@ struct SkeinSim: ParsableCommand {
 
     @Option(
         help:
-            "Founders of the cluster, if the seed has fewer; for --damage, both 3 and 1 when not given."
+            "Founders of the cluster, for --large; for --damage, both 3 and 1 when not given."
     )
     var nodes: Int?
 
-    @Option(help: "Groups at the beginning, instead of the seed's.")
+    @Flag(help: "Play the seeds with 10 to 50 nodes and hundreds of groups, which split and move.")
+    var large = false
+
+    @Option(help: "Groups at the beginning, for --large.")
     var groups: Int?
 
     @Option(help: "End processes at chosen moments (snapshot, rotation, recovery ...), so often.")
@@ -79,6 +82,17 @@ struct SkeinSim: ParsableCommand {
 
     @Flag(help: "End with the first seed, scenario or trial that fails.")
     var untilFailure = false
+
+    func validate() throws {
+        guard large || groups == nil && (nodes == nil || damage != nil) else {
+            throw ValidationError("--nodes and --groups need --large")
+        }
+        guard !large || appendfsync == nil && 7...60 ~= nodes ?? 10 && 1...1000 ~= groups ?? 100
+        else {
+            throw ValidationError(
+                "--large takes 7 to 60 nodes, up to 1000 groups, and no --appendfsync")
+        }
+    }
 
     func run() throws {
         if list {
@@ -113,10 +127,10 @@ struct SkeinSim: ParsableCommand {
             try session.play(scenarios: scenario)
         } else {
             // A long run also includes the scenarios.
-            if minutes != nil, appendfsync == nil {
+            if minutes != nil, appendfsync == nil, !large {
                 try session.play(scenarios: "all", isPart: true)
             }
-            session.playSeeds(until: limit, nodes: nodes, groups: groups)
+            session.playSeeds(until: limit, isLarge: large, nodes: nodes, groups: groups)
         }
         session.announce()
         if session.failures > 0 { throw ExitCode(1) }
@@ -178,7 +192,7 @@ struct Session {
     /// Prints the first and last line.
     func announce() { print("skein-sim: seed=\(seed) commit=\(commit)") }
 
-    mutating func playSeeds(until limit: Limit, nodes: Int?, groups: Int?) {
+    mutating func playSeeds(until limit: Limit, isLarge: Bool, nodes: Int?, groups: Int?) {
         let first = seed
         while !isOver(limit), !isEnough {
             seed = first &+ UInt64(runs - scenarios)
@@ -186,14 +200,10 @@ struct Session {
             var replay = "skein-sim \(seed)" + (mode.map { " --appendfsync \($0)" } ?? "")
             var options =
                 mode.map { SwarmOptions(seed: seed, appendfsync: $0) } ?? SwarmOptions(seed: seed)
-            if let nodes {
-                // Faults and witnesses were drawn for the seed's number, and need that many.
-                options.nodes = max(nodes, options.nodes)
-                replay += " --nodes \(nodes)"
-            }
-            if let groups {
-                options.groups = groups
-                replay += " --groups \(groups)"
+            if isLarge {
+                options = SwarmOptions(large: seed, nodes: nodes, groups: groups)
+                replay += " --large --nodes \(options.nodes) --groups \(options.groups)"
+                print("\(options.nodes) nodes, \(options.groups) groups: ", terminator: "")
             }
             CrashNotice.prepare(
                 "skein-sim: crashed; replay with: \(replay)\nskein-sim: seed=\(seed) commit=\(commit)\n"

@@ -7,7 +7,7 @@ import Testing
 @Suite struct `Fingerprints of replicas` {
     @Test func `a new field is added to the fingerprint, or left out on purpose`() {
         // If a size differs, check whether `RaftCore+Fingerprint.swift` must encode the new field,
-        // then update it here. `witnesses` is left out: no model has any.
+        // then update it here. `witnesses` is left out: no model has any. So is `doubtsLeader`: none sleeps.
         #expect(MemoryLayout<RaftCore>.size == 1026)
         #expect(MemoryLayout<Progress>.size == 217)
         #expect(MemoryLayout<Durability>.size == 104)

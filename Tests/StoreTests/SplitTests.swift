@@ -63,6 +63,53 @@ import Testing
         upper.checkInvariants()
     }
 
+    private func names(in keyspace: borrowing Keyspace, descending: Bool) -> [[UInt8]] {
+        var names: [[UInt8]] = []
+        keyspace.visitNames(0, from: Span(), before: Span(), descending: descending) {
+            if keyspace.locate($0, in: 0) != nil { names.append($0.copied) }
+            return true
+        }
+        return descending ? names.reversed() : names
+    }
+
+    @Test(arguments: 0..<6) func `lists all names in order while their index is divided`(
+        _ seed: UInt64
+    ) {
+        let history = RandomHistory(seed: seed, keys: 2000)
+        history.run(5000)
+        var others: [Part] = []
+        for round in 0..<40 {
+            // The second split comes before the first one's names are sorted.
+            if round == 0 || round == 3 {
+                others.append(Part(history.store.split(at: HashSlot(round == 0 ? 12288 : 8192))))
+                expectEqual(history.store.hasChores, true)
+            }
+            history.run(20)
+            history.store.reclaim(budget: 25)
+            expectAllNames(in: history.store)
+            for other in others {
+                other.store.reclaim(budget: 10 * Int(seed))
+                expectAllNames(in: other.store)
+            }
+        }
+        while history.store.reclaim(budget: 100) {}
+        expectAllNames(in: history.store)
+    }
+
+    private final class Part {
+        var store: Keyspace
+        init(_ store: consuming Keyspace) { self.store = store }
+    }
+
+    private func expectAllNames(in keyspace: borrowing Keyspace) {
+        let listed = names(in: keyspace, descending: false)
+        expectEqual(listed.count, keyspace.keyCount(0))
+        expectEqual(
+            zip(listed, listed.dropFirst()).allSatisfy { $0.lexicographicallyPrecedes($1) }, true)
+        expectEqual(names(in: keyspace, descending: true), listed)
+        keyspace.checkInvariants()
+    }
+
     @Test func `is changed like any other afterwards, and can be split again`() {
         let history = RandomHistory(seed: 77, keys: 2000)
         history.run(5000)

@@ -68,7 +68,8 @@ enum NameRanges {
             return .done
         }
         var visited: [KeyHandle] = []
-        var bytes = 0
+        var (looked, bytes) = (0, 0)
+        var last: [UInt8]?
         context.keyspace.visitNames(
             context.database, from: range.start.span, before: range.end.span,
             descending: range.isReversed
@@ -77,12 +78,14 @@ enum NameRanges {
                 visited.append(handle)
             }
             bytes += name.count
-            return visited.count < range.limit && bytes < answerBytesMax
+            looked += 1
+            if looked == range.limit || bytes >= answerBytesMax { last = name.copied }
+            return last == nil
         }
         let list = context.reply.openArray()
         var count = 1
-        if let last = visited.last, visited.count == range.limit || bytes >= answerBytesMax {
-            context.reply.key(last, of: context.keyspace)
+        if let last {
+            context.reply.bulk(last.span)
         } else {
             context.reply.null()
         }

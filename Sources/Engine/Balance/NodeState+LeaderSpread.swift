@@ -9,8 +9,8 @@ internal import Replication
 /// they do not all hand their groups to the one that is idle. Each carries out its own part, since only a leader knows
 /// whether a follower could take over.
 extension NodeState {
-    /// Groups that one node hands over at a time.
-    private static let transfersAtOnce = 4
+    /// Groups that one node hands over at a time. Their commands wait meanwhile, so it is a small part of all.
+    private var transfersAtOnce: Int { max(4, replicas.ids.count / 32) }
 
     /// Called once a second.
     mutating func spreadLeaders(now: ClockReading) {
@@ -27,7 +27,7 @@ extension NodeState {
             leadsTooMany = true
             let (group, next) = (GroupID(transfer.group), NodeID(transfer.target))
             // The others may be unable to do their part.
-            guard handedOver < Self.transfersAtOnce, plan.pays(transfer),
+            guard handedOver < transfersAtOnce, plan.pays(transfer),
                 replicas.contains(group),
                 let follower = replicas[group].core.followers.first(where: { $0.id == next }),
                 canTakeOver(follower, group, now: now.boot),

@@ -33,7 +33,7 @@ extension NodeState {
 
     /// Whether a write of the session has timed out, and may still take effect. The coordinator's steps would overtake it.
     func hasUncertainWrites(_ session: SessionID) -> Bool {
-        for group in routes.ids where routes[group].writes.unanswered(0, of: session) != 0 {
+        for group in routes.awake where routes[group].writes.unanswered(0, of: session) != 0 {
             return true
         }
         return false
@@ -180,7 +180,7 @@ extension NodeState {
     /// In this node's replicas: transactions that hold locks, and commands that wait for them.
     var lockCounts: (holding: Int, waiting: Int) {
         var sum = (holding: 0, waiting: 0)
-        for group in replicas.ids {
+        for group in replicas.awake {
             sum.holding += replicas[group].lockCounts.holding
             sum.waiting += replicas[group].lockCounts.waiting
         }
@@ -206,8 +206,8 @@ extension NodeState {
         {
             if let hello = peer.hello { alive.append(Origin(node: hello.node, boot: hello.boot)) }
         }
-        for group in replicas.ids where replicas[group].isLeader && replicas[group].hasTransactions
-        {
+        for group in replicas.awake
+        where replicas[group].isLeader && replicas[group].hasTransactions {
             let orphans = replicas[group].openTransactions { id, since in
                 since < limit || !alive.contains(id.origin)
             }

@@ -21,6 +21,7 @@ struct NodeLog: ~Copyable {
     private(set) var writtenBatch: UInt64 = 0
     /// Whether a write ended in this turn.
     private var hasMoved = false
+    private var oldest: (holder: GroupID?, asOf: UInt64)?
     private var sealedAt = Instant(nanoseconds: 0)
     private let addressOnly = AddressOnly()
 
@@ -187,8 +188,14 @@ struct NodeLog: ~Copyable {
 
     var liveBytes: Int { writer.liveBytes }
     /// Size of the log from the oldest entry that any group needs.
-    var heldBytes: Int { writer.heldBytes }
-    var oldestHolder: GroupID? { writer.oldestHolder }
+    /// Looks at all groups, unless nothing was written since the last call.
+    mutating func findOldestHolder() {
+        if oldest?.asOf != lastBatch { oldest = (writer.oldestHolder, lastBatch) }
+    }
+
+    /// The group that needed the oldest entry at the last `findOldestHolder`, and the bytes that it holds now.
+    var oldestHolder: GroupID? { oldest?.holder }
+    var heldBytes: Int { oldestHolder.map { writer.bytesHeld(by: $0) } ?? 0 }
     func bytesHeld(by group: GroupID) -> Int { writer.bytesHeld(by: group) }
     func firstIndex(of group: GroupID) -> LogIndex { writer.firstIndex(of: group) }
 

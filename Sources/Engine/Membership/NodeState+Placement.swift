@@ -93,7 +93,7 @@ extension NodeState {
         for group in replicas.ids.data where replicas[group].isLeader {
             let members = replicas[group].core.committedMembers
             // Members that came and went again count, too: a node may wait for that report to drop its replica.
-            guard let entry = map.groups.first(where: { $0.id == group.raw }),
+            guard let entry = map.group(group.raw),
                 let known = entry.placement,
                 entry.parent != nil || known.voters != members.voters.map(\.raw)
                     || members.since > known.since

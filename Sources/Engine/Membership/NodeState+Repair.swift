@@ -27,7 +27,7 @@ extension NodeState {
         for group in distrusted {
             guard replicas.contains(group) else {
                 // A group that does not belong here needs no entries. One that is still to be split off does.
-                let place = map?.groups.first { $0.id == group.raw }
+                let place = map?.group(group.raw)
                 let isAwaited = place.map { awaitsSplit($0) } ?? false
                 if group == .system || map == nil || isAwaited { remaining.append(group) }
                 continue

@@ -90,7 +90,7 @@ extension NodeState {
             invariantFailed("the entry that split \(parent) is gone")
         }
         // The map may be older than the split.
-        let known = map?.groups.first { $0.id == child.raw }
+        let known = map?.group(child.raw)
         let isHeld = known.map { map?.isHeld($0, by: id.raw) ?? true } ?? true
         var isUnknown = false
         guard isHeld, !replicas.contains(child), !snapshots.hasListed(child),
@@ -149,7 +149,7 @@ extension NodeState {
     /// The map divides the slots in another way. From now on commands go to the new groups, but none overtakes an earlier one
     /// of its client that is still on its way to the old group.
     mutating func noteSplits(since former: ClusterMap, _ map: ClusterMap) {
-        for group in map.groups where !former.groups.contains(where: { $0.id == group.id }) {
+        for group in map.groups where former.group(group.id) == nil {
             let parent = GroupID(former.group(for: group.slots.first))
             splits.note(parent)
             loads.divide(parent.raw, for: group)

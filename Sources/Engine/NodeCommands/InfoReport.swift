@@ -314,7 +314,9 @@ enum InfoReport {
             "raft_membership:\(node.standing.muteReason == nil ? "\(node.standing.membership)" : "mute")",
             "raft_cluster_version:\(node.roster.clusterVersion)",
             "raft_witness:\(node.configuration.witness ? 1 : 0)",
-            "raft_groups:\(node.replicas.ids.count)", "raft_num_nodes:\(node.roster.stayingCount)",
+            "raft_groups:\(node.replicas.ids.count)",
+            "raft_groups_awake:\(node.replicas.awake.count)",
+            "raft_num_nodes:\(node.roster.stayingCount)",
         ]
         for group in node.replicas.ids {
             let leader = node.replicas[group].core.leader.map { node.name(of: $0) } ?? "none"

@@ -29,14 +29,17 @@ extension NodeState {
             }
         }
         for group in routes.ids.data
-        where !map.groups.contains(where: { $0.id == group.raw }) && !splits.isEarly(group) {
+        where map.group(group.raw) == nil && !splits.isEarly(group) {
             if !retiredGroups.contains(group) { retiredGroups.append(group) }
         }
         let witnesses = witnesses
-        for group in replicas.ids.data { replicas[group].setWitnesses(witnesses) }
+        for group in replicas.ids.data where replicas[group].core.witnesses != witnesses {
+            replicas[group].setWitnesses(witnesses)
+        }
         leaving = replicas.ids.data.filter {
             map.placement(of: $0.raw)?.target.contains(id.raw) == false
         }
+        for group in leaving { replicas.wake(group) }
     }
 
     mutating func addRoute(to group: GroupID) {
@@ -180,7 +183,8 @@ extension NodeState {
         memberChanges.checkInvariants(sameAs: replicas.ids)
         snapshots.groups.checkInvariants(sameAs: replicas.ids)
         invariant(retiredGroups.isEmpty, "a node keeps a group that the cluster no longer has")
-        for group in routes.ids {
+        replicas.checkInvariants(sameAs: replicas.ids)
+        for group in routes.awake {
             routes[group].checkInvariants()
             invariant(
                 replicas.contains(group) || routes[group].placedReads.isEmpty,

@@ -15,16 +15,6 @@ internal import Store
 /// else. Only the arguments stay out of the log. When the disk is short of room, most commands are
 /// refused before that (NodeState+Space).
 extension NodeState {
-    /// Bytes that the keys of all groups take on this node.
-    var keyBytes: Int {
-        // A loop, since this runs in every turn: a closure over `self` would cost an allocation in
-        // debug builds.
-        var bytes = 0
-        for group in replicas.ids {
-            bytes += replicas[group].state.context.keyspace.memoryBytes
-        }
-        return bytes
-    }
 
     /// Bytes of keys that are held only for a snapshot in progress.
     var imageBytes: Int {
@@ -34,7 +24,7 @@ extension NodeState {
     /// Bytes of removed keys that are not freed yet: those that wait for `reclaim`, which keeps up
     /// with the input, and those that a snapshot still needs.
     private var removedBytes: Int {
-        replicas.ids.reduce(0) {
+        replicas.awake.reduce(0) {
             $0 + replicas[$1].state.context.keyspace.garbageBytes
                 + replicas[$1].state.context.keyspace.imageHeldBytes
         }

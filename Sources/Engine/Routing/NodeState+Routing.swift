@@ -36,7 +36,7 @@ extension NodeState {
     /// needs another turn, which no event may cause for a long time.
     func hasUnrouted(now: ClockReading) -> Bool {
         guard identity.isStarted, standing.muteReason == nil else { return false }
-        for group in routes.ids where routes[group].retryAt == nil {
+        for group in routes.awake where routes[group].retryAt == nil {
             if replicas.contains(group), !readsToRelease(group, atMost: 1).isEmpty { return true }
             guard let target = routes[group].target, routes[group].hasUnsent else { continue }
             if target.node == id {

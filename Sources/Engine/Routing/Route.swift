@@ -78,6 +78,12 @@ struct Route: ~Copyable {
             && !blocked.hasNews
     }
 
+    /// Whether nobody waits for the group, and no timer runs.
+    var maySleep: Bool {
+        isIdle && placedReads.isEmpty && blocked.count == 0 && retryAt == nil && fence == nil
+            && blocked.nextDeadline(patience: .seconds(0), longest: .seconds(0)) == .distantFuture
+    }
+
     /// When the oldest awaited command was queued, or when it last made progress.
     var oldestAwaited: Instant? {
         var oldest: Instant?

@@ -23,7 +23,7 @@ extension NodeState {
     mutating func checkClientMemory() {
         var answers = 0
         for at in 0..<peers.links.slotCount { answers += peers.links[at].answerBytes }
-        for group in routes.ids { answers += routes[group].partialReplyBytes }
+        for group in routes.awake { answers += routes[group].partialReplyBytes }
         clients.renew(
             bytesMax: configuration.maxMemoryClients.bytes(of: diagnostics.host.memoryBytes),
             peerAnswerBytes: answers)

@@ -21,7 +21,7 @@ extension Engine {
         var limit = now.boot - node.configuration.requestTimeout
         // Answers that came while this process was suspended have yet to be read.
         if limit < resumedAt { limit = Instant(nanoseconds: .min) }
-        for group in node.routes.ids { expireWaiting(for: group, since: limit, now: now) }
+        for group in node.routes.awake { expireWaiting(for: group, since: limit, now: now) }
         let refused = node.waiting.retryBlocked(
             &sessions, refusal: Self.downError, since: limit, now: now.boot)
         node.diagnostics.count(.timedOutCommands, refused)

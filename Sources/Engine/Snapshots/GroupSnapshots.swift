@@ -48,6 +48,11 @@ struct GroupSnapshots {
     /// On a witness: the last term in which it led a node that needed a snapshot.
     var refusedIn: Term = 0
 
+    /// Whether a snapshot is wanted, or one is on its way.
+    var isInUse: Bool {
+        isWanted || holder != nil || receiving != nil || !sending.isEmpty || loading != nil
+    }
+
     struct Receiving {
         let id: SnapshotID
         let from: NodeID

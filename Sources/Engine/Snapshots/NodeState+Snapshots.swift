@@ -32,7 +32,8 @@ extension NodeState {
     /// current one.
     mutating func proceedSnapshots(now: ClockReading) {
         if snapshots.beginCheck(now: now.boot) {
-            for group in replicas.ids {
+            wal.findOldestHolder()
+            for group in isLogPressed ? replicas.ids : replicas.awake {
                 considerSnapshot(group, now: now)
                 considerCompaction(group)
                 if replicas[group].isWitness { askToCut(group, now: now) }
@@ -41,6 +42,18 @@ extension NodeState {
             snapshots.endExports(now: now.boot, isDiskTight: room.onDisk != .ample)
         }
         writeSnapshot()
+    }
+
+    /// Whether the log is near its limit or that of the disk. Then idle groups may have to make room, too.
+    var isLogPressed: Bool {
+        wal.heldBytes > configuration.walMaxSize / 4 * 3 || room.onDisk != .ample
+    }
+
+    /// Whether `proceedSnapshots` must look at the group even while the log has room.
+    func hasSnapshotWork(_ group: GroupID) -> Bool {
+        let older = snapshots.groups[group].durable.dropFirst().first?.id.index ?? 0
+        return snapshots.groups[group].isInUse || snapshots.taking?.group == group || isDue(group)
+            || older >= replicas[group].core.log.firstIndex
     }
 
     /// Handles BGSAVE: requests a snapshot of every group, each as soon as it is its turn. Returns
@@ -225,6 +238,7 @@ extension NodeState {
         if replicas[group].isWitness { return }
         let durable = snapshots.groups[group].durable
         guard let newest = durable.first?.id, replicas[group].hasState else { return }
+        wal.findOldestHolder()
         var target = durable.count > 1 ? durable[1].id.index : 0
         // A log beyond its limit is cut to the newest snapshot. If that is damaged, the peers have
         // the state.

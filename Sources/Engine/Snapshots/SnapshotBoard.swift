@@ -88,6 +88,8 @@ struct SnapshotBoard: ~Copyable {
         return true
     }
 
+    mutating func putToSleep(_ group: GroupID) { groups.putToSleep(group) }
+
     /// Something has changed that the groups' snapshots depend on.
     mutating func checkSoon() { checkAt = Instant(nanoseconds: .min) }
 
@@ -123,7 +125,8 @@ struct SnapshotBoard: ~Copyable {
 
     /// As leader, takes the turn back: from one replica, or from whichever has it.
     mutating func endGrant(_ group: GroupID, of node: NodeID? = nil) {
-        if node == nil || groups[group].holder?.node == node { groups[group].holder = nil }
+        guard let holder = groups[group].holder, node == nil || holder.node == node else { return }
+        groups[group].holder = nil
     }
 
     /// A snapshot was written, or is not wanted any more. Returns whether the leader had granted the

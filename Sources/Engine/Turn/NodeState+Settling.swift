@@ -222,7 +222,7 @@ extension NodeState {
     mutating func confirmLeases(now: ClockReading) -> Bool {
         var holds = true
         let moment = moment(now)
-        for group in replicas.ids where !replicas[group].confirmLease(moment) { holds = false }
+        for group in replicas.awake where !replicas[group].confirmLease(moment) { holds = false }
         for index in 0..<peers.links.slotCount where !peers.links[index].provisional.isEmpty {
             releaseProvisional(index, holds: holds)
         }

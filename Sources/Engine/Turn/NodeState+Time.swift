@@ -11,15 +11,16 @@ extension NodeState {
         receiveHeldBack()
         listenAgain(now: now)
         endOrphans(now: now)
+        watchSleepers(now: now)
         let moment = moment(now)
-        for group in replicas.ids { replicas[group].tick(moment) }
+        for group in replicas.awake { replicas[group].tick(moment) }
     }
 
     /// When the next timer is due.
     func nextDeadline(now: ClockReading) -> Instant {
         var deadline = Instant.distantFuture
         let moment = moment(now)
-        for group in routes.ids {
+        for group in routes.awake {
             if let retryAt = routes[group].retryAt { deadline = min(deadline, retryAt) }
             if !routes[group].isIdle {
                 deadline = min(deadline, now.boot + configuration.electionTimeout)
@@ -33,8 +34,9 @@ extension NodeState {
                     patience: answerPatience, longest: configuration.requestTimeout))
         }
         if !moved.isEmpty { deadline = min(deadline, now.boot + configuration.electionTimeout) }
-        for group in replicas.ids {
-            deadline = min(deadline, replicas[group].core.nextDeadline)
+        for group in replicas.awake {
+            // That of a group which has just woken is long past, which would look as if the process had been suspended.
+            deadline = min(deadline, max(now.boot, replicas[group].core.nextDeadline))
             if holdsBack(group) {
                 deadline = min(deadline, wal.holdBackEnd)
             }
@@ -52,7 +54,7 @@ extension NodeState {
         }
         if replicas.contains(.system), map != nil {
             deadline = min(deadline, snapshots.checkAt, clusterClock.checkAt)
-            deadline = min(deadline, loads.measureAt)
+            deadline = min(deadline, loads.measureAt, max(now.boot, sleepers.checkAt))
         }
         if identity.isStarted { deadline = min(deadline, roster.checkAt) }
         deadline = min(deadline, waiting.deadline, coordinated.deadline, pubSubDeadline(now: now))

@@ -23,9 +23,17 @@ extension NodeState {
         considerNodes(now: now)
         checkGrowth(now: now)
         checkClientMemory()
-        for group in routes.ids where !replicas.contains(group) { route(group, now: now) }
+        for group in snapshots.groups.awake { replicas.wake(group) }
+        for group in routes.awake {
+            if replicas.contains(group) {
+                replicas.wake(group)
+            } else {
+                route(group, now: now)
+                if sleepers.isBedtime { considerSleep(group, now: now) }
+            }
+        }
         let moment = moment(now)
-        for group in replicas.ids {
+        for group in replicas.awake {
             route(group, now: now)
             if replicas[group].isLeader {
                 lead(group, now: now)
@@ -39,7 +47,10 @@ extension NodeState {
             }
             replicas[group].endTurn(moment)
             carryOut(group, now: now)
+            if sleepers.isBedtime { considerSleep(group, now: now) }
         }
+        sleepers.isBedtime = false
+        summarizeSleepers()
         reclaim()
         watchPeers(now: now)
         proceedSnapshots(now: now)
@@ -121,7 +132,7 @@ extension NodeState {
     /// Frees a slice of what FLUSHALL, UNLINK and the like left behind.
     private mutating func reclaim() {
         var hasGarbage = false
-        for group in replicas.ids
+        for group in replicas.awake
         where replicas[group].reclaim(budget: EngineLimits.reclaimPerTurn) {
             hasGarbage = true
         }
@@ -146,7 +157,7 @@ extension NodeState {
         if peers.takeNews() { outbox.arePeersNew = true }
         tellPeersOfTopics()
         peers.links.flush(into: &outbox)
-        for group in replicas.ids { replicas[group].flushed(now: now.boot) }
+        for group in replicas.awake { replicas[group].flushed(now: now.boot) }
         diagnostics.takeLines(into: &outbox.lines)
         if let fatal = diagnostics.fatal {
             outbox.exit = .fatal(fatal)

@@ -17,10 +17,10 @@ extension NodeState {
 
     /// How far the witness would like to cut; nil if that frees nothing.
     private func wantedCut(of group: GroupID) -> LogIndex? {
-        let isPressed = wal.heldBytes > configuration.walMaxSize / 4 * 3 || room.onDisk != .ample
+
         // As on other nodes, the older snapshot stays usable while there is room.
         guard
-            let index = snapshots.groups[group].durable.dropFirst(isPressed ? 0 : 1).first?.id
+            let index = snapshots.groups[group].durable.dropFirst(isLogPressed ? 0 : 1).first?.id
                 .index,
             index >= replicas[group].core.log.firstIndex, index <= replicas[group].state.applied
         else { return nil }

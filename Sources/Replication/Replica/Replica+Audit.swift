@@ -95,9 +95,7 @@ extension Replica {
         let (first, last) = (Int(slots.first.raw), Int(slots.last.raw))
         if audit.nextSlot < first || audit.nextSlot > last { audit.nextSlot = first }
         if audit.nextSlot == first {
-            // If only audits were applied since the previous pass, there is nothing new.
-            guard audit.isPassNeeded || state.applied > audit.passBeganAt + audit.entriesInPass
-            else { return }
+            guard hasMoreToAudit else { return }
             audit.passBeganAt = state.applied
             audit.entriesInPass = 0
             audit.isPassNeeded = false
@@ -108,6 +106,13 @@ extension Replica {
         guard propose(.audit, payload.readable, moment) else { return }
         audit.entriesInPass += 1
         audit.nextSlot = end > last ? first : end
+    }
+
+    /// False between two passes if only audits were applied since the last one began.
+    var hasMoreToAudit: Bool {
+        guard let slots = state.slots else { return false }
+        return audit.isPassNeeded || audit.nextSlot != Int(slots.first.raw)
+            || state.applied > audit.passBeganAt + audit.entriesInPass
     }
 
     private func endOfSlice(from first: Int, upTo last: Int) -> Int {

@@ -248,16 +248,17 @@ extension Replica {
         }
     }
 
-    /// The earliest expiry that no transaction holds up.
-    private var nextExpiry: Int64? {
-        guard let due = state.context.keyspace.nextExpiry, due <= state.transactions.expiryLimit
+    /// The earliest expiry that no transaction holds up, in log time; nil unless this replica leads.
+    public var nextExpiry: Int64? {
+        guard isLeader, let due = state.context.keyspace.nextExpiry,
+            due <= state.transactions.expiryLimit
         else { return nil }
         return due
     }
 
     /// How long nothing needs to be deleted, in milliseconds; nil when this replica need not care.
     public func timeToExpiry(at moment: Moment) -> Int64? {
-        guard isLeader, let due = nextExpiry, let time = logTime(at: moment)
+        guard let due = nextExpiry, let time = logTime(at: moment)
         else { return nil }
         return max(1, due - time.time)
     }

@@ -197,9 +197,9 @@ public struct Replica: ~Copyable {
             &delivery)
     }
 
-    /// Frees a slice of what FLUSHALL, UNLINK and the like left behind; whether there is more.
+    /// Frees a slice of what FLUSHALL, UNLINK, splits and the like left behind; whether there is more.
     public mutating func reclaim(budget: Int) -> Bool {
-        state.context.keyspace.hasGarbage && state.context.keyspace.reclaim(budget: budget)
+        state.context.keyspace.hasChores && state.context.keyspace.reclaim(budget: budget)
     }
 
     /// Commands that came a second time and were not executed again.

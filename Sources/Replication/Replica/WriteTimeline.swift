@@ -28,6 +28,8 @@ public struct WriteTimeline {
     public private(set) var apply = LatencyHistogram()
     public private(set) var reply = LatencyHistogram()
 
+    var isEmpty: Bool { stamps.isEmpty }
+
     mutating func proposed(_ index: LogIndex, queuedAt: Instant, now: Instant) {
         guard stamps.count < Self.stampsMax else { return }
         stamps.append(Stamp(index: index, proposedAt: now))

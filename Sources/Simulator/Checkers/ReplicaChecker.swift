@@ -16,6 +16,7 @@ struct ReplicaChecker {
         var number: UInt64
     }
 
+    var homes = HomeChecker()
     private var leaders: [Place: Int] = [:]
     private var hashes: [Place: (hash: UInt64, node: Int)] = [:]
     private var snapshots: [SnapshotID: (checksum: UInt32, node: Int)] = [:]

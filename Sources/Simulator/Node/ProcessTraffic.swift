@@ -97,4 +97,6 @@ struct ReplicaReading {
     var appliedTerm: UInt64 = 0
     /// Whether it is the leader and has committed an entry of its own term.
     var hasCommittedInTerm = false
+    /// The slots whose keys it has.
+    var slots: ClosedRange<UInt16>?
 }

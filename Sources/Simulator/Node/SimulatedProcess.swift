@@ -46,6 +46,8 @@ final class SimulatedProcess {
     var tookClientBytes = false
     /// The groups of which it had a replica after the last turn.
     var groups: [UInt32] = []
+    /// Its `mapEpochs` after the last turn.
+    var seenEpochs: (nodes: UInt64, rest: UInt64) = (0, 0)
     /// The index at which the checker last compared each group's state.
     var hashedUpTo: [UInt32: UInt64] = [:]
 
@@ -337,7 +339,8 @@ final class SimulatedProcess {
                 group: $0.group.raw, isLeader: $0.role == .leader, term: $0.term,
                 commit: $0.commit, applied: $0.applied, firstIndex: $0.firstIndex,
                 lastIndex: $0.lastIndex,
-                appliedTerm: $0.appliedTerm, hasCommittedInTerm: $0.hasCommittedInTerm)
+                appliedTerm: $0.appliedTerm, hasCommittedInTerm: $0.hasCommittedInTerm,
+                slots: $0.slots)
         }
     }
 
@@ -352,6 +355,8 @@ final class SimulatedProcess {
     var hasItsGroups: Bool { engine.hasItsGroups }
 
     var placements: [String] { engine.placements }
+    var mapEpochs: (nodes: UInt64, rest: UInt64) { engine.mapEpochs }
+    var awakeGroups: Int { engine.awakeGroups }
 
     /// Whether no replica is to move.
     var isPlacementSettled: Bool { engine.isPlacementSettled }
@@ -364,7 +369,7 @@ final class SimulatedProcess {
 
     /// Whether the node is a member of a cluster, as far as it knows.
     var isMember: Bool {
-        engine.muteReason == nil && engine.nodeID.raw != 0 && !engine.replicas.isEmpty
+        engine.muteReason == nil && engine.nodeID.raw != 0 && engine.hasReplicas
     }
 
     /// Its node id; 0 before it has one.
@@ -438,7 +443,7 @@ extension Configuration {
                     ? ("join", "yes") : ("initial-cluster", members.joined(separator: ",")),
                 ("initial-groups", "\(options.groups)"),
                 ("replication-factor", "\(options.replicationFactor)"),
-                ("node-replace-after", "0"),
+
                 ("witness", options.witnesses.contains(node) ? "yes" : "no"),
                 ("port", "7000"),
                 ("cluster-port", "17000"),
@@ -452,6 +457,7 @@ extension Configuration {
                 ("appendfsync", options.disk.mode.rawValue),
             ])
         // These may be smaller than an operator could choose, so that their limits are reached.
+        configuration.nodeReplaceAfterSeconds = options.replaceAfterSeconds
         configuration.raftLogCache = options.logCacheBytes
         configuration.walMaxSize = options.walMaxSize
         configuration.queueWaitLimit = options.queueWaitLimit
@@ -464,7 +470,7 @@ extension Configuration {
             configuration.splitSize = options.splitSize
             configuration.splitShareSize = options.splitSize / 2
             configuration.splitLoad = 20
-            configuration.splitMaxGroups = 8
+            configuration.splitMaxGroups = max(8, options.groups + 4)
         }
         return configuration
     }

@@ -29,7 +29,7 @@ public struct Scenario: Sendable {
         + overtakingScenarios + turnScenarios + clockScenarios + dateScenarios + graphScenarios
         + blockingScenarios + messageScenarios + splitScenarios + balanceScenarios
         + automaticSplitScenarios + witnessScenarios
-        + transactionScenarios
+        + transactionScenarios + sleepScenarios
 
     /// Runs the scenario. A failed check, or a precondition
     /// that never occurred, is a violation in the report.

@@ -8,6 +8,8 @@ struct Operations: CustomStringConvertible {
     var leaving: (node: Int, id: Int)?
     /// A node that lost its directory and is not a member again yet.
     var wiped: Int?
+    /// The id of the node that was drained last. It may stay so.
+    var drained: Int?
 
     var areOver: Bool { joining == nil && leaving == nil && wiped == nil }
 
@@ -83,9 +85,18 @@ extension Simulation {
         operate("CONFIG SET replication-factor \(faultRandom.integer(3...5))")
     }
 
+    /// The operator empties a node, or gives the last one its share back.
+    func drain(_ node: Int) {
+        if let id = operations.drained.take() { return operate("SKEIN.DRAIN \(id) OFF") }
+        guard nodes[node].process?.isMember == true else { return }
+        counts.add(.drained)
+        operations.drained = nodes[node].raftID
+        operate("SKEIN.DRAIN \(nodes[node].raftID)")
+    }
+
     /// The operator wants more groups.
     func splitGroup() {
-        guard groupCount < 12 else { return }
+        guard groupCount < max(12, options.groups + 8) else { return }
         operate("SKEIN.SPLIT \(faultRandom.integer(1...groupCount))")
     }
 

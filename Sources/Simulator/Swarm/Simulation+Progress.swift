@@ -44,7 +44,7 @@ extension Simulation {
         let core = pickCore()
         let others = nodeNumbers.filter { !core.contains($0) && !absent.contains($0) }
         for other in others { leaveOut(other) }
-        guard advance(inSteps: .milliseconds(5), within: options.healing, until: { isReady(core) })
+        guard advance(inSteps: checkStep, within: options.healing, until: { isReady(core) })
         else {
             // If something is wrong here, later phases find it:
             // unanswered calls, or damage that is not repaired.
@@ -56,7 +56,7 @@ extension Simulation {
         let began = now
         trace.record(.phase, at: now, who: 0, UInt64(core.count), text: "the core is \(core)")
         let bound = Interval(nanoseconds: 10 * options.electionTimeout.nanoseconds)
-        let gotOn = advance(inSteps: .milliseconds(5), within: bound) { isLed(without: others) }
+        let gotOn = advance(inSteps: checkStep, within: bound) { isLed(without: others) }
         guard foundSoFar.isEmpty else { return false }
         guard gotOn else {
             complainAboutLiveness(
@@ -107,7 +107,8 @@ extension Simulation {
         let cores = presentNodes.allSatisfy { canBeLeftAlone($0) }
         // Only random runs use a smaller core. A scenario may end with nodes that refuse to start,
         // and only the scenario knows which nodes it can spare.
-        guard isRandom, present.count > 2, operations.areOver, !checker.hasLost, cores,
+        guard isRandom, present.count > 2, operations.areOver, !checker.hasLost,
+            options.replaceAfterSeconds == 0, cores,
             witnessesReachAll,
             faultRandom.happens(0.7)
         else { return present }

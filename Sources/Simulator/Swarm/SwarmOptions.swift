@@ -15,6 +15,8 @@ public struct SwarmOptions: Sendable {
     public var replicationFactor = 7
     /// `split-size`, with `auto-split` and its other limits to match; 0: groups do not split by themselves.
     public var splitSize = 0
+    /// `node-replace-after`; 0: never.
+    public var replaceAfterSeconds = 0
     public var clients = 4
     public var readLease = true
     /// Followers answer reads themselves.

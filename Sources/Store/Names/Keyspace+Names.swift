@@ -8,22 +8,15 @@ extension Keyspace {
 
     /// Calls `body` with the names from `start` on and before `end`, ascending or descending, until
     /// it returns false. If `end` is empty, the last name is the end. `body` must not change the
-    /// keyspace.
+    /// keyspace. For a short time after a split, some of the names have no key here (`InheritedNames`).
     public func visitNames(
         _ database: Int, from start: Span<UInt8>, before end: Span<UInt8>,
         descending: Bool = false, _ body: (Span<UInt8>) -> Bool
     ) {
         checkDatabase(database)
         invariant(isOrdered, "no index of names")
-        if descending {
-            core.state.databases[database].names.visitBackwards(before: end.isEmpty ? nil : end) {
-                ContentOrder.compare($0, start) != .before && body($0)
-            }
-        } else {
-            core.state.databases[database].names.visit(from: start) {
-                (end.isEmpty || ContentOrder.compare($0, end) == .before) && body($0)
-            }
-        }
+        core.state.databases[database].visitNames(
+            from: start, before: end, descending: descending, body)
     }
 
     /// What one step of a scan by names may look at: some milliseconds of work.
@@ -35,13 +28,14 @@ extension Keyspace {
     ///
     /// Each step reads all names with the prefix. So this returns nil, and the caller scans all keys,
     /// if there are too many for `steps` steps. It does so, too, if the cursor is within a slot, if
-    /// one slot has most of the names, or without an index. Either kind of step may follow the other,
+    /// one slot has most of the names, or without a whole index. Either kind of step may follow the other,
     /// because both visit whole slots.
     public func scan(
         from cursor: ScanCursor, in database: Int, prefix: Span<UInt8>, atLeast count: Int,
         steps: Int, _ body: (KeyHandle) -> Void
     ) -> ScanCursor? {
         guard isOrdered, !prefix.isEmpty, cursor.position == 0,
+            core.state.databases[database].inheritedNames.isEmpty,
             let range = ranges.first(where: { Int($0.last.raw) >= cursor.slot })
         else { return nil }
         let most = count.multipliedReportingOverflow(by: steps)

@@ -112,18 +112,6 @@ struct NameIndex: ~Copyable {
     }
 
     /// Returns the replacement of `node`; nil if nothing is left of it.
-    /// Takes out the names that satisfy `condition`. O(n log n), for all names.
-    mutating func take(where condition: (Span<UInt8>) -> Bool) -> NameIndex {
-        var taken = NameIndex()
-        var kept = NameIndex()
-        visit(from: Span()) {
-            if condition($0) { taken.insert($0) } else { kept.insert($0) }
-            return true
-        }
-        swap(&self, &kept)
-        return taken
-    }
-
     private mutating func remove(_ name: Span<UInt8>, below node: NameNode, _ height: Int)
         -> NameNode?
     {
@@ -235,6 +223,22 @@ struct NameIndex: ~Copyable {
                 countLeaves(below: node.child(at), height - 1, from: start, to: end, &leaves, most)
             }
             at = node.entry(at, isBranch: true).end
+        }
+    }
+
+    /// Calls `body` with the names from `start` on and before `end`, until it returns false. An empty `end` is open.
+    func visit(
+        from start: Span<UInt8>, before end: Span<UInt8>, descending: Bool,
+        _ body: (Span<UInt8>) -> Bool
+    ) {
+        if descending {
+            visitBackwards(before: end.isEmpty ? nil : end) {
+                ContentOrder.compare($0, start) != .before && body($0)
+            }
+        } else {
+            visit(from: start) {
+                (end.isEmpty || ContentOrder.compare($0, end) == .before) && body($0)
+            }
         }
     }
 

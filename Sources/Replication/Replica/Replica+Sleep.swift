@@ -1,0 +1,32 @@
+internal import Bytes
+internal import Commands
+internal import Raft
+internal import Store
+
+extension Replica {
+    /// Whether turns may leave this replica out: see `RaftCore.maySleep`. The node must also wake it for its
+    /// `nextExpiry`, and when the arguments of `lead` change.
+    ///
+    /// - Parameter isAlone: as for `lead`.
+    public func maySleep(isAlone: Bool, _ moment: Moment) -> Bool {
+        guard hasState, state.applied == core.lastIndex, moment.clock != nil else { return false }
+        guard !hasClients, !hasEvents, !state.context.keyspace.hasChores else { return false }
+        // A witness that leads is looking for a successor.
+        if core.isLeader, isWitness || !isAlone && hasMoreToAudit { return false }
+        return core.maySleep(now: moment.now, liveness: moment.liveness)
+    }
+
+    private var hasClients: Bool {
+        hasAnswers || !proposals.runs.isEmpty || isHeldByScripts || !backlog.isEmpty
+            || !watches.isEmpty
+            || !readIndex.waiting.isEmpty || !waiters.isEmpty || placedReadCount > 0
+            || hasTransactions
+            || !timeline.isEmpty
+    }
+
+    /// Whether `takeEvents` has something to tell.
+    private var hasEvents: Bool {
+        effects.roleChanged || effects.leaderChanged || effects.membersChanged || effects.removed
+            || effects.changeEnded != nil
+    }
+}
