@@ -15,10 +15,8 @@ extension Coordinator {
     func conclude(_ job: Job, _ attempt: Attempt, _ reply: Reply) {
         var answer = reply
         if let runner = attempt.scripts.take() {
-
             answer = runner.announcements + reply
             workbench.takeBack(runner)
-
         }
         guard !job.isAbandoned else {
             abort(attempt)

@@ -7,21 +7,52 @@ import Server
 ///     TAKE      waits until it has a snapshot that contains them
 ///     READ      reads the snapshot's file in pieces, one after the other
 ///
-/// If a node fails, the next one takes over, starting with the current group.
+/// Several groups are marked at one moment first, and their snapshots are those at the mark. If a node fails or a group is
+/// split, the backup begins again with the nodes that are left.
 struct BackupDownload {
     private static let pieceBytes = 256 << 10
     /// A node without progress for this long is abandoned. It may have to write other groups'
     /// snapshots first.
     private static let patienceSeconds = 900
 
-    private struct Source {
+    private static let attemptsMax = 10
+
+    private final class Source {
         let address: String
-        let connect: () throws -> NodeConnection
+        private let connect: () throws -> NodeConnection
+        private var connection: NodeConnection?
+
+        init(address: String, connect: @escaping () throws -> NodeConnection) {
+            (self.address, self.connect) = (address, connect)
+        }
+
+        /// Sends a subcommand of SKEIN.SNAPSHOT.
+        @discardableResult
+        func call(_ words: [String]) throws(Failure) -> NodeReply {
+            do {
+                let node = try connection ?? connect()
+                connection = node
+                return try node.call(["SKEIN.SNAPSHOT"] + words)
+            } catch {
+                throw Failure(address: address, reason: "\(error)")
+            }
+        }
+
+        /// A node may close a connection that is idle while others are read.
+        func disconnect() { connection = nil }
+    }
+
+    private struct Failure: Error {
+        let address: String
+        let reason: String
+
+        var lacksGroup: Bool { reason.hasPrefix("Unknown group") }
+        /// The node may be asked again, after the others.
+        var isPassing: Bool { lacksGroup || reason.hasPrefix("TRYAGAIN") }
     }
 
     private let writer: BackupWriter
     private var sources: [Source]
-    private var node: NodeConnection?
     private var progress = ProgressLine()
 
     /// The address of the node that provided the snapshots, or several with commas.
@@ -46,121 +77,125 @@ struct BackupDownload {
     }
 
     mutating func run() throws {
+        for _ in 0..<Self.attemptsMax + sources.count {
+            do {
+                defer { progress.end() }
+                if try attempt() { return }
+            } catch let failure as Failure {
+                complain("skein: \(failure.address): \(failure.reason)")
+                let failed = sources.filter { $0.address == failure.address }
+                sources.removeAll { $0.address == failure.address }
+                if failure.isPassing { sources += failed }
+                if let other = sources.first { complain("skein: going on with \(other.address)") }
+            }
+        }
+        throw ConnectionError(
+            "groups were split or moved during every attempt, or another backup is running")
+    }
+
+    /// Returns false if a group was split meanwhile.
+    private mutating func attempt() throws -> Bool {
+        source = ""
         // The system group lists the other groups. It is fetched again at the end: a node that
         // joined meanwhile may have left its number in the other groups, and a restored cluster
         // must not give that number to another node.
-        try fetch(0)
-        var groups: [UInt32]
-        repeat {
-            groups = writer.dataGroups
-            for group in groups { try fetch(group) }
-            try fetch(0)
-            // After a split, a snapshot from before it and one from after it would lack keys, or have them twice.
-        } while writer.dataGroups != groups
-        progress.end()
+        try fetch(0, from: holder(of: 0))
+        let groups = try writer.dataGroups.map { (id: $0, holder: try holder(of: $0)) }
+        let mark = groups.count > 1 ? try markAll(groups) : nil
+        for (group, holder) in groups { try fetch(group, from: holder, at: mark) }
+        try fetch(0, from: holder(of: 0))
+        return writer.dataGroups == groups.map(\.id)
     }
 
-    /// Fetches a group's snapshot; if a node fails or does not hold the group, from the next one.
-    private mutating func fetch(_ group: UInt32) throws {
-        var withoutGroup = 0
-        while let next = sources.first, withoutGroup < sources.count {
+    /// The first node that has the group's keys.
+    private func holder(of group: UInt32) throws -> Source {
+        for node in sources {
             do {
-                let node = try self.node ?? next.connect()
-                self.node = node
-                try fetch(group, from: node, called: next.address)
-                if !source.split(separator: ",").contains(where: { $0 == next.address }) {
-                    source += source.isEmpty ? next.address : ",\(next.address)"
-                }
-                return
-            } catch let error as ConnectionError where "\(error)".contains("Unknown group") {
-                node = nil
-                sources.append(sources.removeFirst())
-                withoutGroup += 1
-            } catch let error as ConnectionError {
-                progress.end()
-                complain("skein: \(next.address): \(error)")
-                node = nil
-                sources.removeFirst()
-                if let other = sources.first { complain("skein: going on with \(other.address)") }
+                try node.call(["SYNC", "\(group)"])
+                return node
+            } catch {
+                if !error.lacksGroup { throw error }
             }
         }
         throw ConnectionError("no member could give group \(group)")
     }
 
-    private mutating func fetch(
-        _ group: UInt32, from node: NodeConnection, called address: String
-    ) throws {
-        try node.call(["SKEIN.SNAPSHOT", "SYNC", "\(group)"])
-        // A snapshot may disappear before it is copied: the node's disk is full, or the file is
-        // damaged.
-        for _ in 0..<3 {
-            let snapshot = try waitForSnapshot(of: group, at: node, called: address)
-            do {
-                if try copy(snapshot, from: node, called: address) { return }
-            } catch {
-                writer.abandon(snapshot)
-                throw error
-            }
-            writer.abandon(snapshot)
+    /// Marks one moment in all groups, and returns its name; nil if the nodes are too old for that.
+    private func markAll(_ groups: [(id: UInt32, holder: Source)]) throws -> String? {
+        let name = "backup-\(UInt64.random(in: 0 ... .max))"
+        defer { for node in sources { node.disconnect() } }
+        do {
+            for (group, holder) in groups { try holder.call(["EXPECT", "\(group)", name]) }
+            try sources[0].call(["MARK", name])
+            return name
+        } catch {
+            guard error.reason.hasPrefix("unknown subcommand") else { throw error }
+            complain(
+                "skein: until all nodes are upgraded, each group is saved as of its own moment")
+            return nil
         }
-        throw ConnectionError("its snapshots of group \(group) go away before they are copied")
     }
 
-    private mutating func waitForSnapshot(
-        of group: UInt32, at node: NodeConnection, called address: String
-    ) throws -> NodeSnapshot {
-        var index: [String] = []
+    private mutating func fetch(_ group: UInt32, from node: Source, at mark: String? = nil) throws {
+        defer { node.disconnect() }
+        try node.call(["SYNC", "\(group)"])
+        let snapshot = try waitForSnapshot(of: group, from: node, at: mark)
+        do {
+            try copy(snapshot, from: node)
+        } catch {
+            writer.abandon(snapshot)
+            throw error
+        }
+        if !source.split(separator: ",").contains(where: { $0 == node.address }) {
+            source += source.isEmpty ? node.address : ",\(node.address)"
+        }
+    }
+
+    private mutating func waitForSnapshot(of group: UInt32, from node: Source, at mark: String?)
+        throws -> NodeSnapshot
+    {
+        var question = mark.map { ["MARKED", "\(group)", $0] } ?? ["TAKE", "\(group)"]
         var written = 0
         var waited = 0
         while waited < Self.patienceSeconds * 5 {
-            let state = try node.call(["SKEIN.SNAPSHOT", "TAKE", "\(group)"] + index).fields
-            index = ["\(state["index"] ?? 0)"]
-            if let last = state["snapshot-index"], last > 0 {
+            let state = ReplyFields(try node.call(question))
+            if mark == nil { question = ["TAKE", "\(group)", state["index"]] }
+            if state.integer("snapshot-index") > 0 {
                 return NodeSnapshot(
-                    group: group, index: last, term: state["snapshot-term"] ?? 0,
-                    fileBytes: state["snapshot-bytes"] ?? 0)
+                    group: group, index: state.integer("snapshot-index"),
+                    term: state.integer("snapshot-term"), fileBytes: state.integer("snapshot-bytes")
+                )
             }
-            let now = state["written-bytes"] ?? 0
+            let now = state.integer("written-bytes")
             waited = now == written ? waited + 1 : 0
             written = now
             progress.show(
-                "group \(group): \(address) writes a snapshot, \(FileSize(written)) so far")
+                "group \(group): \(node.address) writes a snapshot, \(FileSize(written)) so far")
             usleep(200_000)
         }
-        throw ConnectionError("it has written no snapshot for \(Self.patienceSeconds) seconds")
+        throw Failure(
+            address: node.address,
+            reason: "it has written no snapshot for \(Self.patienceSeconds) seconds")
     }
 
-    /// Copies the file; returns false if it is gone.
-    private mutating func copy(
-        _ snapshot: NodeSnapshot, from node: NodeConnection, called address: String
-    ) throws -> Bool {
+    private mutating func copy(_ snapshot: NodeSnapshot, from node: Source) throws {
         let (group, size) = (snapshot.group, snapshot.fileBytes)
-        let words = ["SKEIN.SNAPSHOT", "READ", "\(group)", "\(snapshot.index)", "\(snapshot.term)"]
+        let words = ["READ", "\(group)", "\(snapshot.index)", "\(snapshot.term)"]
         var offset = 0
         while offset < size {
             let reply = try node.call(words + ["\(offset)", "\(Self.pieceBytes)"])
-            guard case .bytes(let piece) = reply, !piece.isEmpty,
-                offset + piece.count <= size
-            else { return false }
+            guard case .bytes(let piece) = reply, !piece.isEmpty, offset + piece.count <= size
+            else {
+                // The node's disk is full, or the file is damaged.
+                throw Failure(
+                    address: node.address, reason: "TRYAGAIN Its snapshot of group \(group) is gone"
+                )
+            }
             try writer.write(piece, at: offset, of: snapshot)
             offset += piece.count
             progress.show(
-                "group \(group): \(FileSize(offset)) of \(FileSize(size)) from \(address)"
-            )
+                "group \(group): \(FileSize(offset)) of \(FileSize(size)) from \(node.address)")
         }
-        return true
-    }
-}
-
-extension NodeReply {
-    /// The reply as a map of names to numbers.
-    fileprivate var fields: [String: Int] {
-        guard case .list(let parts) = self else { return [:] }
-        var fields: [String: Int] = [:]
-        for at in stride(from: 0, to: parts.count - 1, by: 2) {
-            fields[parts[at].string] = Int(parts[at + 1].string)
-        }
-        return fields
     }
 }
 

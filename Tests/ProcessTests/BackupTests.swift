@@ -135,14 +135,12 @@ extension ProcessTests {
                 #expect(try missing(known, through: node) == [])
             }
             // Keys were written during the backup: it has each
-            // client's keys up to some point in each group.
+            // client's keys up to some point.
             let here = try new.nodes[0].client()
-            if groups == 1 {
-                for keys in written {
-                    let found = try keys.map { try here.call("EXISTS", $0) == .integer(1) }
-                    let end = found.firstIndex(of: false) ?? found.endIndex
-                    #expect(!found[end...].contains(true))
-                }
+            for keys in written {
+                let found = try keys.map { try here.call("EXISTS", $0) == .integer(1) }
+                let end = found.firstIndex(of: false) ?? found.endIndex
+                #expect(!found[end...].contains(true))
             }
             // The backup has the first request, so it is not executed again; the next request is.
             #expect(try here.call("SKEIN.ONCE", session, "1", "INCR", "once") == .integer(1))
@@ -165,6 +163,42 @@ extension ProcessTests {
             #expect(new.nodes[0].stop() == 0)
             let check = try skein("check \(new.nodes[0].dataFolder.path)")
             #expect(check.code == 0, "\(check.output)")
+        }
+
+        @Test func `a backup has each command over several groups whole or not at all`() throws {
+            let old = try TestCluster.running(directives: [
+                "initial-groups 8", "replication-factor 2",
+            ])
+            let keys = (0..<3).map { writer in (0..<16).map { "whole:\(writer):\($0)" } }
+            let writers = zip(old.nodes.map(\.port), keys).map { port, keys in
+                Background { isStopping -> Bool in
+                    guard let client = try? RESPClient(port: port) else { return false }
+                    for round in 1... {
+                        let command = ["MSET"] + keys.flatMap { [$0, "\(round)"] }
+                        guard
+                            (try? client.call(bytes: command.map { Array($0.utf8) }))
+                                == .simple("OK")
+                        else { return false }
+                        if isStopping() { break }
+                    }
+                    return true
+                }
+            }
+            let client = try old.nodes[0].client()
+            #expect(
+                eventually(within: .seconds(10)) {
+                    try client.call("EXISTS", keys[0][0], keys[1][0], keys[2][0]) == .integer(3)
+                })
+            let backup = try backUp(old.nodes[0])
+            #expect(backup.code == 0, "\(backup.output)")
+            #expect(writers.map { $0.stopAndJoin() } == [true, true, true], "a write failed")
+            let new = try TestCluster(nodes: 1)
+            try restore(new)
+            let restored = try new.nodes[0].client()
+            for own in keys {
+                let values = try own.map { try restored.call("GET", $0).string }
+                #expect(Set(values).count == 1 && values[0] != nil, "\(values)")
+            }
         }
 
         @Test func `any damaged byte is found, and a damaged backup is not restored`() throws {

@@ -174,6 +174,15 @@ enum Connection {
             "skein.snapshot|read", arity: 7, [.admin, .noMulti], [.admin, .slow, .dangerous],
             scope: .node(.snapshot(.read))),
         CommandSpec(
+            "skein.snapshot|expect", arity: 4, [.admin, .noMulti], [.admin, .slow, .dangerous],
+            scope: .node(.snapshot(.expect))),
+        CommandSpec(
+            "skein.snapshot|mark", arity: 3, [.admin, .noMulti], [.admin, .slow, .dangerous],
+            scope: .node(.snapshot(.mark))),
+        CommandSpec(
+            "skein.snapshot|marked", arity: 4, [.admin, .noMulti], [.admin, .slow, .dangerous],
+            scope: .node(.snapshot(.marked))),
+        CommandSpec(
             "skein.snapshot|help", arity: 2, [.loading, .stale], [.slow],
             scope: .node(.snapshotHelp)),
         CommandSpec(

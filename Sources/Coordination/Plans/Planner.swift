@@ -11,7 +11,6 @@ internal import Store
 /// A command goes to its keys wherever that is possible, so that its cost does not depend on the size of the values. Only
 /// commands that combine whole values copy them (`Planner+Copies`).
 struct Planner {
-
     let surroundings: Coordinator.Surroundings
     let workbench: Workbench
     let scripts: ScriptRunner?
@@ -28,6 +27,10 @@ struct Planner {
     /// - Parameter place: the command's position in its transaction.
     func plan(_ command: Command, place: Int = 0) -> Plan {
         switch command.spec.scope {
+        case .node(.snapshot(.mark)):
+            // See `BackupMark`.
+            let mark = [word("KEYS"), command.words[2]]
+            return .last(surroundings.groups.map { command.call(.lock, mark, in: $0) }) { _ in .ok }
         case .node, .container: return .reply(workbench.reply(to: command))
         case .everyGroup(let kind): return askAll(command, kind)
         case .keyed:

@@ -283,7 +283,8 @@ extension Engine {
                 NodeReplies.help(
                     [
                         "SKEIN.SNAPSHOT <subcommand>:", "SYNC <group>", "TAKE <group> [<index>]",
-                        "READ <group> <index> <term> <offset> <count>",
+                        "READ <group> <index> <term> <offset> <count>", "EXPECT <group> <name>",
+                        "MARK <name>", "MARKED <group> <name>",
                     ], to: &$0)
             }
         case .role: return role(index)

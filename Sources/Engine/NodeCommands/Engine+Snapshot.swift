@@ -12,14 +12,20 @@ internal import Snapshot
 ///     TAKE group index                        repeat until there is such a snapshot
 ///     READ group index term offset count      read the file in pieces
 ///
-/// The node only remembers which files are being read (`SnapshotExports`). So an interrupted backup
-/// leaves nothing behind.
+/// Several groups are read as of one moment (`BackupMark`), with these commands instead of TAKE:
+///
+///     EXPECT group name                       at the node that the group will be read from
+///     MARK name                               once, at any node
+///     MARKED group name                       after SYNC; repeat until the snapshot is written
+///
+/// An interrupted backup leaves only ordinary snapshots behind, some of them pinned for a while (`SnapshotExports`).
 extension Engine {
     mutating func snapshot(
         _ index: Int, _ command: NodeCommand.SnapshotRequest, _ request: NodeRequest,
         _ spec: CommandSpec, now: ClockReading
     ) -> NodeCommandStep? {
         if let reason = node.whyNoMember { return reply(index, "CLUSTERDOWN \(reason)") }
+        if command == .mark { return markAllGroups(index, request, spec, now: now) }
         guard let group = request.integer(2).flatMap({ node.replicas.group(numbered: $0) }) else {
             return reply(index, "ERR Unknown group \(request.shown(2))")
         }
@@ -34,7 +40,37 @@ extension Engine {
         case .sync: return syncReplica(index, group, spec, now: now)
         case .take: return takeSnapshot(index, group, request, now: now)
         case .read: return readSnapshot(index, group, request, now: now)
+        case .mark: invariantFailed("a mark is for all groups")
+        case .expect:
+            node.replicas[group].expectedMark = request.arguments[3]
+            node.snapshots.forgetMark(of: group)
+            return reply(index) { $0.ok() }
+        case .marked:
+            guard node.replicas[group].expectedMark == request.arguments[3],
+                let (id, fileBytes) = node.snapshots.groups[group].marked
+            else {
+                return reply(
+                    index, "TRYAGAIN This node has no snapshot of group \(group.raw) at that mark")
+            }
+            return describe(index, wanted: id.index, found: fileBytes.map { (id, $0) })
         }
+    }
+
+    private mutating func markAllGroups(
+        _ index: Int, _ request: NodeRequest, _ spec: CommandSpec, now: ClockReading
+    ) -> NodeCommandStep? {
+        guard node.spansGroups else {
+            return reply(
+                index, "ERR unknown subcommand before cluster version \(TransactionStep.version)")
+        }
+        let item = CommandQueue.Item(
+            session: sessions[index].id, ticket: sessions[index].nextTicket, encodedBytes: 0,
+            command: UInt16(spec.id), queuedAt: now.boot)
+        let packed = PackedRequest(request.arguments)
+        sessions[index].begin(.writes, .undetermined)
+        node.coordinate(
+            packed.request, .command, item, of: &sessions[index], flags: [], database: 0, now: now)
+        return .started
     }
 
     /// Waits like a linearizable read that this node's own replica answers, whoever leads.
@@ -79,7 +115,14 @@ extension Engine {
             node.snapshots.want(group)
             node.snapshots.checkSoon()
         }
-        let taking = node.snapshots.taking.flatMap { $0.group == group ? $0 : nil }
+        return describe(index, wanted: wanted, found: found.map { ($0.id, $0.fileBytes) })
+    }
+
+    /// Tells of the snapshot that was found, and how far the node has come with the one that it writes.
+    private mutating func describe(
+        _ index: Int, wanted: LogIndex, found: (id: SnapshotID, fileBytes: Int)?
+    ) -> NodeCommandStep? {
+        let taking = node.snapshots.taking
         let fields = [
             ("index", Int(wanted)), ("snapshot-index", Int(found?.id.index ?? 0)),
             ("snapshot-term", Int(found?.id.term ?? 0)), ("snapshot-bytes", found?.fileBytes ?? 0),

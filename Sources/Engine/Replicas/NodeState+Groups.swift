@@ -202,7 +202,9 @@ extension NodeState {
         invariant(
             replicas[group].isLoading == (snapshots.groups[group].loading != nil),
             "\(group) waits for a snapshot that nobody loads")
-        let isImaged = snapshots.taking.map { $0.group == group && !$0.isFinished } ?? false
+        let isImaged =
+            snapshots.groups[group].frozen != nil
+            || snapshots.taking.map { $0.group == group && !$0.isFinished } ?? false
         invariant(
             replicas[group].state.context.keyspace.isImaging
                 == (isImaged && !replicas[group].isWitness),

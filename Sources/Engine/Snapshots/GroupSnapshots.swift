@@ -29,6 +29,10 @@ struct GroupSnapshots {
     var cutIndex: LogIndex = 0
     /// A snapshot is wanted as soon as it is this replica's turn.
     var isWanted = false
+    /// The state at a backup's mark, while it waits for its turn to be written.
+    var frozen: SnapshotTaking?
+    /// The snapshot at that mark, and the size of its file once that is durable. Nil if there will be none.
+    var marked: (id: SnapshotID, fileBytes: Int?)?
     /// After a failure, no attempt is made before this moment.
     var retryAt = Instant(nanoseconds: .min)
     /// When this replica last asked the leader for its turn; nil if it has not asked.
@@ -90,6 +94,7 @@ struct GroupSnapshots {
             invariant(at == 0 || durable[at - 1].id > id, "snapshots of \(group) are out of order")
             invariant(!unread.contains(id), "snapshot \(id) is readable and unreadable")
         }
+        invariant(isWanted || frozen == nil, "\(group) keeps a state that is never written")
         invariant(isWanted || !isGranted, "\(group) has a turn to write an unwanted snapshot")
         invariant(isWanted || askedAt == nil, "\(group) asks for a turn that it does not need")
         invariant(loading.map { $0.id.group == group } ?? true, "\(group) loads another's state")
@@ -114,7 +119,7 @@ struct GroupSnapshots {
 
 /// The snapshot being written. A class, because it lives for many turns and must not be copied.
 final class SnapshotTaking {
-    let id: SnapshotID
+    let header: SnapshotHeader
     let startedAt: Instant
     var image: StateImage
     /// Output of the image that is not part of a chunk yet.
@@ -127,12 +132,13 @@ final class SnapshotTaking {
     /// The group's `loggedBytes` when the last slice was written.
     private var loggedBefore = 0
 
-    init(_ id: SnapshotID, image: consuming StateImage, now: Instant) {
-        self.id = id
+    init(_ header: SnapshotHeader, image: consuming StateImage, now: Instant) {
+        self.header = header
         self.image = image
         startedAt = now
     }
 
+    var id: SnapshotID { header.id }
     var group: GroupID { id.group }
 
     /// Whether the host can take more chunks.

@@ -131,9 +131,22 @@ extension NodeState {
     }
 
     private mutating func beginSnapshot(_ group: GroupID, now: ClockReading) {
-        guard let header = snapshotHeader(of: group) else { return }
-        snapshots.begin(header, replicas[group].beginImage(), now: now.boot)
-        log(.notice, "snapshot-begin id=\(header.id)")
+        guard let next = snapshots.groups[group].frozen ?? beginImage(of: group, now: now) else {
+            return
+        }
+        snapshots.begin(next)
+        log(.notice, "snapshot-begin id=\(next.id)")
+    }
+
+    private mutating func beginImage(of group: GroupID, now: ClockReading) -> SnapshotTaking? {
+        guard let header = snapshotHeader(of: group) else { return nil }
+        return SnapshotTaking(header, image: replicas[group].beginImage(), now: now.boot)
+    }
+
+    /// The replica has just applied a backup's mark. Its state of this moment becomes its next snapshot.
+    mutating func freeze(_ group: GroupID, now: ClockReading) {
+        abandonSnapshot(of: group, reason: "a backup needs a newer one")
+        if let next = beginImage(of: group, now: now) { snapshots.freeze(next) }
     }
 
     /// Turns a slice of the image into chunks for the host. The slice grows with what the group has
@@ -180,6 +193,8 @@ extension NodeState {
     /// Abandons the group's snapshot if one is being written, and frees what the keyspace kept for
     /// it.
     mutating func abandonSnapshot(of group: GroupID, reason: String) {
+        snapshots.forgetMark(of: group)
+        if snapshots.thaw(group) { replicas[group].abandonImage() }
         guard let taking = snapshots.taking, taking.group == group else { return }
         replicas[group].abandonImage()
         snapshots.abandonTaking()

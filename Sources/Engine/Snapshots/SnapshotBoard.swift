@@ -142,12 +142,26 @@ struct SnapshotBoard: ~Copyable {
 
     // MARK: Writing
 
-    mutating func begin(_ header: SnapshotHeader, _ image: consuming StateImage, now: Instant) {
+    mutating func begin(_ next: SnapshotTaking) {
         invariant(taking == nil, "two snapshots are written at a time")
-        invariant(groups[header.id.group].isWanted, "an unwanted snapshot is begun")
-        taking = SnapshotTaking(header.id, image: image, now: now)
-        ask(.begin(header))
+        invariant(groups[next.group].isWanted, "an unwanted snapshot is begun")
+        groups[next.group].frozen = nil
+        taking = next
+        ask(.begin(next.header))
     }
+
+    /// Keeps an image at a backup's mark, which becomes the group's next snapshot.
+    mutating func freeze(_ next: SnapshotTaking) {
+        groups[next.group].frozen = next
+        groups[next.group].marked = (next.id, nil)
+        groups[next.group].retryAt = Instant(nanoseconds: .min)
+        want(next.group)
+    }
+
+    mutating func forgetMark(of group: GroupID) { groups[group].marked = nil }
+
+    /// Drops the image that waits to be written; false if there is none.
+    mutating func thaw(_ group: GroupID) -> Bool { groups[group].frozen.take() != nil }
 
     /// Gives the host the chunks that are complete; at the end also the rest.
     mutating func giveChunks(isOver: Bool) {
@@ -172,6 +186,7 @@ struct SnapshotBoard: ~Copyable {
     mutating func takingFailed(retryAt: Instant) {
         guard let taking else { invariantFailed("no snapshot has failed") }
         groups[taking.group].retryAt = retryAt
+        forgetMark(of: taking.group)
         self.taking = nil
         hasFailed = true
     }
@@ -186,6 +201,11 @@ struct SnapshotBoard: ~Copyable {
         lastSaved = now.wall / 1000
         lastDuration = now.boot - taking.startedAt
         writtenCount += 1
+        // Another group may wait for its turn.
+        checkSoon()
+        guard groups[taking.group].marked?.id == summary.id else { return }
+        groups[taking.group].marked?.fileBytes = summary.fileBytes
+        exports.reserve(summary.id, now: now.boot)
     }
 
     mutating func written(_ id: SnapshotID, chunks: Int) {

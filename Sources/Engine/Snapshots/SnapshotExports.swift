@@ -91,6 +91,9 @@ struct SnapshotExports {
         }
     }
 
+    /// Pins a snapshot for a backup that may have to copy many others first.
+    mutating func reserve(_ id: SnapshotID, now: Instant) { pin(id, now: now + .seconds(6 * 3600)) }
+
     /// Notes that the node no longer needs a snapshot. Returns the file to remove now, if any: this
     /// one, or, if a reader still needs it, the group's older file that was kept for a reader.
     mutating func letGo(_ id: SnapshotID) -> SnapshotID? {

@@ -81,6 +81,7 @@ extension NodeState {
         if let offspring = replicas[group].takeOffspring() {
             settle(offspring, of: group, now: now)
         }
+        if replicas[group].takeMark() { freeze(group, now: now) }
         if hasApplied {
             clusterClock.noteLogTime(
                 replicas[group].state.context.keyspace.logTime, at: now.boot)

@@ -118,7 +118,7 @@ public struct Replica: ~Copyable {
     private mutating func applyCommitted(_ allowance: inout ApplyAllowance) -> LogIndex? {
         hasMoreToApply = false
         guard hasState, !isRunningScript else { return nil }
-        while state.applied < core.commit, state.failure == nil, delivery.offspring == nil {
+        while state.applied < core.commit, state.failure == nil, !isPaused {
             let next = state.applied + 1
             var work = scratch.take()
             let found = Self.copyEntry(core.log, at: next, into: &work, allowance: &allowance)
@@ -183,7 +183,7 @@ public struct Replica: ~Copyable {
     }
 
     private mutating func applyFetched(_ entry: borrowing EntryView) {
-        guard state.failure == nil, hasState, delivery.offspring == nil,
+        guard state.failure == nil, hasState, !isPaused,
             entry.index == state.applied + 1, entry.index <= core.commit
         else { return }
         guard entry.term == core.log.term(at: entry.index) else {

@@ -92,6 +92,7 @@ extension ReplicatedState {
             if operation.use.isKept { kept.append((place, circumstances)) }
             if operation.use.isAnswered { answers += 1 }
             if case .everyGroup(.watch) = spec.scope { isWatching = true }
+            if mark.matches(operation, command) { mark.isReached = true }
         }
         guard !isWatching || context.areWatchedUnchanged else { return answer(.changed) }
         context.reply.array(answers)
