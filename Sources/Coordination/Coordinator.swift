@@ -67,12 +67,17 @@ public final class Coordinator {
         public internal(set) var orphans = 0
     }
 
-    private struct Round {
+    private final class Round {
         let groups: [GroupID]
         var answers: [StepAnswer?]
         var missing: Int
         var byteCount = 0
         let then: ([StepAnswer]) -> Void
+
+        init(_ groups: [GroupID], then: @escaping ([StepAnswer]) -> Void) {
+            (self.groups, self.then, missing) = (groups, then, groups.count)
+            answers = Array(repeating: nil, count: groups.count)
+        }
     }
 
     public var surroundings: Surroundings
@@ -125,16 +130,16 @@ public final class Coordinator {
 
     /// Takes a group's answer to a step or a peek.
     public func receive(_ answer: StepAnswer, of group: GroupID, round number: UInt32) {
-        guard var round = rounds.removeValue(forKey: number) else { return peeked(round: number) }
+        guard let round = rounds[number] else { return peeked(round: number) }
         guard let at = round.groups.firstIndex(of: group), round.answers[at] == nil else {
             invariantFailed("\(group) answered a step twice, or was not asked")
         }
         round.byteCount += answer.byteCount
         round.answers[at] = round.byteCount > StepAnswer.bytesMax ? .tooLong : answer
         round.missing -= 1
-        guard round.missing == 0 else { return rounds[number] = round }
-        let (then, answers) = (round.then, round.answers.compactMap { $0 })
-        due.append { then(answers) }
+        guard round.missing == 0 else { return }
+        rounds[number] = nil
+        due.append { round.then(round.answers.compactMap { $0 }) }
     }
 
     /// Goes on with all that has its answers. Scripts run for one slice.
@@ -194,9 +199,7 @@ public final class Coordinator {
         }
         guard let then else { return }
         guard !steps.isEmpty else { return then([]) }
-        rounds[round] = Round(
-            groups: steps.map(\.group), answers: steps.map { _ in nil }, missing: steps.count,
-            then: then)
+        rounds[round] = Round(steps.map(\.group), then: then)
     }
 
     /// The same for a step that has nothing but the transaction's id.

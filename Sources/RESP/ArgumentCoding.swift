@@ -40,13 +40,14 @@ public struct ArgumentDecoder: ~Copyable {
     public mutating func decode(_ bytes: Span<UInt8>) throws(DecodeError) -> Int {
         if ranges.capacity > RESPLimits.keptRanges {
             ranges = []
-        } else {
+        } else if !ranges.isEmpty {
             ranges.removeAll(keepingCapacity: true)
         }
         var reader = ByteReader(bytes)
         let count = try reader.readCount()
         // Each argument takes at least one byte, so a large count alone allocates nothing.
         guard count > 0, count <= reader.remaining else { throw .invalid("argument count") }
+        if ranges.capacity == 0 { ranges.reserveCapacity(min(count, 32)) }
         for _ in 0..<count {
             let length = try reader.readCount()
             guard length <= reader.remaining else { throw .truncated }

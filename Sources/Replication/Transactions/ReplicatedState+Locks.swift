@@ -36,6 +36,11 @@ extension ReplicatedState {
                 reassembly.lend(origin: origin, try LargeReference(decoding: command.arguments)) {
                     kind.version(for: $0) == nil ? nil : self.footprint(of: $0, kind)
                 } ?? nil
+        } else if kind == .step {
+            // Without a decoder, which would allocate for every step.
+            var reader = ByteReader(command.arguments)
+            _ = try reader.readCount()
+            footprint = self.footprint(ofWaitingStep: try reader.readLengthPrefixed())
         } else {
             var decoder = ArgumentDecoder()
             _ = try decoder.decode(command.arguments)
@@ -47,13 +52,15 @@ extension ReplicatedState {
         return kind == .step && lockQueue.claims(footprint, before: id) ? footprint : nil
     }
 
+    private func footprint(ofWaitingStep bytes: Span<UInt8>) -> Footprint? {
+        let (step, rest) = TransactionStep.decoding(bytes)
+        guard step.options.contains([.first, .waits]) else { return nil }
+        return footprint(of: step, bytes.extracting(rest))
+    }
+
     /// Nil for a command that never waits.
     private func footprint(of request: Request, _ kind: CommandKind) -> Footprint? {
-        if kind == .step {
-            let (step, rest) = TransactionStep.decoding(request[0])
-            guard step.options.contains([.first, .waits]) else { return nil }
-            return footprint(of: step, request[0].extracting(rest))
-        }
+        if kind == .step { return footprint(ofWaitingStep: request[0]) }
         var footprint = Footprint()
         let hash = sessionKey
         kind.forEachCommand(of: request, database: 0, withConditions: true) { command, spec, _ in

@@ -53,6 +53,7 @@ extension ReplicatedState {
                 home: step.home, isShared: step.options.contains(.shares),
                 since: LogTime(time: now, ahead: context.keyspace.ahead),
                 limits: context.keyspace.limits)
+        if part.keys.isEmpty { part.keys.reserveCapacity(footprint.keys.count) }
         for key in footprint.keys where part.keys[key] == nil {
             part.keys[key] = part.allSince ?? now
         }
@@ -83,13 +84,12 @@ extension ReplicatedState {
     /// Answers operations whose keys the part has locked, and adds their writes to it.
     private mutating func extend(_ part: inout TransactionTable.Part, by operations: Span<UInt8>) {
         var all: [Circumstances] = []
-        var kept: [(place: Range<Int>, circumstances: Circumstances)] = []
-        var (answers, isWatching) = (0, false)
-        Operation.forEach(in: operations) { operation, command, spec, place in
+        var (answers, kept, isWatching) = (0, 0, false)
+        Operation.forEach(in: operations) { operation, command, spec, _ in
             let circumstances = Circumstances(
                 time: time(for: command, spec, in: &part), seed: context.random.next())
             all.append(circumstances)
-            if operation.use.isKept { kept.append((place, circumstances)) }
+            if operation.use.isKept { kept += 1 }
             if operation.use.isAnswered { answers += 1 }
             if case .everyGroup(.watch) = spec.scope { isWatching = true }
             if mark.matches(operation, command) { mark.isReached = true }
@@ -97,9 +97,17 @@ extension ReplicatedState {
         guard !isWatching || context.areWatchedUnchanged else { return answer(.changed) }
         context.reply.array(answers)
         if answers > 0 { tryOut(operations, all, behind: part) }
-        for (place, circumstances) in kept {
+        guard kept > 0 else { return }
+        if kept == all.count, part.writes.isEmpty {
+            (part.writes, part.circumstances) = (operations.copied, all)
+            return
+        }
+        var next = 0
+        Operation.forEach(in: operations) { operation, _, _, place in
+            defer { next += 1 }
+            guard operation.use.isKept else { return }
             part.writes += operations.extracting(place).copied
-            part.circumstances.append(circumstances)
+            part.circumstances.append(all[next])
         }
     }
 

@@ -9,6 +9,9 @@ public struct TransactionID: Hashable, Comparable, Sendable {
 
     public init(origin: Origin, number: UInt64) { (self.origin, self.number) = (origin, number) }
 
+    /// The number alone is nearly unique, and each step hashes its id several times.
+    public func hash(into hasher: inout Hasher) { hasher.combine(number) }
+
     public static func < (left: Self, right: Self) -> Bool {
         (left.origin.node, left.origin.boot, left.number)
             < (right.origin.node, right.origin.boot, right.number)
