@@ -1,9 +1,10 @@
 """A cluster that grows and shrinks under load: two nodes join three, one of the old ones is drained and removed, another
 is killed for good and replaced. Clients of a node that stays count up, one command at a time, and check every count.
-A RedisCluster client writes and reads back through all nodes.
+A RedisCluster client writes and reads back through all nodes, and redis-benchmark --cluster runs again and again.
 Prints what they noticed in each phase, and how groups, leaders and data are spread."""
 
 import argparse
+import collections
 import os
 import random
 import shutil
@@ -78,6 +79,20 @@ class ClusterClient(Counter):
         print("RedisCluster: %d writes" % sum(written.values()))
 
 
+class ClusterBenchmark(Counter):
+    """redis-benchmark --cluster, in short runs: it cannot go on when a node is gone, or a new one leads."""
+
+    def run(self):
+        ends = collections.Counter()
+        while not self.stopping:
+            done = subprocess.run(["timeout", "20", "redis-benchmark", "--cluster", "-p", str(self.port), "-t", "set,get",
+                                   "-c", "5", "-n", "200", "-r", "100", "-q"], capture_output=True, text=True)
+            lines = (done.stdout + done.stderr).splitlines()
+            self.errors += [line for line in lines if "Error from server" in line and "MOVED" not in line]
+            ends["complete" if done.returncode == 0 else (lines or ["no output"])[-1][:60]] += 1
+        print("runs of redis-benchmark --cluster: %s" % dict(ends))
+
+
 class Node:
     """A node that joins the cluster by one line."""
 
@@ -130,7 +145,8 @@ class Play:
         self.skein = servers.Skein(3, "--initial-groups", str(options.groups), "--node-replace-after", "5",
                                    "--redirect-port", str(redirect), parent=options.dir)
         self.base, self.joined = self.skein.base, []
-        self.counters = [Counter(self.base, number) for number in range(options.clients)] + [ClusterClient(redirect, 0)]
+        self.counters = [Counter(self.base, number) for number in range(options.clients)]
+        self.counters += [ClusterClient(redirect, 0), ClusterBenchmark(redirect, 0)]
 
     def ports(self):
         return {int(node["number"]): int(node["port"]) for node in table(self.base, "SKEIN.NODES")
@@ -156,11 +172,19 @@ class Play:
               spread([led(node) for node in nodes])))
         used = [int(info(port, "memory")["used_memory_dataset"]) / 1e6 for port in ports.values()]
         print("   data %s MB, deviation %.1f %%" %
-              (spread(used), 100 * statistics.pstdev(used) / statistics.mean(used)), flush=True)
+              (spread(used), 100 * statistics.pstdev(used) / statistics.mean(used)))
+        print("   resident %s MB" % spread([int(info(port, "memory")["used_memory_rss"]) / 1e6 for port in ports.values()]))
+
+        def logged():
+            return [int(info(port, "persistence")["wal_written_bytes"]) for port in ports.values()]
+        before = logged()
+        load(self.base, [encode([b"SET", b"log:%d" % (number % 1000), b"x" * 1000]) for number in range(20000)], window=1)
+        print("   log written for 20 MB of SETs: %s MB" %
+              spread([(now - then) / 1e6 for now, then in zip(logged(), before)]), flush=True)
 
     def run(self):
         draw, base = random.Random(1), self.base
-        load(base, [encode([b"SET", b"%x" % draw.getrandbits(64), b"x" * 100]) for _ in range(self.options.keys)])
+        load(base, [encode([b"SET", b"key:%x" % draw.getrandbits(64), b"x" * 100]) for _ in range(self.options.keys)])
         wait(lambda: is_settled(base, 3), "the groups have no leaders")
         self.report()
         print("%-37s %8s %16s %8s %8s %8s" % ("", "", "", "p50", "p99", "longest"))
@@ -201,6 +225,12 @@ class Play:
         for counter in self.counters:
             counter.join(30)
         errors = [error for counter in self.counters for error in counter.errors]
+        draw = random.Random(1)
+        with redis.Redis(port=base).pipeline(transaction=False) as reads:
+            for first in range(0, self.options.keys, 1000):
+                for _ in range(min(1000, self.options.keys - first)):
+                    reads.strlen(b"key:%x" % draw.getrandbits(64))
+                errors += ["one of the first keys is lost" for length in reads.execute() if length != 100]
         print("%d wrong or refused answers" % len(errors))
         for error in errors[:20]:
             print("   " + error)

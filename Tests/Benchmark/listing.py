@@ -6,7 +6,7 @@ import os
 import time
 
 from failover import wait
-from loading import benchmark, call, info, load, skein, strings
+from loading import benchmark, call, info, load, skein, strings, table
 from resp import Connection
 import servers
 
@@ -39,7 +39,9 @@ def list_all(port, keys):
 
 def split(port):
     call(port, "SKEIN.SPLIT", "1")
-    wait(lambda: repr(call(port, "SKEIN.GROUPS")).count("settled") == 2, "the group is not split")
+    wait(lambda: [group["state"] for group in table(port, "SKEIN.GROUPS")] == ["settled"] * 2, "the group is not split")
+    # The index is divided afterwards.
+    time.sleep(3)
 
 
 def main():
