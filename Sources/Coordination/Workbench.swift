@@ -35,6 +35,13 @@ final class Workbench {
         return replies.first(where: \.isError) ?? replies[preparations.count]
     }
 
+    /// The reply that `write` makes, in the protocol of `command`.
+    func reply(to command: Command, write: (inout ReplyWriter) -> Void) -> Reply {
+        beginReply(to: command, limit: StepAnswer.bytesMax)
+        write(&context.reply)
+        return takeReply() ?? .error(StepAnswer.tooLongError)
+    }
+
     /// Executes commands one after the other, with the database and protocol of `command`.
     func replies(to commands: [[Word]], like command: Command) -> [Reply] {
         context.keyspace.beginTrial()

@@ -157,7 +157,7 @@ def main():
     if options.seed is None:
         options.seed = random.SystemRandom().randrange(1 << 32)
     if options.groups > 1:
-        values.tag = b"{g}"
+        values.has_groups = True
     print("differential: seed %d" % options.seed, flush=True)
     found = self_test(options) if options.self_test else compare_with_skein(options)
     print("differential: %s (seed %d)" % ("passed" if found == 0 else "FAILED, %d differences" % found, options.seed))

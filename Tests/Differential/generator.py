@@ -387,7 +387,7 @@ def blocked(generator, rng):
     waiting = [pick(rng, forms) for _ in range(between(rng, 1, 3))]
     write = [b"RPUSH", keys[0], b"1", b"2"] if family == "lists" else [b"ZADD", keys[0], b"1", b"a", b"2", b"b"]
     writes = [generator.command(pick(rng, (family, family, "keys"))) for _ in range(between(rng, 0, 4))] + [write]
-    if values.tag:  # those who wait for several groups are served a moment later, and in any order
+    if values.has_groups:  # those who wait for several groups are served a moment later, and in any order
         return steps.Blocked(keys, waiting[:1], [write])
     return steps.Blocked(keys, waiting, [argv for argv in writes if argv])
 
@@ -399,7 +399,7 @@ def blocked_reader(generator, rng):
              [b"XREAD", b"BLOCK", b"1000", b"STREAMS", keys[0], b"9"]]
     waiting = [pick(rng, forms) for _ in range(between(rng, 1, 3))]
     writes = [[b"XADD", pick(rng, keys), b"9-*", b"a", b"%d" % at] for at in range(between(rng, 0, 2))]
-    if values.tag:
+    if values.has_groups:
         writes = []
     return steps.Blocked(keys, waiting, writes + [[b"XADD", keys[0], b"9-*", b"last", b"1"]])
 

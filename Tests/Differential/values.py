@@ -4,8 +4,8 @@ Every function takes the seeded generator and returns
 bytes. commands.py refers to them by name in <brackets>.
 """
 
-# The keys and patterns of SORT share this hash tag in a cluster with several groups (differential.py --groups).
-tag = b""
+# The cluster has several groups (differential.py --groups).
+has_groups = False
 
 TYPES = ("s", "l", "h", "t", "z", "x")
 KEYS_PER_TYPE = 4
@@ -64,15 +64,15 @@ def zt(rng):
 # --- SORT: it has keys of its own, because Redis changes the encoding of sorted sets when it sorts them
 
 def sortset(rng):
-    return tag + pick(rng, (b"sortset0", b"sortset1"))
+    return pick(rng, (b"sortset0", b"sortset1"))
 
 
 def sortzset(rng):
-    return tag + pick(rng, (b"sortz0", b"sortz1"))
+    return pick(rng, (b"sortz0", b"sortz1"))
 
 
 def sortlist(rng):
-    return tag + pick(rng, (b"sortlist0", b"sortlist1"))
+    return pick(rng, (b"sortlist0", b"sortlist1"))
 
 
 def sorted_(rng):
@@ -80,19 +80,19 @@ def sorted_(rng):
 
 
 def sorttarget(rng):
-    return tag + l(rng)
+    return l(rng)
 
 
 def anysorttarget(rng):
-    return tag + k(rng)
+    return k(rng)
 
 
 def weightkey(rng):
-    return tag + b"w_%d" % between(rng, -5, 20)
+    return b"w_%d" % between(rng, -5, 20)
 
 
 def sortpattern(rng):
-    return tag + pick(rng, (b"w_*", b"w_*", b"w_*->f", b"w_*->f", b"*", b"s*", b"h*->a", b"nosort", b"w_*->", b"w_*->g",
+    return pick(rng, (b"w_*", b"w_*", b"w_*->f", b"w_*->f", b"*", b"s*", b"h*->a", b"nosort", b"w_*->", b"w_*->g",
                             b"->f", b"w_*\x00", b""))
 
 

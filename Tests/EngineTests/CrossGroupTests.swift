@@ -19,6 +19,8 @@ import Testing
         BITOP OR d a b; EXPIRE a 5000; RENAME a b; PERSIST b; RENAME a b; RENAMENX b c; COPY b a DB 1; DBSIZE; DEL a b c d;\
         RPUSH a 1 2 3; LMOVE a b RIGHT LEFT; RPOPLPUSH c a; LMOVE a b UP DOWN; LMPOP 2 c a LEFT; BLPOP c b a 1; SORT a STORE d;\
         LRANGE d 0 -1; SADD b 1 2; LMOVE a b LEFT LEFT; SMOVE b a 1; SMOVE b c 1; SUNION b c; SUNIONSTORE a b c; SCARD a;\
+        MSET w1 9 w2 8; HSET h2 f x; SORT a BY w* GET h*->f GET # GET h*; SORT a BY w* GET w* LIMIT 1 1 STORE d; LRANGE d 0 -1;\
+        SORT none GET w* STORE d; SORT w1 BY w*; SORT a BY h*->f; SORT_RO a GET w* STORE d;\
         ZUNIONSTORE d 2 a b; ZRANGE d 0 -1 WITHSCORES; GEOADD g 0 0 m; GEORADIUS g 0 0 1 km STORE store ASC;\
         ZCARD store; GEORADIUS g 0 0 1 km STORE store DESC; ZCARD store; FLUSHDB; EXISTS a d; XADD a 1-1 f v; XADD b 2-1 g w;\
         XREAD STREAMS a c b 0 0 0; XGROUP CREATE a g 0; XREADGROUP GROUP g me STREAMS a b > >; XGROUP CREATE b g 0;\
@@ -62,6 +64,21 @@ import Testing
         #expect(results[0].replies.hasSuffix("$1\r\n7\r\n$1\r\n6\r\n:4\r\n$3\r\nend\r\n"))
         #expect(results[0].replies == results[1].replies)
         #expect(results[0].events == results[1].events)
+    }
+
+    @Test func `a transaction can load a script and run it`() throws {
+        let digest = "e0e1f9fabfc9d4800c877a703b823ac0578ff8db"
+        let input =
+            "MULTI\r\nSCRIPT EXISTS \(digest)\r\nSCRIPT LOAD 'return 1'\r\nSCRIPT LOAD 'not lua'\r\nEVALSHA \(digest) 1 a\r\n"
+            + "SCRIPT EXISTS \(digest)\r\nFUNCTION LIST\r\nEXEC\r\nEVALSHA \(digest) 1 b\r\n"
+        let replies = try [1, 4].map { groups in
+            let node = try Self.node(groups: groups)
+            let client = try node.open()
+            return (0..<20).reduce(node.ask(input, client)) { text, _ in text + node.ask("", client)
+            }
+        }
+        #expect(replies[0].hasSuffix(":1\r\n*1\r\n:1\r\n*0\r\n:1\r\n"))
+        #expect(replies[0] == replies[1])
     }
 
     @Test func `values may be longer than an entry, and than a kept answer`() throws {

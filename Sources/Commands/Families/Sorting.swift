@@ -162,52 +162,6 @@ struct SortOptions {
     }
 }
 
-/// A pattern of BY or GET: the first `*` stands for the element, `->` separates a hash's field from
-/// the key, and `#` is the element itself.
-struct SortPattern {
-    private let text: [UInt8]
-    /// The position of the first `*`; nil if there is none.
-    let star: Int?
-    /// The position of `->`, if a field follows it.
-    private let arrow: Int?
-
-    init(_ text: Span<UInt8>) {
-        let text = text.copied
-        self.text = text
-        // Redis reads a C string, which a zero byte ends.
-        let end = text.firstIndex(of: 0) ?? text.count
-        let star = text[..<end].firstIndex(of: UInt8(ascii: "*"))
-        self.star = star
-        guard let star else {
-            arrow = nil
-            return
-        }
-        let first = (star + 1..<max(star + 1, end - 1)).first {
-            text[$0] == UInt8(ascii: "-") && text[$0 + 1] == UInt8(ascii: ">")
-        }
-        arrow = first.flatMap { $0 + 2 < end ? $0 : nil }
-    }
-
-    var isElement: Bool { text.first == UInt8(ascii: "#") && (text.count == 1 || text[1] == 0) }
-
-    /// The hash's field; nil if the pattern names a string.
-    var field: [UInt8]? { arrow.map { Array(text[($0 + 2)...]) } }
-
-    /// The name of the key for an element; nil if the pattern has no star.
-    func key(for element: Span<UInt8>) -> [UInt8]? {
-        guard let star else { return nil }
-        return text[..<star] + element.copied + text[(star + 1)..<(arrow ?? text.count)]
-    }
-
-    /// The slot of all its keys; nil if that depends on the element.
-    var slot: HashSlot? {
-        guard let star, let open = text[..<star].firstIndex(of: UInt8(ascii: "{")),
-            let close = text[open..<star].firstIndex(of: UInt8(ascii: "}")), close > open + 1
-        else { return nil }
-        return HashSlot.of(key: text.span.extracting(0..<close + 1))
-    }
-}
-
 extension CommandContext {
     /// Whether this group has all keys of a pattern. If not, writes the error reply.
     fileprivate mutating func mayLookUp(_ pattern: SortPattern, _ option: StaticString) -> Bool {

@@ -50,7 +50,7 @@ extension Planner {
     }
 
     /// Reads the keys at these positions. `then` gets the commands that restore them.
-    private func copy(_ keys: [Int], of command: Command, then: @escaping ([[Word]]) -> Plan)
+    func copy(_ keys: [Int], of command: Command, then: @escaping ([[Word]]) -> Plan)
         -> Plan
     {
         var seen: Set<Word> = []

@@ -66,6 +66,21 @@ extension Planner {
         }
     }
 
+    /// SCRIPT LOAD in a transaction. Every group keeps the script as it keeps that of an EVAL.
+    func load(script command: Command) -> Plan {
+        guard let runner = scripts else { invariantFailed("a script without an interpreter") }
+        let text = command.words[2]
+        let digest = SHA1(of: text.span)
+        if let problem = runner.machine.check(script: text.span, named: digest) {
+            return .reply(workbench.reply(to: command) { $0.error(text: problem.text) })
+        }
+        let hex = digest.hex
+        let reply = workbench.reply(to: command) { $0.bulk(hex.span) }
+        return .last(
+            surroundings.groups.map { command.call(.ask, [word("EVAL"), text, word("0")], in: $0) }
+        ) { _ in reply }
+    }
+
     /// Returns the error if there is no such script.
     ///
     /// - Parameter code: the script, or a function's flags and library.

@@ -35,6 +35,7 @@ struct Planner {
         case .everyGroup(let kind): return askAll(command, kind)
         case .keyed:
             if command.spec.script != nil { return run(script: command, place: place) }
+            if sortsByForeignKeys(command) { return sort(command) }
             let first = firstGroup(of: command)
             guard command.keys.dropFirst().allSatisfy({ group(command, $0) == first }) else {
                 return spread(command)
@@ -147,6 +148,15 @@ struct Planner {
                 for: HashSlot(UInt16(min(max(0, slot), HashSlot.count - 1))))
             return .last([command.call(in: GroupID(owner))])
         case .scripts(.list): return .last([command.call(in: home)])
+        case .scripts(.exists):
+            return .last(calls) { parts in
+                let known = parts.map(\.elements)
+                return .array(
+                    known[0].indices.map { at in
+                        .integer(known.allSatisfy { $0[at].number == 1 } ? 1 : 0)
+                    })
+            }
+        case .scripts where command.spec.script == .loadScript: return load(script: command)
         case .scripts, .range, .watch, .replicas:
             return .reply(
                 .error("ERR '\(command.name)' cannot be part of a transaction over several groups"))

@@ -38,8 +38,10 @@ extension NodeState {
         }
         if routes.ids.data.count > 1 {
             switch spec.scope {
-            // Each group has its own scripts, and they have no locks.
-            case .everyGroup(.scripts): return Self.crossSlot
+            // Each group has its own scripts and functions, and they have no locks. A script that is added needs none.
+            case .everyGroup(.scripts(.change)) where spec.script != .loadScript,
+                .everyGroup(.scripts(.kill)):
+                return "ERR Command not allowed inside a transaction when there are several groups"
             case .everyGroup where !maySpanGroups(session): return Self.crossSlot
             case .keyed where !maySpanGroups(session) && group(of: request, spec) == nil:
                 return Self.crossSlot

@@ -352,6 +352,9 @@ extension NodeState {
             if owner == nil { owner = group }
             if owner != group { isOne = false }
         }
+        if spec.sortsByForeignKeys(request, isOwn: { roster.group(of: $0) == owner }), spansGroups {
+            return nil
+        }
         return isOne ? owner ?? anyDataGroup : nil
     }
 

@@ -174,7 +174,9 @@ extension Replica {
         }
         let (transactions, hash) = (state.transactions, state.sessionKey)
         return RemoteCalls { request, spec in
-            guard case .keyed = spec.scope, ReplicatedState.owns(request, spec, slots) else {
+            guard case .keyed = spec.scope, ReplicatedState.owns(request, spec, slots),
+                slots == .all || !spec.sortsByForeignKeys(request, isOwn: slots.contains)
+            else {
                 return true
             }
             guard !transactions.parts.isEmpty else { return false }

@@ -57,10 +57,12 @@ extension Scenario {
                     && stage.reading(old, $0)?.isLeader == false
             }
         }
-        try stage.wait("the majority to sleep again") {
-            stage.others(than: old).allSatisfy { awake(stage)[$0 - 1] == 0 }
-        }
         stage.rejoin(old)
+        try awaitSleep(stage)
+        // A member that is down keeps nobody awake.
+        stage.kill(old)
+        stage.pass(.seconds(1))
+        try awaitSleep(stage)
     }
 
     private static func sleepDuties(_ stage: Stage) throws(ScenarioError) {

@@ -1,0 +1,113 @@
+internal import Bytes
+internal import Cluster
+internal import Commands
+internal import RESP
+internal import Raft
+internal import Replication
+
+// A SORT whose patterns name keys of other groups runs on the workbench. Three rounds bring there the collection, the
+// weights, and the values for those elements that LIMIT selects.
+extension Planner {
+    /// Keys that one round reads. Each is locked, on all replicas of its group.
+    private static let lookupsMax = 100_000
+
+    func sortsByForeignKeys(_ command: Command) -> Bool {
+        guard surroundings.map.groups.count > 1, command.name.hasPrefix("sort"),
+            let last = command.keys.last
+        else { return false }
+        let owner = group(command, last).raw
+        return command.inspect { request in
+            command.spec.sortsByForeignKeys(request) { surroundings.map.group(for: $0) == owner }
+        }
+    }
+
+    func sort(_ command: Command) -> Plan {
+        let (by, get) = command.inspect { command.spec.sortPatterns(of: $0) }
+        return copy([1], of: command) { collection in
+            var listing = command
+            listing.words = [word("SORT_RO"), command.words[1], word("BY"), word("nosort")]
+            let all = workbench.reply(to: listing, after: collection)
+            return lookUp(by.suffix(1), for: all, command) { weights in
+                var selection = command
+                for position in get { selection.words[position] = word("#") }
+                return lookUp(get, for: sorted(selection, after: collection + weights), command) {
+                    values in
+                    let result = sorted(command, after: collection + weights + values)
+                    return result.isError || command.keys.count == 1
+                        ? .reply(result) : store(result, command)
+                }
+            }
+        }
+    }
+
+    /// What a SORT returns or stores on the workbench.
+    private func sorted(_ command: Command, after preparations: [[Word]]) -> Reply {
+        guard command.keys.count > 1 else {
+            return workbench.reply(to: command, after: preparations)
+        }
+        var reading = command
+        reading.words = [word("LRANGE"), command.words[command.keys[1]], word("0"), word("-1")]
+        return workbench.reply(to: reading, after: preparations + [command.words])
+    }
+
+    /// Reads what the patterns at these positions name. `then` gets the commands that make it on the workbench.
+    ///
+    /// - Parameter elements: an array. If it is an error, the SORT itself will have one.
+    private func lookUp(
+        _ patterns: [Int], for elements: Reply, _ command: Command,
+        then: @escaping ([[Word]]) -> Plan
+    ) -> Plan {
+        let elements = elements.isError ? [] : elements.elements.compactMap(\.bulk)
+        var seen: Set<[Word]> = []
+        var calls: [Call] = []
+        for position in patterns {
+            let text = command.words[position]
+            let pattern = SortPattern(text.span)
+            for element in elements {
+                guard let key = pattern.key(for: element.span) else { break }
+                let words = pattern.field.map { [word("HGET"), key, $0] } ?? [word("GET"), key]
+                guard seen.insert(words).inserted else { continue }
+                guard calls.count < Self.lookupsMax else {
+                    return .reply(
+                        .error(
+                            "ERR SORT would read more than \(Self.lookupsMax) keys of several groups"
+                        ))
+                }
+                calls.append(command.call(.ask, words, in: surroundings.group(of: key)))
+            }
+        }
+        return .first(calls) { [calls] replies in
+            // For SORT, a key of another type is missing.
+            if let error = replies.first(where: {
+                $0.isError && !$0.starts(with: "-WRONGTYPE".utf8)
+            }) {
+                return .reply(error)
+            }
+            var writes: [[Word]] = []
+            for (call, reply) in zip(calls, replies) {
+                guard let value = reply.bulk else { continue }
+                writes.append(
+                    [word(call.words.count == 2 ? "SET" : "HSET")] + call.words[1...] + [value])
+            }
+            return then(writes)
+        }
+    }
+
+    /// The target's group gets the result as a guest, and stores it with a SORT, so that the events are those of one.
+    private func store(_ result: Reply, _ command: Command) -> Plan {
+        let (target, owner) = (command.words[command.keys[1]], group(command, command.keys[1]))
+        var number = 0
+        while surroundings.group(of: word("sorted:\(number)")) == owner { number += 1 }
+        let guest = word("sorted:\(number)")
+        let values = result.elements.compactMap(\.bulk)
+        let filling =
+            values.isEmpty
+            ? [] : [command.call(.writeBlindly, [word("RPUSH"), guest] + values, in: owner)]
+        let sorting = [word("SORT"), guest, word("BY"), word("nosort"), word("STORE"), target]
+        return .last(
+            filling + [
+                command.call(.write, sorting, in: owner),
+                command.call(.writeBlindly, [word("DEL"), guest], in: owner),
+            ])
+    }
+}
