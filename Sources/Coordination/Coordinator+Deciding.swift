@@ -82,12 +82,13 @@ extension Coordinator {
         switch job.phase {
         case .staging(let attempt):
             abort(attempt, hasStepsInFlight: true)
-            finish(job, .error(Self.downError))
+            if job.isBatch { dissolve(job) } else { finish(job, .error(Self.downError)) }
         case .queued, .pausing: finish(job, .error(Self.downError))
         // The groups' leaders find out.
         case .deciding: finish(job, .error(Self.uncertainError))
         case .committing(let reply): finish(job, reply)
-        case .new, .waiting, .answered: invariantFailed("a transaction is late that does not run")
+        case .new, .gathering, .waiting, .answered:
+            invariantFailed("a transaction is late that does not run")
         }
     }
 
@@ -99,6 +100,7 @@ extension Coordinator {
         invariant(jobs[job.number] != nil, "a transaction is answered twice")
         jobs[job.number] = nil
         job.phase = .answered
+        if job.isBatch { return answerMembers(of: job, reply) }
         outbox.append(.reply(reply, job: job.number))
         endTurn(of: job)
         leaveLine(job)

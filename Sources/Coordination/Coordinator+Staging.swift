@@ -151,6 +151,7 @@ extension Coordinator {
     /// Some group has not taken its step: ends the attempt, and makes another one unless there is an error.
     func failed(_ job: Job, _ attempt: Attempt, _ answers: [StepAnswer]) {
         abort(attempt, hasStepsInFlight: answers.contains(.unknown))
+        if job.isBatch { return dissolve(job) }
         for case .error(let error) in answers {
             let discarded = Reply("-EXECABORT Transaction discarded because of: ".utf8)
             return finish(job, job.isTransaction ? discarded + error.dropFirst() : error)

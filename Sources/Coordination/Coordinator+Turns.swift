@@ -7,7 +7,7 @@ extension Coordinator {
     /// Begins a job, or queues it behind the newest one for each of its keys.
     func start(_ job: Job) {
         (job.startedAt, job.failures) = (surroundings.now, 0)
-        guard !job.isReadOnly else { return attempt(job) }
+        guard !job.isReadOnly else { return admit(job) }
         for command in job.commands {
             for position in command.keys {
                 let name = command.words[position]
@@ -20,19 +20,20 @@ extension Coordinator {
                 job.turn.ahead += 1
             }
         }
-        guard job.turn.ahead > 0 else { return attempt(job) }
+        guard job.turn.ahead > 0 else { return admit(job) }
         job.phase = .queued
         watchDeadline(of: job)
     }
 
     /// The job's locks are released, or will be before a step that is sent from now on.
     func endTurn(of job: Job) {
+        job.members.forEach(endTurn)
         for key in job.turn.keys where newestJobs[key] === job { newestJobs[key] = nil }
         for follower in job.turn.followers {
             follower.turn.ahead -= 1
             guard follower.turn.ahead == 0, case .queued = follower.phase else { continue }
             follower.phase = .new
-            due.append { [unowned self] in attempt(follower) }
+            due.append { [unowned self] in admit(follower) }
         }
         (job.turn.keys, job.turn.followers) = ([], [])
     }

@@ -61,6 +61,8 @@ public final class Coordinator {
     /// For INFO, since the start of the process.
     public struct Counts {
         public internal(set) var commands = 0
+        /// Those of them that shared their first attempt with others.
+        public internal(set) var batched = 0
         /// Attempts that met a lock or a group that could not take them.
         public internal(set) var retries = 0
         /// Transactions that were ended here for a coordinator that was gone or late.
@@ -88,6 +90,7 @@ public final class Coordinator {
     /// By the digest of a key, the last job in turn for it.
     var newestJobs: [UInt64: Job] = [:]
     var lines = WaitingLines()
+    var nextBatch = NextBatch()
     /// What is being ended for other coordinators.
     var orphans: Set<Orphan> = []
     let workbench: Workbench
@@ -151,6 +154,7 @@ public final class Coordinator {
         let work = due
         due = []
         for each in work { each() }
+        considerBatch()
     }
 
     /// Ends pauses and waits, and the commands that have been running since `limit` or longer.
@@ -163,6 +167,10 @@ public final class Coordinator {
         for job in late where job.deadline(timeout) <= now {
             if case .waiting = job.phase {
                 _ = endWait(of: job.number)
+            } else if case .gathering = job.phase {
+                beginBatch()
+            } else if case .staging = job.phase, job.isBatch {
+                giveUp(job)
             } else if job.startedAt <= limit {
                 giveUp(job)
             } else if case .pausing(let until) = job.phase, until <= now {
@@ -216,7 +224,9 @@ public final class Coordinator {
     /// - Parameter awaited: the jobs whose replies the node waits for.
     public func checkInvariants(awaited: Int) {
         let answered = outbox.count { if case .reply = $0 { true } else { false } }
-        invariant(jobs.count + answered == awaited, "a command over several groups is lost")
+        invariant(
+            jobs.values.count { !$0.isBatch } + answered == awaited,
+            "a command over several groups is lost")
         for job in jobs.values {
             invariant(
                 deadline <= job.deadline(surroundings.timeout),

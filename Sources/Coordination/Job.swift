@@ -8,10 +8,12 @@ internal import Replication
 /// A client's command or transaction, through all attempts at it.
 final class Job {
     enum Phase {
-        /// An attempt is about to begin.
+        /// An attempt is about to begin, or the job's batch makes one.
         case new
         /// Behind other jobs of this node.
         case queued
+        /// It waits for others to share a transaction with.
+        case gathering(until: Instant)
         /// Nothing is decided.
         case staging(Attempt)
         case deciding(Attempt)
@@ -33,6 +35,9 @@ final class Job {
     let version: RESPVersion
     let database: Int
     let scriptSlots: SlotRange
+    /// The jobs that a batch stands for: see `Coordinator+Batches`.
+    private(set) var members: [Job] = []
+    var isBatch: Bool { !members.isEmpty }
 
     var phase = Phase.new
     /// The digests of its keys, how many jobs it waits for, and which wait for it: see `Coordinator.start`.
@@ -88,6 +93,16 @@ final class Job {
         }
     }
 
+    init(_ number: UInt64, batching members: [Job], now: Instant) {
+        self.number = number
+        self.members = members
+        commands = members.map { $0.commands[0] }
+        startedAt = now
+        (isTransaction, hasWaited, once) = (true, false, nil)
+        // Each command has its own.
+        (version, database, scriptSlots) = (.two, 0, .all)
+    }
+
     var isReadOnly: Bool {
         commands.allSatisfy {
             !$0.spec.isWrite || $0.spec.script != nil && $0.spec.flags.contains(.readonly)
@@ -104,6 +119,8 @@ final class Job {
         case .new, .answered: .distantFuture
         case .waiting: waitsUntil ?? .distantFuture
         case .pausing(let until): min(until, startedAt + timeout)
+        case .gathering(let until): until
+        case .staging where isBatch: startedAt + min(timeout, Coordinator.batchPatience)
         case .queued, .staging, .deciding, .committing: startedAt + timeout
         }
     }

@@ -245,8 +245,8 @@ EXTRA = {
         2 SORT <sorted_> ALPHA (ASC|DESC|LIMIT <idx> <idx>|GET #|GET <sortpattern>)*
         2 SORT <sorted_> BY <sortpattern> (DESC|LIMIT <idx> <idx>|GET #|GET <sortpattern>)*
         1 SORT <sorted_> BY <sortpattern> ALPHA (DESC|GET #|GET <sortpattern>)*
-        2 SORT <sorted_> (BY <sortpattern>|GET <sortpattern>|DESC|LIMIT <idx> <idx>){0,3} STORE <sorttarget>
-        1 SORT <sorted_> STORE <anysorttarget> (BY nosort|ALPHA|GET <sortpattern>)*
+        2 SORT <sorted_> (BY <sortpattern>|GET <sortpattern>|DESC|LIMIT <idx> <idx>){0,3} STORE <l>
+        1 SORT <sorted_> STORE <k> (BY nosort|ALPHA|GET <sortpattern>)*
         2 SORT_RO <sorted_> (ALPHA|DESC|LIMIT <idx> <idx>|GET <sortpattern>|<option>)*
         SORT_RO <sorted_> BY <sortpattern> (DESC|LIMIT <idx> <idx>|GET <sortpattern>)*
         1 SORT_RO <sorted_> STORE <l>

@@ -79,21 +79,13 @@ def sorted_(rng):
     return pick(rng, (sortset, sortzset, sortlist, sortlist))(rng) if rng.random() < 0.95 else weightkey(rng)
 
 
-def sorttarget(rng):
-    return l(rng)
-
-
-def anysorttarget(rng):
-    return k(rng)
-
-
 def weightkey(rng):
     return b"w_%d" % between(rng, -5, 20)
 
 
 def sortpattern(rng):
     return pick(rng, (b"w_*", b"w_*", b"w_*->f", b"w_*->f", b"*", b"s*", b"h*->a", b"nosort", b"w_*->", b"w_*->g",
-                            b"->f", b"w_*\x00", b""))
+                      b"->f", b"w_*\x00", b""))
 
 
 # --- contents

@@ -198,6 +198,7 @@ enum InfoReport {
             "timed_out_commands:\(counts[.timedOutCommands])",
             "moved_commands:\(counts[.movedCommands])",
             "cross_group_commands:\(node.coordinated.coordinator?.counts.commands ?? 0)",
+            "cross_group_batched:\(node.coordinated.coordinator?.counts.batched ?? 0)",
             "cross_group_retries:\(node.coordinated.coordinator?.counts.retries ?? 0)",
             "cross_group_orphans:\(node.coordinated.coordinator?.counts.orphans ?? 0)",
             "lock_holders:\(node.lockCounts.holding)", "lock_waiters:\(node.lockCounts.waiting)",

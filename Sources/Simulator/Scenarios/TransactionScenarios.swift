@@ -33,6 +33,10 @@ extension Scenario {
             "cross-splits",
             "splits part the keys of pipelined commands and scripts: no error, and all in order",
             play: acrossSplits),
+        Scenario(
+            "cross-batches",
+            "clients share a transaction: each gets its own reply, and none fails for the group of another",
+            options: { weighing(nodes: 4, groups: 4, factor: 1) }, play: batches),
     ]
 
     private static func fourGroups() -> SwarmOptions {
@@ -134,6 +138,36 @@ extension Scenario {
             }
         }
         stage.met("orphans", times: Int(try stage.info("cross_group_orphans", of: 1)))
+    }
+
+    private static func batches(_ stage: Stage) throws(ScenarioError) {
+        func sendTogether(_ commands: [String]...) throws(ScenarioError) {
+            try stage.holdLoop(1)
+            for (at, words) in commands.enumerated() { stage.send(at + 1, ClientCommand(words)) }
+            stage.pass(.milliseconds(20))
+            stage.goOn(1)
+        }
+        func expect(_ client: Int, _ reply: Reply) throws(ScenarioError) {
+            let replies = try stage.awaitReplies(client, within: .seconds(1))
+            try stage.expect(replies == [reply], "client \(client) got \(replies.map(\.summary))")
+        }
+        let others = (0..<4).map { key("other", in: 2 * $0) }
+        for client in 1...4 { try stage.connect(client, to: 1) }
+        try stage.call(1, setAll(1))
+        try sendTogether(
+            ["MSET", others[0], "2", others[1], "3"], ["DEL", keys[2], keys[3]],
+            ["MGET", keys[0], keys[1]], ["EXISTS", keys[0], others[2]])
+        for (at, reply) in [
+            .simple("OK"), .integer(2), Reply.array([text("1"), text("1")]), .integer(1),
+        ].enumerated() { try expect(at + 1, reply) }
+        stage.met("commands in batches", times: Int(try stage.info("cross_group_batched", of: 1)))
+
+        try stage.require(stage.leader(of: 4) == 4, "node 4 has not the last group")
+        stage.freeze(4)
+        try sendTogether(["MSET", keys[0], "4", keys[3], "4"], ["DEL", others[0], others[1]])
+        try expect(2, .integer(2))
+        stage.thaw(4)
+        try expect(1, .simple("OK"))
     }
 
     private static func contention(_ stage: Stage) throws(ScenarioError) {

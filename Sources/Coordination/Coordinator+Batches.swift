@@ -1,0 +1,84 @@
+internal import Bytes
+
+/// Jobs that wait to share a transaction.
+struct NextBatch {
+    var jobs: [Job] = []
+    /// After a batch has failed, jobs run alone until then.
+    var closedUntil = Instant(nanoseconds: .min)
+}
+
+// Small commands of several clients share one transaction, as writes share a log entry. Then each group gets two steps for
+// all of them. They are concurrent, so taking effect at one moment is one of their possible orders.
+//
+// A batch has one attempt. If that meets a lock, an error or a slow group, its jobs go on alone, so that none suffers for
+// long from the keys of another.
+extension Coordinator {
+    /// They need one round.
+    private static let batchedCommands: Set<String> = [
+        "mset", "mget", "del", "unlink", "exists", "touch",
+    ]
+    private static let batchedBytesMax = 4096
+    private static let batchJobsMax = 32
+    /// How long a job waits for others at most.
+    private static let gatheringTime = Interval.milliseconds(3)
+    /// How long a batch may take to get its locks.
+    static let batchPatience = Interval.milliseconds(250)
+
+    /// Begins a job whose turn has come, alone or with others.
+    func admit(_ job: Job) {
+        let now = surroundings.now
+        guard now >= nextBatch.closedUntil, now < job.startedAt + Self.batchPatience,
+            !job.isTransaction, job.once == nil,
+            Self.batchedCommands.contains(job.commands[0].name),
+            job.commands[0].words.reduce(0, { $0 + $1.count + 8 }) <= Self.batchedBytesMax
+        else { return attempt(job) }
+        job.phase = .gathering(until: now + Self.gatheringTime)
+        nextBatch.jobs.append(job)
+        if nextBatch.jobs.count == Self.batchJobsMax { beginBatch() }
+    }
+
+    /// Begins the batch once it has a quarter of the jobs that run. So a few clients never wait for each other, and many form
+    /// about one batch for each round of the protocol.
+    func considerBatch() {
+        guard let first = nextBatch.jobs.first else { return }
+        if 4 * nextBatch.jobs.count >= jobs.count - lines.jobCount {
+            beginBatch()
+        } else {
+            watchDeadline(of: first)
+        }
+    }
+
+    func beginBatch() {
+        let waiting = nextBatch.jobs
+        nextBatch.jobs = []
+        for job in waiting { job.phase = .new }
+        // Reads share their locks, and need no decision.
+        for members in [waiting.filter(\.isReadOnly), waiting.filter { !$0.isReadOnly }] {
+            guard members.count > 1 else {
+                members.forEach(attempt)
+                continue
+            }
+            let batch = Job(nextNumber(), batching: members, now: surroundings.now)
+            jobs[batch.number] = batch
+            counts.batched += members.count
+            attempt(batch)
+        }
+    }
+
+    /// Lets the jobs of a batch go on alone. Its attempt must be aborted.
+    func dissolve(_ batch: Job) {
+        // Batches that fail cost a tenth of the time at most.
+        let wasted = min(surroundings.now - batch.startedAt, Self.batchPatience)
+        nextBatch.closedUntil = surroundings.now + Interval(nanoseconds: 10 * wasted.nanoseconds)
+        jobs[batch.number] = nil
+        batch.phase = .answered
+        for job in batch.members { due.append { [unowned self] in attempt(job) } }
+    }
+
+    /// - Parameter reply: an array with a reply for each job, or an error for all.
+    func answerMembers(of batch: Job, _ reply: Reply) {
+        let replies = reply.isError ? batch.members.map { _ in reply } : reply.elements
+        invariant(replies.count == batch.members.count, "a batch has not one reply for each job")
+        for (job, reply) in zip(batch.members, replies) { finish(job, reply) }
+    }
+}
