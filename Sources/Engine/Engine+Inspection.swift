@@ -209,7 +209,7 @@ extension Engine {
     /// Compares what the sessions wait for with the routes' queues.
     private func checkCommandsInFlight() {
         var awaited: [SessionID: Int] = [:]
-        for group in node.routes.awake { node.routes[group].countAwaited(&awaited) }
+        for group in node.routes.ids { node.routes[group].countAwaited(&awaited) }
         node.moved.countAwaited(&awaited)
         node.coordinated.countAwaited(&awaited)
         for index in sessions.openIndices where !sessions[index].isClosing {

@@ -78,9 +78,9 @@ struct Route: ~Copyable {
             && !blocked.hasNews
     }
 
-    /// Whether nobody waits for the group, and no timer runs.
+    /// Whether nothing is on its way, and no timer runs.
     var maySleep: Bool {
-        isIdle && placedReads.isEmpty && blocked.count == 0 && retryAt == nil && fence == nil
+        isIdle && placedReads.isEmpty && partialReplyBytes == 0 && retryAt == nil && fence == nil
             && blocked.nextDeadline(patience: .seconds(0), longest: .seconds(0)) == .distantFuture
     }
 

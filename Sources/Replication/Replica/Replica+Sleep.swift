@@ -19,9 +19,14 @@ extension Replica {
     private var hasClients: Bool {
         hasAnswers || !proposals.runs.isEmpty || isHeldByScripts || !backlog.isEmpty
             || !watches.isEmpty
-            || !readIndex.waiting.isEmpty || !waiters.isEmpty || placedReadCount > 0
+            || !readIndex.waiting.isEmpty || hasBusyWaiters || placedReadCount > 0
             || hasTransactions
             || !timeline.isEmpty
+    }
+
+    /// Clients that only wait for an element need nothing until an entry comes.
+    private var hasBusyWaiters: Bool {
+        waiters.hasDue || hasWaitersToCheck || !waiters.ending.isEmpty
     }
 
     /// Whether `takeEvents` has something to tell.

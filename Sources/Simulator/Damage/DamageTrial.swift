@@ -42,7 +42,7 @@ public enum DamageTrial {
         options.segmentBytes = random.pick([16 << 10, 32 << 10])
         options.walMaxSize = random.pick([64 << 10, 128 << 10])
         options.logCacheBytes = random.pick([16 << 10, 64 << 20])
-        options.disk.repairCut = random.pick([0, 0.5])
+        options.disk.repairCut = random.pick([0.3, 0.5])
         return options
     }
 

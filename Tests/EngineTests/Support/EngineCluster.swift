@@ -278,7 +278,9 @@ final class EngineCluster {
             process.engine.writeOutput(of: session) { span in
                 let room = process.window[session] ?? .max
                 let count = min(room, span.count)
-                for at in 0..<count { process.sent[session, default: []].append(span[at]) }
+                if count > 0 {
+                    process.sent[session, default: []] += span.extracting(first: count).copied
+                }
                 if room != .max { process.window[session] = room - count }
                 return count
             }
@@ -322,7 +324,7 @@ final class EngineCluster {
             let side = wire.ends[0] == node.index ? 1 : 0
             var bytes: [UInt8] = []
             process.engine.writeOutput(of: link) { span in
-                for at in 0..<span.count { bytes.append(span[at]) }
+                bytes += span.copied
                 return span.count
             }
             if let replace {

@@ -83,7 +83,7 @@ final class SingleNode {
     func output(_ session: SessionID) -> String {
         var text = ""
         engine.writeOutput(of: session) { span in
-            text = String(decoding: (0..<span.count).map { span[$0] }, as: UTF8.self)
+            text = span.text
             return span.count
         }
         return text
