@@ -167,7 +167,7 @@ let package = Package(
         // What tests of several targets need; no test itself.
         .target(name: "TestSupport", path: "Tests/TestSupport", swiftSettings: common),
         .testTarget(
-            name: "BytesTests", dependencies: ["Bytes"],
+            name: "BytesTests", dependencies: ["Bytes", "TestSupport"],
             swiftSettings: tests),
         .testTarget(
             name: "RESPTests", dependencies: ["RESP", "Bytes", "TestSupport"],
@@ -183,7 +183,7 @@ let package = Package(
             exclude: ["Scripts"],
             swiftSettings: common + optimized),
         .testTarget(
-            name: "StoreTests", dependencies: ["Store", "Cluster", "Bytes", deque],
+            name: "StoreTests", dependencies: ["Store", "Cluster", "Bytes", "TestSupport", deque],
             swiftSettings: common + optimized),
         .testTarget(
             name: "CommandsTests",

@@ -1,4 +1,5 @@
 import Bytes
+import TestSupport
 import Testing
 
 @Suite struct `A glob pattern` {
@@ -81,10 +82,9 @@ import Testing
     ])
     func `takes a limited number of steps per byte, then gives up`(_ pattern: String) {
         let text = [UInt8](repeating: UInt8(ascii: "a"), count: 20_000)
-        let clock = ContinuousClock()
         var glob = Glob(bytes(pattern).span)
         var matched = false
-        let time = clock.measure {
+        let time = processorTime {
             for _ in 0..<100 where glob.matches(text.span) { matched = true }
         }
         #expect(!matched)

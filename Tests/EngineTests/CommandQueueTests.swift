@@ -1,5 +1,6 @@
 import Bytes
 import RESP
+import TestSupport
 import Testing
 
 @testable import Engine
@@ -316,8 +317,7 @@ import Testing
         }
         _ = queue.takeRun(origin: Self.origin, limit: .max, into: &output)
         var given = 0
-        let clock = ContinuousClock()
-        let elapsed = clock.measure {
+        let elapsed = processorTime {
             while queue.oldestAwaited != nil {
                 _ = queue.giveUp()
                 given += 1

@@ -1,5 +1,6 @@
 import Bytes
 import Store
+import TestSupport
 import Testing
 
 @testable import Replication
@@ -276,7 +277,7 @@ import Testing
             Self.record([43, 79, 75], number, origin, in: &table)
         }
         var buffer = ByteBuffer()
-        let elapsed = ContinuousClock().measure {
+        let elapsed = processorTime {
             for number in 1...20_000 as ClosedRange<UInt64> {
                 guard table.arrival(of: number, origin: origin) == .repeated else { return }
                 table.appendReply(of: number, origin: origin, to: &buffer)

@@ -1,4 +1,5 @@
 import Bytes
+import TestSupport
 import Testing
 
 @testable import Store
@@ -97,8 +98,7 @@ import Testing
         list.checkInvariants()
         expectEqual(list.withElement(at: 777_777) { array($0) }, bytes("777777"))
         #expect(list.allocatedBytes < 10_000_000)
-        let clock = ContinuousClock()
-        let time = clock.measure {
+        let time = processorTime {
             for number in 0..<200_000 {
                 let first = list.popFirst { IntegerText.parse($0) }
                 let last = list.popLast { IntegerText.parse($0) }

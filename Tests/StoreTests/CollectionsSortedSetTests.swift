@@ -1,4 +1,5 @@
 import Bytes
+import TestSupport
 import Testing
 
 @testable import Store
@@ -127,7 +128,6 @@ import Testing
     @Test func `of 50,000 members finds ranks quickly`() {
         let limits = EncodingLimits()
         let zset = SortedSetValue(order: testOrder)
-        let clock = ContinuousClock()
         let members = 50_000
         for number in 0..<members {
             // A permutation, so that members are not inserted in order.
@@ -135,7 +135,7 @@ import Testing
             _ = zset.set(DecimalText(Int64(score)).span, score: Double(score), limits: limits)
         }
         #expect(zset.count == members)
-        let time = clock.measure {
+        let time = processorTime {
             for number in stride(from: 0, to: members, by: 7) {
                 expectEqual(zset.rank(of: DecimalText(Int64(number)).span), number)
                 expectEqual(zset.count(below: Double(number), orEqual: true), number + 1)
