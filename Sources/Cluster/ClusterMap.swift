@@ -199,7 +199,6 @@ public struct ClusterMap: Equatable, Sendable {
         var table: [UInt16] = []
         table.reserveCapacity(HashSlot.count)
         for (position, group) in groups.enumerated() {
-
             guard Int(group.slots.first.raw) == table.count else {
                 throw .invalid("slots of a group")
             }

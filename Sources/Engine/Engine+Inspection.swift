@@ -15,6 +15,9 @@ extension Engine {
     /// The cluster's version, as far as this node knows; nil without a cluster.
     public var clusterVersion: UInt32? { node.map?.clusterVersion }
 
+    /// The cluster's id as `master_replid` of INFO shows it; nil without a cluster.
+    public var replicationID: String? { node.map.map(ClusterReport.replicationID) }
+
     /// How often the nodes, and anything else, have changed in this node's map.
     public var mapEpochs: (nodes: UInt64, rest: UInt64) {
         (node.map?.epoch ?? 0, node.map?.revision ?? 0)
@@ -52,7 +55,6 @@ extension Engine {
         var conditions = node.conditions
         conditions.resting = Set(map.groups.map(\.id))
         return PlacementPlanner.next(map, conditions) == nil
-
             && node.replicas.ids.data.allSatisfy {
                 let voters = map.placement(of: $0.raw)?.voters ?? map.staying.map(\.id)
                 return node.replicas[$0].core.members.voters.map(\.raw) == voters
@@ -176,12 +178,12 @@ extension Engine {
     ///
     /// - Parameters:
     ///   - walksLogs: false skips the logs in memory.
-    ///   - walksKeys: false skips the keys.
+    ///   - walksKeys: false skips the keys, and the groups that sleep.
     public func checkInvariants(walksLogs: Bool = true, walksKeys: Bool = true) {
         for group in walksKeys ? node.replicas.ids : node.replicas.awake {
             node.replicas[group].checkInvariants(walksLog: walksLogs, walksKeys: walksKeys)
         }
-        node.checkGroups()
+        node.checkGroups(includesSleepers: walksKeys)
         node.splits.checkInvariants(node.replicas.ids)
         node.loads.checkInvariants()
         node.wal.checkInvariants()

@@ -383,7 +383,7 @@ extension Simulation {
         guard process.turns % (1 + groupCount / 16) == 0 || hasSplit else { return }
         let hashesNow = process.turns % hashEvery == 0 || phase == .settling
         let readings = process.readings()
-        if let overlap = checker.homes.note(readings), !checker.hasLost { fail("homes", overlap) }
+        checkHomes(readings)
         // Walking all entries in memory is slow when logs are long, so do it less often then.
         let entries = readings.reduce(0) {
             $0 + Int($1.lastIndex - min($1.firstIndex, $1.lastIndex))
@@ -426,6 +426,10 @@ extension Simulation {
         }
     }
 
+    private func checkHomes(_ readings: [ReplicaReading]) {
+        if let overlap = checker.homes.note(readings), !checker.hasLost { fail("homes", overlap) }
+    }
+
     func compareState(of process: SimulatedProcess, _ reading: ReplicaReading, node: Int) {
         guard process.hashedUpTo[reading.group] != reading.applied,
             let hash = process.stateHash(reading.group)
@@ -465,7 +469,7 @@ extension Simulation {
                 process.hashedUpTo[reading.group] = nil
                 compareState(of: process, reading, node: number)
             }
-            _ = checker.homes.note(process.readings())
+            checkHomes(process.readings())
         }
         if checker.homes.housedSlots < HashSlot.count, !checker.hasLost {
             fail("homes", "some slots are in no group")

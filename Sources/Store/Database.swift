@@ -315,11 +315,11 @@ struct Database: ~Copyable {
         var sum = 0
         var expiring = 0
         var timed = 0
-        for block in 0..<Self.blockCount
-        where unsafe blocks[block].count != 0 || blocks[block].bytes != 0 {
+        for block in 0..<Self.blockCount {
             var inBlock = 0
             let before = found
-            for slot in block * Self.slotsPerBlock..<(block + 1) * Self.slotsPerBlock {
+            for slot in block * Self.slotsPerBlock..<(block + 1) * Self.slotsPerBlock
+            where unsafe !tables[slot].isUnused {
                 unsafe tables[slot].checkInvariants(&found)
                 inBlock += unsafe tables[slot].count
                 unsafe tables[slot].visit { _, item in

@@ -50,6 +50,9 @@ struct Table: ~Copyable {
         directoryBits = 0
     }
 
+    /// Whether it is as `init` made it.
+    var isUnused: Bool { root == 0 && entries == 0 && directoryBits == 0 }
+
     private(set) var count: Int {
         get { Int(entries) }
         set { entries = UInt32(newValue) }

@@ -34,6 +34,14 @@ struct CoordinatedCommands {
     func checkInvariants() { coordinator?.checkInvariants(awaited: clients.count) }
 }
 
+extension Session {
+    /// Stands for the session's next command while the coordinator has it.
+    func nextItem(_ command: UInt16, now: ClockReading) -> CommandQueue.Item {
+        CommandQueue.Item(
+            session: id, ticket: nextTicket, encodedBytes: 0, command: command, queuedAt: now.boot)
+    }
+}
+
 extension SessionID {
     /// Stands for a round of the coordinator in the routes' queues; never assigned to a connection.
     init(round: UInt32) { self.init(index: .max - 1, generation: round) }

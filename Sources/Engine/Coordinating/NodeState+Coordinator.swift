@@ -52,9 +52,7 @@ extension NodeState {
                 session.inputHasEnded
                 ? now.boot : Self.timeout(of: request, spec).map { now.boot + $0 } ?? .distantFuture
         }
-        let item = CommandQueue.Item(
-            session: session.id, ticket: session.nextTicket, encodedBytes: 0,
-            command: UInt16(spec.id), queuedAt: now.boot)
+        let item = session.nextItem(UInt16(spec.id), now: now)
         diagnostics.commands.step(spec.id)
         session.begin(.writes, .undetermined)
         coordinate(

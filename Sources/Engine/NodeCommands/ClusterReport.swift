@@ -14,6 +14,12 @@ enum ClusterReport {
             + IntegerText.hexadecimal(UInt32(number))
     }
 
+    /// What all nodes of a cluster show as `master_replid`.
+    static func replicationID(of map: ClusterMap) -> String {
+        IntegerText.hexadecimal(map.clusterID.high) + IntegerText.hexadecimal(map.clusterID.low)
+            + "00000000"
+    }
+
     static func id(of member: ClusterMap.Member, _ map: ClusterMap) -> String {
         id(of: member.storeID, member.id, map)
     }

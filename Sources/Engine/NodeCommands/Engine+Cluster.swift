@@ -107,7 +107,7 @@ extension Engine {
         if let refusal = refusal(index) { return reply(index, refusal) }
         guard let map = node.map else { return reply(index, "CLUSTERDOWN there is no cluster") }
         guard let number = request.integer(1), let id = UInt32(exactly: number),
-            map.groups.contains(where: { $0.id == id })
+            map.group(id) != nil
         else { return reply(index, "ERR Unknown group \(request.shown(1))") }
         var slot = map.middle(of: id)
         if request.count == 3 {

@@ -63,9 +63,7 @@ extension Engine {
             return reply(
                 index, "ERR unknown subcommand before cluster version \(TransactionStep.version)")
         }
-        let item = CommandQueue.Item(
-            session: sessions[index].id, ticket: sessions[index].nextTicket, encodedBytes: 0,
-            command: UInt16(spec.id), queuedAt: now.boot)
+        let item = sessions[index].nextItem(UInt16(spec.id), now: now)
         let packed = PackedRequest(request.arguments)
         sessions[index].begin(.writes, .undetermined)
         node.coordinate(

@@ -251,10 +251,7 @@ enum InfoReport {
             lines.append("slave_read_only:0")
             lines.append("connected_slaves:0")
         }
-        let id = node.map.map {
-            IntegerText.hexadecimal($0.clusterID.high) + IntegerText.hexadecimal($0.clusterID.low)
-                + "00000000"
-        }
+        let id = node.map.map(ClusterReport.replicationID)
         lines.append("master_failover_state:no-failover")
         lines.append("master_replid:\(id ?? String(repeating: "0", count: 40))")
         lines.append("master_repl_offset:\(commit)")

@@ -17,6 +17,6 @@ public struct BackupMap: Sendable {
 
     /// The slots of a group as text, such as `0-16383`; nil for the system group, which has none.
     public func slots(of group: UInt32) -> String? {
-        map.groups.first { $0.id == group }.map { "\($0.slots.first.raw)-\($0.slots.last.raw)" }
+        map.group(group).map { "\($0.slots.first.raw)-\($0.slots.last.raw)" }
     }
 }

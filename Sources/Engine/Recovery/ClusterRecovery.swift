@@ -134,7 +134,7 @@ extension ClusterRecovery {
         private static func isMadeAgain(
             _ group: RecoveryGroup, by others: [RecoveryGroup], _ map: ClusterMap
         ) -> Bool {
-            guard let slots = map.groups.first(where: { $0.id == group.id.raw })?.slots else {
+            guard let slots = map.group(group.id.raw)?.slots else {
                 return false
             }
             return map.groups.contains { parent in

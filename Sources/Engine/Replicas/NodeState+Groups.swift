@@ -179,12 +179,12 @@ extension NodeState {
     }
 
     /// Checks the tables, the routes, and what each replica has in common with the node's other parts.
-    func checkGroups() {
+    func checkGroups(includesSleepers: Bool) {
         memberChanges.checkInvariants(sameAs: replicas.ids)
         snapshots.groups.checkInvariants(sameAs: replicas.ids)
         invariant(retiredGroups.isEmpty, "a node keeps a group that the cluster no longer has")
         replicas.checkInvariants(sameAs: replicas.ids)
-        for group in routes.awake {
+        for group in includesSleepers ? routes.ids : routes.awake {
             routes[group].checkInvariants()
             invariant(
                 replicas.contains(group) || routes[group].placedReads.isEmpty,

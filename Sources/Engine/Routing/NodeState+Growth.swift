@@ -15,7 +15,6 @@ internal import Store
 /// else. Only the arguments stay out of the log. When the disk is short of room, most commands are
 /// refused before that (NodeState+Space).
 extension NodeState {
-
     /// Bytes of keys that are held only for a snapshot in progress.
     var imageBytes: Int {
         replicas.ids.reduce(0) { $0 + replicas[$1].state.context.keyspace.imageHeldBytes }

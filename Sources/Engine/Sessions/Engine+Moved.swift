@@ -78,7 +78,7 @@ extension Engine {
         }
         var slots = SlotRange.all
         if sessions[index].isInClusterMode, !maySpan,
-            let own = node.map?.groups.first(where: { $0.id == moved.group.raw })
+            let own = node.map?.group(moved.group.raw)
         {
             slots = own.slots
         }

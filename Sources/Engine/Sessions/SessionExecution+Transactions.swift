@@ -247,9 +247,7 @@ extension Engine {
     private mutating func coordinateTransaction(
         _ index: Int, _ arguments: [[UInt8]], _ kind: CommandKind, now: ClockReading
     ) {
-        let item = CommandQueue.Item(
-            session: sessions[index].id, ticket: sessions[index].nextTicket, encodedBytes: 0,
-            command: Self.execID, queuedAt: now.boot)
+        let item = sessions[index].nextItem(Self.execID, now: now)
         let (flags, database) = (sessions[index].flags, sessions[index].database)
         sessions[index].beginTransaction(in: .undetermined)
         let packed = PackedRequest(arguments)

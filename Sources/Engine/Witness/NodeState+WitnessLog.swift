@@ -17,7 +17,6 @@ extension NodeState {
 
     /// How far the witness would like to cut; nil if that frees nothing.
     private func wantedCut(of group: GroupID) -> LogIndex? {
-
         // As on other nodes, the older snapshot stays usable while there is room.
         guard
             let index = snapshots.groups[group].durable.dropFirst(isLogPressed ? 0 : 1).first?.id

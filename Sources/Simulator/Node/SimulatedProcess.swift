@@ -443,7 +443,6 @@ extension Configuration {
                     ? ("join", "yes") : ("initial-cluster", members.joined(separator: ",")),
                 ("initial-groups", "\(options.groups)"),
                 ("replication-factor", "\(options.replicationFactor)"),
-
                 ("witness", options.witnesses.contains(node) ? "yes" : "no"),
                 ("port", "7000"),
                 ("cluster-port", "17000"),
