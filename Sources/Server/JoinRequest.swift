@@ -9,6 +9,9 @@ internal import UV
 ///
 /// It is an ordinary client that sends `SKEIN.MEET` with the address from which it has connected. So a node is added by
 /// starting it, and nobody has to say where others reach it.
+///
+/// A node that belongs to a cluster already asks each of them once which cluster theirs is. It warns if that is another one,
+/// and goes on: the address may be left over from when it joined.
 final class JoinRequest: TCPStreamOwner {
     private static let interval = Interval.seconds(2)
     private static let dialTime = Interval.seconds(2)
@@ -18,6 +21,7 @@ final class JoinRequest: TCPStreamOwner {
     private unowned let host: NodeHost
     private let bind: BindAddresses
     private let places: [Endpoint]
+    private let wasMember: Bool
     private var next = 0
     private var timer: Timer?
     private var dial: PeerDial?
@@ -32,8 +36,9 @@ final class JoinRequest: TCPStreamOwner {
         self.host = host
         self.bind = bind
         self.places = places
+        wasMember = host.engine.nodeID.raw != 0
         timer = Timer(host.loop) { [unowned self] in ask() }
-        timer?.start(after: .milliseconds(0))
+        timer?.start(after: wasMember ? Self.interval : .milliseconds(0))
     }
 
     deinit { memory.deallocate() }
@@ -53,7 +58,7 @@ final class JoinRequest: TCPStreamOwner {
         dial = nil
         stream?.close()
         stream = nil
-        guard host.engine.nodeID.raw == 0 else { return stop() }
+        guard wasMember ? next < places.count : host.engine.nodeID.raw == 0 else { return stop() }
         let place = places[next % places.count]
         next += 1
         timer?.start(after: Self.interval)
@@ -64,7 +69,7 @@ final class JoinRequest: TCPStreamOwner {
             dial = nil
             switch result {
             case .success(let stream): send(over: stream)
-            case .failure(let error): tell("\(error)")
+            case .failure(let error): if !wasMember { tell("\(error)") }
             }
         }
     }
@@ -79,9 +84,8 @@ final class JoinRequest: TCPStreamOwner {
         if !configuration.requirepass.isEmpty {
             Self.append(["AUTH", configuration.requirepass], to: &request)
         }
-        Self.append(
-            ["SKEIN.MEET", own.host, "\(configuration.port)", "\(configuration.peerPort)"],
-            to: &request)
+        let meet = ["SKEIN.MEET", own.host, "\(configuration.port)", "\(configuration.peerPort)"]
+        Self.append(wasMember ? ["INFO", "replication"] : meet, to: &request)
         // It fits the socket's buffer. If the connection is broken, the next attempt follows soon.
         _ = try? stream.tryWrite(request.readable)
         stream.startReading()
@@ -98,6 +102,17 @@ final class JoinRequest: TCPStreamOwner {
         host.say(.warning, "join-refused reason=\"\(problem)\"")
     }
 
+    private func compareCluster(_ line: Substring) {
+        let field = "master_replid:"
+        guard line.hasPrefix(field), let own = host.engine.replicationID else { return }
+        let theirs = line.dropFirst(field.count)
+        guard theirs != own, theirs.contains(where: { $0 != "0" }) else { return }
+        let place = places[next - 1]
+        tell(
+            "\(place.host):\(place.port) belongs to another cluster, and this node stays in its own; only an empty directory can join"
+        )
+    }
+
     func readBuffer(for _: TCPStream) -> UnsafeMutableRawBufferPointer {
         UnsafeMutableRawBufferPointer(rebasing: memory[count...])
     }
@@ -105,8 +120,11 @@ final class JoinRequest: TCPStreamOwner {
     func stream(_ stream: TCPStream, received count: Int) {
         self.count += count
         let lines = String(decoding: memory[..<self.count], as: UTF8.self).split(separator: "\r\n")
-        // AUTH may fail because no password is needed; what counts is the last answer.
-        if let problem = lines.last(where: { $0.hasPrefix("-") }), lines.last == problem {
+        if wasMember {
+            // The last line may be incomplete.
+            lines.dropLast().forEach(compareCluster)
+        } else if let problem = lines.last, problem.hasPrefix("-") {
+            // AUTH may fail because no password is needed; what counts is the last answer.
             tell(String(problem.dropFirst()))
         }
         if self.count == memory.count { stream.pauseReading() }

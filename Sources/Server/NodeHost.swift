@@ -102,10 +102,10 @@ public final class NodeHost {
             arguments: GatewayKeeper.arguments(clients.addresses, ports), log)
     }
 
-    /// Asks to be taken into a cluster if `join` names members, and the node belongs to none.
+    /// Asks to be taken into a cluster if `join` names members.
     public func startJoining() {
         let places = engine.configuration.joinThrough
-        guard !places.isEmpty, engine.nodeID.raw == 0 else { return }
+        guard !places.isEmpty else { return }
         joining = JoinRequest(self, from: bind, through: places)
     }
 

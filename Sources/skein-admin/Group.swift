@@ -55,7 +55,8 @@ struct Group: ParsableCommand {
 
         func run() throws {
             try member.run { connection in
-                var slot = at
+                // The first answer tells whether the slot is one of this group.
+                var slot: Int?
                 for _ in 0..<max(1, wait * 5) {
                     let new = try GroupLine.all(through: connection).first {
                         $0.first == slot && $0.number != group
@@ -66,7 +67,8 @@ struct Group: ParsableCommand {
                     }
                     if new == nil {
                         // Repeated, because the group's leader may have died with the wish.
-                        let words = ["SKEIN.SPLIT", "\(group)"] + (slot.map { ["\($0)"] } ?? [])
+                        let words =
+                            ["SKEIN.SPLIT", "\(group)"] + ((slot ?? at).map { ["\($0)"] } ?? [])
                         slot = Int(try connection.call(words).string)
                     }
                     if wait > 0 { usleep(200_000) }

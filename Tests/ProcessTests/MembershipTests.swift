@@ -126,8 +126,6 @@ extension ProcessTests {
             for slots in ["0-4095", "4096-8191", "8192-12287", "12288-16383"] {
                 #expect(list.contains(slots), "\(list)")
             }
-            let bad = try tool("split 1 --at 5", of: "group", through: cluster.nodes[0])
-            #expect(bad.code == 1 && bad.output.contains("multiple of 128"), "\(bad.output)")
             _ = try cluster.addNode(through: cluster.nodes[1])
             let isSpread = eventually(within: .seconds(60), every: .milliseconds(500)) {
                 let shares = shares(cluster) ?? []
@@ -142,6 +140,36 @@ extension ProcessTests {
                 #expect(keys.count > 100)
                 #expect(try missing(keys, through: cluster.nodes[3]) == [])
             }
+        }
+
+        @Test func `a bad split, drain or join is refused, and changes nothing`() throws {
+            let cluster = try TestCluster.running(directives: [
+                "initial-groups 2", "replication-factor 3",
+            ])
+            let member = cluster.nodes[0]
+            for (command, arguments, reason) in [
+                ("group", "split 1 --at 5", "multiple of 128"),
+                ("group", "split 1 --at 8192", "has the slots 0 to 8191"),
+                ("node", "drain 2", "2 nodes would be left"),
+            ] {
+                let run = try tool(arguments, of: command, through: member)
+                #expect(run.code == 1 && run.output.contains(reason), "\(run.output)")
+            }
+            let other = try TestCluster.running(nodes: 1)
+            let stranger = other.nodes[0]
+            #expect(try stranger.client().call("SET", "own", "1") == .simple("OK"))
+            for node in [cluster.nodes[1], stranger] {
+                node.stop()
+                try node.start("--join", "127.0.0.1:\(member.port)")
+            }
+            #expect(
+                eventually(within: .seconds(10)) {
+                    stranger.log.contains("belongs to another cluster")
+                })
+            #expect(!cluster.nodes[1].log.contains("join-refused"))
+            #expect(try stranger.client().call("GET", "own") == .text("1"))
+            #expect(
+                eventually(within: .seconds(10)) { shares(cluster)?.map(\.groups) == [2, 2, 2] })
         }
 
         @Test func `a leader that is forgotten under load logs it and stays out`() throws {
