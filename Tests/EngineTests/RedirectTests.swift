@@ -16,6 +16,14 @@ import Testing
     /// The slot of `k`, and where a node sends clients for it.
     private static func moved(to node: Int) -> String { "-MOVED 7629 10.0.0.\(node + 1):7101\r\n" }
 
+    @Test func `a removed node claims no slots, and sends its clients on`() throws {
+        let cluster = try Self.formed()
+        let client = try cluster.open(0, isInClusterMode: true)
+        #expect(cluster.expect("+OK\r\n", to: "SKEIN.FORGET 1\r\n", try cluster.open(1)) == nil)
+        #expect(cluster.run(until: { cluster.nodes[0].process!.engine.muteReason != nil }))
+        #expect(cluster.ask("CLUSTER SLOTS\r\nGET k\r\n", client) == "*0\r\n" + Self.moved(to: 1))
+    }
+
     @Test func `a follower names the leader, and answers reads after READONLY`() throws {
         let cluster = try Self.formed()
         let (leader, follower) = (cluster.leader()!, cluster.follower())

@@ -50,7 +50,9 @@ struct ClusterView {
                     address: node.redirects(of: number),
                     isLinked: ClusterReport.isLinked(member, node)))
         }
-        guard let own = members.firstIndex(where: { $0.id == node.id.raw }) else {
+        guard node.standing.expulsion == nil,
+            let own = members.firstIndex(where: { $0.id == node.id.raw })
+        else {
             // It waits to join, or was removed: then it knows nobody.
             nodes = [
                 Node(

@@ -38,12 +38,28 @@ extension NodeState {
             session.wantsFollowerReads && spec.flags.contains(.readonly)
             && replicas.contains(group) && !configuration.witness
         if !readsHere, let leader = leader(of: group), leader != id, isNamed(leader) {
-            let address = redirects(of: leader)
-            let host = address.endpoint(configuration.preferredEndpoint)
-            return .refused("MOVED \(slot.raw) \(host):\(address.port)")
+            return .refused(redirect(slot, to: leader))
         }
         if let refusal = refusalOfDatabase(request) { return .refused("\(refusal)") }
         return .here(group)
+    }
+
+    /// A node that was removed sends its clients to one that had the group then. Nil if it knows none, as after a restart.
+    func lastRedirect(of request: Request, _ spec: CommandSpec) -> String? {
+        guard standing.expulsion != nil, hasDataGroups, let slot = slot(of: request, spec).0 else {
+            return nil
+        }
+        for node in holders(of: roster.group(of: slot))
+        where node != id && redirects(of: node).port != 0 {
+            return redirect(slot, to: node)
+        }
+        return nil
+    }
+
+    private func redirect(_ slot: HashSlot, to node: NodeID) -> String {
+        let address = redirects(of: node)
+        return
+            "MOVED \(slot.raw) \(address.endpoint(configuration.preferredEndpoint)):\(address.port)"
     }
 
     /// The slot of the first key, and whether all keys are in it.

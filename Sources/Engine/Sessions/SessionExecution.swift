@@ -227,7 +227,10 @@ extension NodeState {
             return answerInPlace(&session, spec) { $0.error(text: reason) }
         }
         if let reason = standing.muteReason {
-            return answerInPlace(&session, spec) { $0.error(text: "CLUSTERDOWN \(reason)") }
+            let moved = session.isInClusterMode ? lastRedirect(of: command, carried) : nil
+            return answerInPlace(&session, spec) {
+                $0.error(text: moved ?? "CLUSTERDOWN \(reason)")
+            }
         }
         guard hasDataGroups else { return blocked(&session, now: now) }
         let owner: GroupID?
