@@ -30,11 +30,12 @@ extension Coordinator {
             attempt.scripts = workbench.lendRunner(slots: job.scriptSlots, seed: random.next())
             guard attempt.scripts != nil else { return pause(job) }
         }
+        if awaitAllGroups(job, attempt) { return }
         lock(job.failures == 0 ? [] : knownLocks(of: job)[...], job, attempt)
     }
 
     /// What the job is known to need: one call for each group, ascending.
-    private func knownLocks(of job: Job) -> [Call] {
+    func knownLocks(of job: Job) -> [Call] {
         var keys = job.foundKeys
         for command in job.commands { keys.formUnion(command.keys.map { command.words[$0] }) }
         for watch in job.conditions { keys.formUnion(watch.words[WatchMark.firstKey...]) }
@@ -46,7 +47,7 @@ extension Coordinator {
     }
 
     /// Waits for the locks in their order, and then begins with the commands.
-    private func lock(_ locks: ArraySlice<Call>, _ job: Job, _ attempt: Attempt) {
+    func lock(_ locks: ArraySlice<Call>, _ job: Job, _ attempt: Attempt) {
         guard let next = locks.first else {
             let planner = Planner(
                 surroundings: attempt.surroundings, workbench: workbench, scripts: attempt.scripts,
@@ -91,7 +92,7 @@ extension Coordinator {
     }
 
     /// Sends one round of calls. If all groups take them, `then` gets the replies of those that are answered.
-    private func stage(
+    func stage(
         _ asked: [Call], waits: Bool = false, _ job: Job, _ attempt: Attempt,
         then: @escaping ([Reply]) -> Void
     ) {

@@ -18,6 +18,7 @@ public import Replication
 /// 1. A transaction is committed if and only if its home group has applied `decide` while it had its part.
 /// 2. No lock is released before all are taken. So transactions are strictly serializable.
 /// 3. A transaction waits for a lock only while all its other locks are in groups with lower ids. So there is no deadlock.
+///    Only a backup's mark breaks this rule, for a limited time.
 ///
 /// Like the engine, it does no I/O. The node takes `outbox`, reports answers, and calls `proceed`.
 public final class Coordinator {
@@ -173,6 +174,8 @@ public final class Coordinator {
                 giveUp(job)
             } else if job.startedAt <= limit {
                 giveUp(job)
+            } else if case .staging(let attempt) = job.phase, attempt.givesWayAt <= now {
+                failed(job, attempt, [.unknown])
             } else if case .pausing(let until) = job.phase, until <= now {
                 job.phase = .new
                 due.append { [unowned self] in attempt(job) }

@@ -121,7 +121,8 @@ final class Job {
         case .pausing(let until): min(until, startedAt + timeout)
         case .gathering(let until): until
         case .staging where isBatch: startedAt + min(timeout, Coordinator.batchPatience)
-        case .queued, .staging, .deciding, .committing: startedAt + timeout
+        case .staging(let attempt): min(attempt.givesWayAt, startedAt + timeout)
+        case .queued, .deciding, .committing: startedAt + timeout
         }
     }
 }
@@ -142,6 +143,8 @@ final class Attempt {
     var scripts: ScriptRunner?
     /// Of all answers so far.
     var answerBytes = 0
+    /// When it stops waiting in several groups at once: see `Coordinator+Mark`.
+    var givesWayAt = Instant.distantFuture
 
     init(_ number: UInt64, at job: Job, _ surroundings: Coordinator.Surroundings) {
         id = TransactionID(origin: surroundings.origin, number: number)

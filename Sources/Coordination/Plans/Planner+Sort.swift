@@ -10,6 +10,8 @@ internal import Replication
 extension Planner {
     /// Keys that one round reads. Each is locked, on all replicas of its group.
     private static let lookupsMax = 100_000
+    /// Bytes of their names and fields, which a long pattern multiplies.
+    private static let lookupBytesMax = 16 << 20
 
     func sortsByForeignKeys(_ command: Command) -> Bool {
         guard surroundings.map.groups.count > 1, command.name.hasPrefix("sort"),
@@ -30,9 +32,11 @@ extension Planner {
             return lookUp(by.suffix(1), for: all, command) { weights in
                 var selection = command
                 for position in get { selection.words[position] = word("#") }
-                return lookUp(get, for: sorted(selection, after: collection + weights), command) {
-                    values in
-                    let result = sorted(command, after: collection + weights + values)
+                let selected = sorted(selection, after: collection + weights)
+                return lookUp(get, for: selected, command) { values in
+                    let result =
+                        get.isEmpty
+                        ? selected : sorted(command, after: collection + weights + values)
                     return result.isError || command.keys.count == 1
                         ? .reply(result) : store(result, command)
                 }
@@ -57,22 +61,18 @@ extension Planner {
         _ patterns: [Int], for elements: Reply, _ command: Command,
         then: @escaping ([[Word]]) -> Plan
     ) -> Plan {
-        let elements = elements.isError ? [] : elements.elements.compactMap(\.bulk)
-        var seen: Set<[Word]> = []
+        let elements = distinct(elements.isError ? [] : elements.elements.compactMap(\.bulk))
         var calls: [Call] = []
-        for position in patterns {
-            let text = command.words[position]
+        var bytes = 0
+        for text in distinct(patterns.map { command.words[$0] }) {
             let pattern = SortPattern(text.span)
             for element in elements {
                 guard let key = pattern.key(for: element.span) else { break }
-                let words = pattern.field.map { [word("HGET"), key, $0] } ?? [word("GET"), key]
-                guard seen.insert(words).inserted else { continue }
-                guard calls.count < Self.lookupsMax else {
-                    return .reply(
-                        .error(
-                            "ERR SORT would read more than \(Self.lookupsMax) keys of several groups"
-                        ))
+                bytes += text.count + element.count
+                guard calls.count < Self.lookupsMax, bytes <= Self.lookupBytesMax else {
+                    return .reply(.error("ERR SORT would read too many keys of several groups"))
                 }
+                let words = pattern.field.map { [word("HGET"), key, $0] } ?? [word("GET"), key]
                 calls.append(command.call(.ask, words, in: surroundings.group(of: key)))
             }
         }
@@ -91,6 +91,11 @@ extension Planner {
             }
             return then(writes)
         }
+    }
+
+    private func distinct(_ words: [Word]) -> [Word] {
+        var seen: Set<Word> = []
+        return words.filter { seen.insert($0).inserted }
     }
 
     /// The target's group gets the result as a guest, and stores it with a SORT, so that the events are those of one.
