@@ -47,8 +47,10 @@ enum EngineLimits {
     static let overtakenBytesMax = 64 << 10
     /// Unanswered commands of one session; beyond it, its further commands wait.
     static let sessionInFlightMax = 4096
-    /// The same for commands to several groups: answers of one may have to wait for another's.
-    static let inFlightAcrossGroupsMax = 128
+    /// The same for commands to several groups, at first: see `ReplyOrder.window`.
+    static let inFlightAcrossGroupsMin = 128
+    /// More are allowed if their answers are expected to take less than this.
+    static let earlyAnswerBytes = 1 << 20
     /// Bytes of entries applied in one turn, all groups together; at least one entry. The rest
     /// waits for the next turn. The most expensive small commands (new hashes of ten fields,
     /// members of a large sorted set) then take 1 to 2 ms, plus as long again for the commands that

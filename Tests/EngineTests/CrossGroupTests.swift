@@ -1,5 +1,6 @@
 import Bytes
 import Configuration
+import TestSupport
 import Testing
 
 @testable import Engine
@@ -79,6 +80,47 @@ import Testing
         }
         #expect(replies[0].hasSuffix(":1\r\n*1\r\n:1\r\n*0\r\n:1\r\n"))
         #expect(replies[0] == replies[1])
+    }
+
+    @Test(arguments: [(100, 1), (1, 20_000)])
+    func `a SORT that would lock too much changes nothing`(patterns: Int, length: Int) throws {
+        let node = try Self.node(groups: 4)
+        let client = try node.open()
+        let filling =
+            "RPUSH a \((0...1000).map(String.init).joined(separator: " "))\r\nSET d kept\r\n"
+        let prefix = String(repeating: "w", count: length)
+        let patterns = (0..<patterns).map { "GET \(prefix)\($0):*" }.joined(separator: " ")
+        var replies = node.ask(filling + "SORT a \(patterns) STORE d\r\nGET d\r\n", client)
+        for _ in 0..<100 { replies += node.ask("", client) }
+        #expect(
+            replies
+                == ":1001\r\n+OK\r\n-ERR SORT would read too many keys of several groups\r\n$4\r\nkept\r\n"
+        )
+    }
+
+    @Test func `a SORT looks up a repeated pattern once`() throws {
+        let node = try Self.node(groups: 4)
+        let client = try node.open()
+        _ = node.ask("RPUSH a \((0..<100).map(String.init).joined(separator: " "))\r\n", client)
+        var replies = ""
+        let time = processorTime {
+            replies = node.ask("SORT a\(String(repeating: " GET w*", count: 1000))\r\n", client)
+            for _ in 0..<100 { replies += node.ask("", client) }
+        }
+        #expect(replies.hasPrefix("*100000\r\n$-1\r\n"))
+        #expect(time < .seconds(10))
+    }
+
+    @Test func `a long pipeline over groups gets deeper while its answers are short`() throws {
+        let cluster = try EngineCluster.formed(groups: 4)
+        let client = try cluster.open(0)
+        func steps(_ count: Int) -> Int {
+            cluster.steps(
+                (0..<count).map { "SET k\($0) v\r\n" }.joined(), client,
+                until: String(repeating: "+OK\r\n", count: count))
+        }
+        let (short, long) = (steps(100), steps(5000))
+        #expect(long < 15 * short)
     }
 
     @Test func `values may be longer than an entry, and than a kept answer`() throws {

@@ -14,6 +14,13 @@ struct ReplyOrder {
     /// The number of answers that have already arrived.
     var earlyCount: Int { early.count { $0 != nil } }
 
+    /// Commands for several groups that may be in flight. One slow group holds back the answers of all others, so it grows
+    /// only while those are short.
+    private(set) var window = EngineLimits.inFlightAcrossGroupsMin
+
+    /// Everything is answered, and the next pipeline may have longer answers.
+    mutating func resetWindow() { window = EngineLimits.inFlightAcrossGroupsMin }
+
     /// Keeps an answer until all earlier commands are answered.
     mutating func keep(_ reply: consuming ByteBuffer, for ticket: UInt32) {
         invariant(ticket != next, "the answer that is due is kept back")
@@ -21,6 +28,8 @@ struct ReplyOrder {
         while early.count <= position { early.append(nil) }
         invariant(early[position] == nil, "a command answered twice")
         earlyBytes += reply.count
+        let fitting = EngineLimits.earlyAnswerBytes / max(1, reply.count)
+        window = max(EngineLimits.inFlightAcrossGroupsMin, min(window + 1, fitting))
         early[position] = SharedBytes(reply)
     }
 

@@ -391,6 +391,8 @@ struct Session: ~Copyable {
             if inFlight == 0 { wait = .nothing }
             commandFinished()
         } while early != nil
-        if inFlight == 0, refusedBehind > 0 { answerRefused() }
+        guard inFlight == 0 else { return }
+        if !parsed { order.resetWindow() }
+        if refusedBehind > 0 { answerRefused() }
     }
 }

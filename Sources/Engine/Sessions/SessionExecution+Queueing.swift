@@ -25,7 +25,7 @@ extension NodeState {
             // One group's overload must not have commands for others refused, and one group's
             // silence must not fill the memory with answers of others.
             return configuration.pipelineOrder == .group && session.refusedBehind == 0
-                && session.inFlight < EngineLimits.inFlightAcrossGroupsMax
+                && session.inFlight < session.order.window
                 && session.underWay.accepts(queue, group)
         case .gather, .replicas, .largeCommand, .transaction, .subscription, .elements,
             .coordinatedElements:
