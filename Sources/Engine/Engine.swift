@@ -269,7 +269,9 @@ public struct Engine: ~Copyable {
     /// - Parameter used: processor time of the loop's thread since the previous call.
     public mutating func turnEnded(at now: Instant, used: Interval) {
         node.diagnostics.turnEnded(at: now, used: used)
-        for group in node.replicas.awake { node.replicas[group].sent(now: now) }
+        for group in node.replicas.awake where node.replicas[group].timesReplies {
+            node.replicas[group].sent(now: now)
+        }
     }
 
     // MARK: Inside a turn
@@ -282,7 +284,10 @@ public struct Engine: ~Copyable {
         for offset in 0..<groups.count {
             let at = first + offset
             let group = groups[at < groups.count ? at : at - groups.count]
+            // Most events concern few groups. The end of a turn touches all that are awake.
+            guard node.replicas.isTouched(group) else { continue }
             node.settle(group, sessions: &sessions, now: now)
+            node.replicas.markSettled(group)
         }
         node.considerAdoption(now: now)
         followSplits(now: now)

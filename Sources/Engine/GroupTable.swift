@@ -10,9 +10,11 @@ internal import Raft
 /// A value can be put to sleep, and any mutating access wakes it. So no caller can forget that: see `NodeState+Sleep`.
 @safe
 struct GroupTable<Value: ~Copyable>: ~Copyable {
+    private enum Activity { case asleep, settled, touched }
+
     /// By the id's number.
     private var places: [UnsafeMutablePointer<Value>?]
-    private var awakeFlags: [Bool] = []
+    private var activities: [Activity] = []
     private(set) var ids = GroupIDs()
     private(set) var awake = GroupIDs()
     /// Rises whenever a value falls asleep or wakes.
@@ -47,7 +49,7 @@ struct GroupTable<Value: ~Copyable>: ~Copyable {
         let number = Int(group.raw)
         while unsafe places.count <= number {
             unsafe places.append(nil)
-            awakeFlags.append(false)
+            activities.append(.asleep)
         }
         let place = UnsafeMutablePointer<Value>.allocate(capacity: 1)
         unsafe place.initialize(to: value)
@@ -69,11 +71,21 @@ struct GroupTable<Value: ~Copyable>: ~Copyable {
 
     func isAwake(_ group: GroupID) -> Bool {
         let number = Int(group.raw)
-        return number < awakeFlags.count && awakeFlags[number]
+        return number < activities.count && activities[number] != .asleep
+    }
+
+    /// Whether there was a mutating access since `markSettled`.
+    func isTouched(_ group: GroupID) -> Bool {
+        let number = Int(group.raw)
+        return number < activities.count && activities[number] == .touched
+    }
+
+    mutating func markSettled(_ group: GroupID) {
+        if isTouched(group) { activities[Int(group.raw)] = .settled }
     }
 
     mutating func putToSleep(_ group: GroupID) {
-        awakeFlags[Int(group.raw)] = false
+        activities[Int(group.raw)] = .asleep
         awake.remove(group)
         sleepVersion += 1
     }
@@ -81,10 +93,12 @@ struct GroupTable<Value: ~Copyable>: ~Copyable {
     /// Does nothing if the group is not here.
     @inline(never)
     mutating func wake(_ group: GroupID) {
-        guard !isAwake(group), contains(group) else { return }
-        awakeFlags[Int(group.raw)] = true
-        awake.insert(group)
-        sleepVersion += 1
+        guard contains(group) else { return }
+        if !isAwake(group) {
+            awake.insert(group)
+            sleepVersion += 1
+        }
+        activities[Int(group.raw)] = .touched
     }
 
     /// Room for a thousand splits of every slot.
@@ -122,7 +136,7 @@ struct GroupTable<Value: ~Copyable>: ~Copyable {
     }
 
     private mutating func awakePlace(of group: GroupID) -> UnsafeMutablePointer<Value> {
-        if !isAwake(group) { wake(group) }
+        if !isTouched(group) { wake(group) }
         return unsafe place(of: group)
     }
 }

@@ -64,6 +64,8 @@ struct Progress: Sendable {
     var recovery: Recovery?
     /// The follower can use only a snapshot that ends here or later.
     var snapshotFloor: LogIndex = 0
+    /// In `snapshot`: the log has entries up to here that are not to be sent.
+    var skippedUpTo: LogIndex = 0
     /// How a learner that is to become a voter catches up.
     var catchUp: CatchUp?
 
@@ -153,11 +155,12 @@ struct Progress: Sendable {
         commitSent = min(commitSent, commitKnown)
     }
 
-    /// The next entry that the follower needs lies before this log's start.
+    /// The next entry that the follower needs lies before this log's start, or costs too much to read.
     mutating func needSnapshot() {
         guard state != .snapshot else { return }
         state = .snapshot
         snapshotAsked = false
+        skippedUpTo = 0
         probeSent = false
         probeEmpty = false
         clearWindow()

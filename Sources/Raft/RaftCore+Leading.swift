@@ -138,7 +138,9 @@ extension RaftCore {
             guard reply.hintIndex + 1 >= progress[position].next else { return }
         case .snapshot:
             // If the follower has everything that this log lacks, it no longer needs a snapshot.
-            guard reply.hintIndex + 1 >= log.firstIndex else { return }
+            guard reply.hintIndex + 1 >= log.firstIndex,
+                reply.hintIndex >= progress[position].skippedUpTo
+            else { return }
         case .replicate:
             progress[position].next = max(
                 progress[position].next, max(reply.hintIndex, reply.index) + 1)

@@ -45,6 +45,13 @@ extension RaftCore {
         searchAgain(position)
     }
 
+    /// The host would rather send a snapshot than fetch the entries up to `index` that a follower lacks.
+    public mutating func preferSnapshot(for peer: NodeID, upTo index: LogIndex) {
+        guard role == .leader, let position = position(of: peer) else { return }
+        progress[position].needSnapshot()
+        progress[position].skippedUpTo = index
+    }
+
     /// The lowest index at which a snapshot for `peer` may end, so that its own log, or this
     /// leader's, continues from there.
     public func snapshotFloor(of peer: NodeID) -> LogIndex {

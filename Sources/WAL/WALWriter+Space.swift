@@ -30,6 +30,14 @@ extension WALWriter {
         indexes.find(group)?.oldestPlace.map { segments.bytes(from: $0) } ?? 0
     }
 
+    /// About how many bytes of the log, of all groups, lie between two entries of a group; 0 unless it has both.
+    public func distance(from first: LogIndex, to last: LogIndex, of group: GroupID) -> Int {
+        guard let start = fetch(group: group, from: first, upTo: last, maxBytes: 0),
+            let end = fetch(group: group, from: last, upTo: last, maxBytes: 0)
+        else { return 0 }
+        return segments.bytes(from: start.read.position) - segments.bytes(from: end.read.position)
+    }
+
     /// The group that needs the oldest entry. A snapshot of it frees the most log. O(groups).
     public var oldestHolder: GroupID? {
         var oldest: (place: WALPosition, group: GroupID)?

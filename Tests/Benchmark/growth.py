@@ -74,7 +74,7 @@ class ClusterClient(Counter):
                 cluster.set(key, written.get(key, 0) + 1)
                 written[key] = written.get(key, 0) + 1
             except (redis.RedisError, redis.exceptions.RedisClusterException) as error:
-                self.errors.append("RedisCluster: %r" % error)
+                self.errors.append("RedisCluster: %r %s" % (error, error))
             time.sleep(0.01)
         print("RedisCluster: %d writes" % sum(written.values()))
 
@@ -184,7 +184,10 @@ class Play:
 
     def run(self):
         draw, base = random.Random(1), self.base
-        load(base, [encode([b"SET", b"key:%x" % draw.getrandbits(64), b"x" * 100]) for _ in range(self.options.keys)])
+        commands = [encode([b"SET", b"key:%x" % draw.getrandbits(64), b"x" * 100]) for _ in range(self.options.keys)]
+        begun = time.monotonic()
+        load(base, commands)
+        print("one connection wrote %d keys per second" % (len(commands) / (time.monotonic() - begun)))
         wait(lambda: is_settled(base, 3), "the groups have no leaders")
         self.report()
         print("%-37s %8s %16s %8s %8s %8s" % ("", "", "", "p50", "p99", "longest"))

@@ -187,7 +187,7 @@ struct NodeLog: ~Copyable {
     // MARK: Space
 
     var liveBytes: Int { writer.liveBytes }
-    /// Size of the log from the oldest entry that any group needs.
+
     /// Looks at all groups, unless nothing was written since the last call.
     mutating func findOldestHolder() {
         if oldest?.asOf != lastBatch { oldest = (writer.oldestHolder, lastBatch) }
@@ -197,6 +197,9 @@ struct NodeLog: ~Copyable {
     var oldestHolder: GroupID? { oldest?.holder }
     var heldBytes: Int { oldestHolder.map { writer.bytesHeld(by: $0) } ?? 0 }
     func bytesHeld(by group: GroupID) -> Int { writer.bytesHeld(by: group) }
+    func distance(from first: LogIndex, to last: LogIndex, of group: GroupID) -> Int {
+        writer.distance(from: first, to: last, of: group)
+    }
     func firstIndex(of group: GroupID) -> LogIndex { writer.firstIndex(of: group) }
 
     func checkInvariants() {

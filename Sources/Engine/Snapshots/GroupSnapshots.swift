@@ -29,6 +29,8 @@ struct GroupSnapshots {
     var cutIndex: LogIndex = 0
     /// A snapshot is wanted as soon as it is this replica's turn.
     var isWanted = false
+    /// See `SnapshotBoard.wantSoon`.
+    var awaitedUntil = Instant(nanoseconds: .min)
     /// The state at a backup's mark, while it waits for its turn to be written.
     var frozen: SnapshotTaking?
     /// The snapshot at that mark, and the size of its file once that is durable. Nil if there will be none.

@@ -46,6 +46,9 @@ extension NodeState {
             replicas[group].snapshotFailed(at: peer)
             return
         }
+        if awaitsSnapshot(of: group, for: peer, lacking: 1, now: now) {
+            return replicas[group].snapshotFailed(at: peer)
+        }
         log(.notice, "snapshot-send id=\(stored.id) peer=\(name(of: peer))")
         snapshots.send(
             stored, to: peer, leaderTerm: replicas[group].core.term,

@@ -29,6 +29,9 @@ struct SnapshotBoard: ~Copyable {
 
     /// How often the groups are checked.
     private static let checkInterval = Interval.milliseconds(100)
+    /// How long followers wait for a snapshot that only saves work, and how long they do not afterwards.
+    private static let awaitTime = Interval.seconds(10)
+    private static let awaitPause = Interval.seconds(30)
 
     init(listed: [SnapshotSummary], now: ClockReading) {
         self.listed = listed
@@ -94,6 +97,16 @@ struct SnapshotBoard: ~Copyable {
     mutating func checkSoon() { checkAt = Instant(nanoseconds: .min) }
 
     mutating func want(_ group: GroupID) { groups[group].isWanted = true }
+
+    /// Wants a snapshot for a follower that could also do without. Returns false if it should not wait any longer.
+    mutating func wantSoon(_ group: GroupID, now: Instant) -> Bool {
+        if now > groups[group].awaitedUntil + Self.awaitPause {
+            groups[group].awaitedUntil = now + Self.awaitTime
+        }
+        guard now < groups[group].awaitedUntil, now >= groups[group].retryAt else { return false }
+        want(group)
+        return true
+    }
 
     /// Wants a snapshot of every group, also of those that have just failed.
     mutating func wantAll() {

@@ -73,7 +73,8 @@ extension NodeState {
             replicas[group].countReceivers = { pubsub.countReceivers(of: $0, $1) }
         }
         replicas[group].lead(
-            loggedSettings, holdsBack: holdsBack, isAlone: peers.isEmpty, moment(now))
+            loggedSettings, holdsBack: holdsBack, isAlone: peers.isEmpty,
+            groups: replicas.awake.count, moment(now))
         if runsScripts {
             replicas[group].countReceivers = nil
             log(replicas[group].takeLogLines(), ofScriptsIn: group, now: now)
@@ -118,12 +119,14 @@ extension NodeState {
     }
 
     private mutating func begin(_ fetch: LogFetch, of group: GroupID, now: ClockReading) {
-        guard !wal.fetch(fetch, of: group) else { return }
-        if case .follower = fetch.purpose {
-            // The log was cut in the meantime; the core will ask for a snapshot instead.
-            _ = replicas[group].fetched(nil, of: fetch, now: now.boot)
+        if case .follower(let peer) = fetch.purpose {
+            // If the log was cut in the meantime, the core will ask for a snapshot instead.
+            if replaces(fetch, of: group, for: peer, now: now) || !wal.fetch(fetch, of: group) {
+                _ = replicas[group].fetched(nil, of: fetch, now: now.boot)
+            }
             return
         }
+        guard !wal.fetch(fetch, of: group) else { return }
         fail("entries \(fetch.from)...\(fetch.upTo) of \(group) are not in the log")
     }
 
@@ -157,7 +160,9 @@ extension NodeState {
         if peers.takeNews() { outbox.arePeersNew = true }
         tellPeersOfTopics()
         peers.links.flush(into: &outbox)
-        for group in replicas.awake { replicas[group].flushed(now: now.boot) }
+        for group in replicas.awake where replicas[group].timesReplies {
+            replicas[group].flushed(now: now.boot)
+        }
         diagnostics.takeLines(into: &outbox.lines)
         if let fatal = diagnostics.fatal {
             outbox.exit = .fatal(fatal)

@@ -84,10 +84,12 @@ extension Replica {
     private static let auditInterval = Interval.seconds(1)
     /// Approximate number of keys that one audit covers.
     private static let auditKeys = 2000
+    /// The same for all groups of a node together.
+    private static let auditKeysPerNode = 16_000
     private static let auditSlotsMax = 2048
 
     /// Proposes the audit of the next slice, as leader.
-    mutating func proposeAudit(_ moment: Moment) {
+    mutating func proposeAudit(groups: Int, _ moment: Moment) {
         guard core.committedInTerm, moment.now >= audit.nextAt, let slots = state.slots else {
             return
         }
@@ -100,7 +102,9 @@ extension Replica {
             audit.entriesInPass = 0
             audit.isPassNeeded = false
         }
-        let end = endOfSlice(from: audit.nextSlot, upTo: last)
+        let end = endOfSlice(
+            from: audit.nextSlot, upTo: last,
+            keysMax: min(Self.auditKeys, 1 + Self.auditKeysPerNode / groups))
         var payload = ByteBuffer()
         AuditPayload(firstSlot: audit.nextSlot, slots: end - audit.nextSlot).encode(into: &payload)
         guard propose(.audit, payload.readable, moment) else { return }
@@ -115,10 +119,10 @@ extension Replica {
             || state.applied > audit.passBeganAt + audit.entriesInPass
     }
 
-    private func endOfSlice(from first: Int, upTo last: Int) -> Int {
+    private func endOfSlice(from first: Int, upTo last: Int, keysMax: Int) -> Int {
         var keys = 0
         var end = first
-        while end <= last, end - first < Self.auditSlotsMax, keys < Self.auditKeys {
+        while end <= last, end - first < Self.auditSlotsMax, keys < keysMax {
             for database in 0..<Keyspace.databaseCount {
                 keys += state.context.keyspace.keyCount(database, slot: end)
             }

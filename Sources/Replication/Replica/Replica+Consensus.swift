@@ -159,6 +159,9 @@ extension Replica {
     /// The turn's replies have been sent.
     public mutating func flushed(now: Instant) { timeline.flushed(now: now) }
 
+    /// Whether `flushed` and `sent` are needed.
+    public var timesReplies: Bool { timeline.hasReplies }
+
     /// The node has sent everything that the turn's end gave it.
     public mutating func sent(now: Instant) { timeline.sent(now: now) }
 

@@ -140,8 +140,9 @@ extension Replica {
     ///   - settings: this node's settings that affect applied state.
     ///   - holdsBack: commands wait for the log write in progress.
     ///   - isAlone: there are no other members whose state could differ.
+    ///   - groups: those that are awake on this node, which share its time for audits.
     public mutating func lead(
-        _ settings: LoggedSettings, holdsBack: Bool, isAlone: Bool, _ moment: Moment
+        _ settings: LoggedSettings, holdsBack: Bool, isAlone: Bool, groups: Int, _ moment: Moment
     ) {
         invariant(isLeader, "only a leader proposes")
         // Anything else would change what a script sees, or make it wait longer. Between two batches of scripts
@@ -161,7 +162,7 @@ extension Replica {
                 proposeRuns(moment)
             }
             proposeExpiry(moment)
-            if !isAlone { proposeAudit(moment) }
+            if !isAlone { proposeAudit(groups: groups, moment) }
         }
         confirmIndexRequests(moment)
         beginReadRound(now: moment.now)

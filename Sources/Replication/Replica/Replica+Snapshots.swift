@@ -103,5 +103,9 @@ extension Replica {
         core.snapshotInstalled(at: peer, index: index, now: now, effects: &effects)
     }
 
+    public mutating func preferSnapshot(for peer: NodeID, upTo index: LogIndex) {
+        core.preferSnapshot(for: peer, upTo: index)
+    }
+
     public mutating func snapshotFailed(at peer: NodeID) { core.snapshotFailed(at: peer) }
 }

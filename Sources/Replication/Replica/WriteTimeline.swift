@@ -67,6 +67,9 @@ public struct WriteTimeline {
         removeFinished()
     }
 
+    /// Whether `flushed` or `sent` may have something to record.
+    var hasReplies: Bool { executed < committed || answered > 0 }
+
     /// The turn's replies are sent.
     mutating func sent(now: Instant) {
         guard answered > 0 else { return }

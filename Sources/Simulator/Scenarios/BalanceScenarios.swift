@@ -21,6 +21,14 @@ extension Scenario {
         Scenario(
             "balance-throttle", "a node that is drained sends two replicas at a time",
             options: { weighing(nodes: 4, groups: 16, factor: 1) }, play: balanceThrottle),
+        Scenario(
+            "catch-up-by-snapshot",
+            "a node that is far behind gets snapshots of small groups, and the log of a large one",
+            options: {
+                var options = weighing(nodes: 3, groups: 4)
+                (options.walMaxSize, options.logCacheBytes) = (16 << 20, 1024)
+                return options
+            }, play: catchUpBySnapshot),
     ]
 
     /// A cluster in which a few keys and reads weigh something.
@@ -33,6 +41,24 @@ extension Scenario {
 
     private static func terms(_ stage: Stage) -> [UInt64] {
         stage.readings().flatMap { $0?.map(\.term) ?? [] }
+    }
+
+    private static func catchUpBySnapshot(_ stage: Stage) throws(ScenarioError) {
+        let keys = stage.keys(inParts: 4)
+        try stage.connect(1, to: 1)
+        try stage.fill(keys, bytes: 1)
+        stage.kill(3)
+        for round in 0..<50 {
+            try stage.fill(["{\(keys[0])}\(round)"], bytes: 20_000)
+            try stage.fill(keys, bytes: 100)
+        }
+        stage.start(3)
+        try stage.wait("the node to catch up", within: .seconds(5)) {
+            stage.simulation.replicasAgree
+        }
+        let received = try stage.info("snapshots_received", of: 3)
+        try stage.expect(received == 3, "it got \(received) snapshots for three small groups")
+        stage.met("snapshots instead of entries", times: 3)
     }
 
     private static func balanceByLoad(_ stage: Stage) throws(ScenarioError) {
