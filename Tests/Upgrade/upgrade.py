@@ -3,7 +3,9 @@
 import argparse
 import collections
 import os
+import re
 import signal
+import subprocess
 import sys
 import threading
 import time
@@ -109,14 +111,15 @@ class Modern(Client):
                       ("LPUSH", "queue:%d" % self.number, self.turn), ("BLPOP", "queue:%d" % self.number, 1),
                       ("PUBLISH", "channel", self.turn), ("SETBIT", "bits", self.turn % 9999, 1),
                       ("PFADD", "visitors", self.turn), ("GEOADD", "places", number, number % 80, number),
-                      ("ZUNIONSTORE", "union", 2, "sorted:1", "sorted:2"), ("COPY", "list:1", "copy", "REPLACE"),
-                      ("WATCH", "text"), ("UNWATCH",), ("SORT", "set:1", "STORE", "in-order"), ("LMPOP", 1, "list:2", "LEFT")):
+                      ("ZUNIONSTORE", "{sorted:1}union", 1, "sorted:1"), ("COPY", "list:1", "{list:1}copy", "REPLACE"),
+                      ("WATCH", "text"), ("UNWATCH",), ("SORT", "set:1", "STORE", "{set:1}in-order"),
+                      ("LMPOP", 1, "list:2", "LEFT")):
             self.call(*words)
 
 
 class Run:
     def __init__(self, options):
-        self.cluster = servers.Skein(NODES, binary=options.old, parent=options.dir)
+        self.cluster = servers.Skein(NODES, "--initial-groups", str(options.groups), binary=options.old, parent=options.dir)
         self.lock = threading.Lock()
         self.events = collections.Counter()
         self.failures = []
@@ -151,6 +154,18 @@ class Run:
         self.cluster.environment = dict(os.environ, SKEIN_SERVER=binary)
         self.cluster.cluster("start")
 
+    def version(self):
+        connection = Connection("127.0.0.1", self.cluster.base)
+        text = connection.call([b"INFO", b"raft"])
+        connection.close()
+        return int(re.search(rb"raft_cluster_version:(\d+)", text)[1])
+
+    def back_up(self, tool):
+        folder = os.path.join(self.cluster.dir, "backups")
+        for words in [folder, "--port", str(self.cluster.base)], ["verify", folder]:
+            if subprocess.run([tool, "backup", *words], stdout=subprocess.DEVNULL).returncode != 0:
+                self.fail("skein backup " + " ".join(words))
+
     def compare(self):
         """Reads every key from every node's own replica. Returns how many there are."""
         contents = []
@@ -170,6 +185,7 @@ def main():
     parser = argparse.ArgumentParser(prog="scripts/upgrade", description=__doc__)
     parser.add_argument("old", help="the older skein-server")
     parser.add_argument("--seconds", type=float, default=5, help="of load before and after each node (5)")
+    parser.add_argument("--groups", type=int, default=1, help="groups of keys (1)")
     parser.add_argument("--dir", help="where the nodes keep their files (a temporary directory)")
     options = parser.parse_args()
     new = os.environ.get("SKEIN_SERVER") or os.path.join(servers.ROOT, ".build", "release", "skein-server")
@@ -179,14 +195,19 @@ def main():
         for client in clients:
             client.start()
         time.sleep(options.seconds)
-        if run.known_since:
+        knew_all, version = run.known_since is not None, run.version()
+        if knew_all:
             print("the older program knows all commands")
         for node in range(NODES):
-            if run.known_since and node < NODES - 1:
+            if run.known_since and not knew_all:
                 run.fail("new commands worked before the last node was new")
+            if run.version() != version:
+                run.fail("the cluster's version rose before the last node was new")
             run.replace(node, new)
             print("node %d is new: %d commands answered" % (node + 1, sum(client.answered for client in clients)))
             time.sleep(options.seconds)
+            run.back_up(os.path.join(os.path.dirname(new), "skein"))
+        print("the cluster's version went from %d to %d" % (version, run.version()))
         if not run.known_since:
             run.fail("new commands are unknown although all nodes are new")
         run.is_over = True
