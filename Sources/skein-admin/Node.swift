@@ -22,6 +22,12 @@ struct Node: ParsableCommand {
         @Option(name: [.customShort("a"), .long], help: "The password, if one is set.")
         var password: String?
 
+        func validate() throws {
+            guard (1...65535).contains(port ?? 1) else {
+                throw ValidationError("--port must be from 1 to 65535.")
+            }
+        }
+
         func connect() throws -> NodeConnection {
             let place = NodePlace(host)
             if let port, let other = place?.port, port != other {

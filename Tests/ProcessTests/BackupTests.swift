@@ -104,6 +104,10 @@ extension ProcessTests {
             let old = try TestCluster.running(
                 directives: ["initial-groups \(groups)", "wal-max-size 16mb"])
             try fill(old.nodes[0])
+            if groups > 1 {
+                // Then the groups' ids are not in the order of their slots.
+                #expect(try skein("group split 1 --port \(old.nodes[0].port)").code == 0)
+            }
             let client = try old.nodes[1].client()
             let session = try #require(try client.call("SKEIN.SESSION", "OPEN").string)
             #expect(try client.call("SKEIN.ONCE", session, "1", "INCR", "once") == .integer(1))

@@ -12,8 +12,8 @@ public struct BackupMap: Sendable {
     }
     /// The cluster's protocol version. Only a program that supports it can restore the backup.
     public var clusterVersion: UInt32 { map.clusterVersion }
-    /// The groups that hold keys.
-    public var groups: [UInt32] { map.groups.map(\.id) }
+    /// The groups that hold keys, ascending.
+    public var groups: [UInt32] { map.groups.map(\.id).sorted() }
 
     /// The slots of a group as text, such as `0-16383`; nil for the system group, which has none.
     public func slots(of group: UInt32) -> String? {
