@@ -219,9 +219,11 @@ public struct Engine: ~Copyable {
     /// Equal on all nodes of the cluster; nil before genesis.
     public var clusterToken: UInt64? { node.map?.clusterID.high }
 
-    /// Whether nodes have joined or left since the cluster was founded. `initial-cluster` is out of
-    /// date then.
-    public var haveNodesChanged: Bool { (node.map?.epoch ?? 0) > 0 }
+    /// The `initial-cluster` with which the cluster was founded; nil before that, and once nodes have joined or left.
+    public var foundingList: String? {
+        guard let map = node.map, map.epoch == 0 else { return nil }
+        return map.members.map { "\($0.name)=\($0.host):\($0.peerPort)" }.joined(separator: ",")
+    }
 
     // MARK: Time
 

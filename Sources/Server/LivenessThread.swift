@@ -23,7 +23,7 @@ struct LivenessSettings: Sendable {
     /// `token` is what this node sends to prove that it belongs to the cluster; `tokens` are those
     /// it accepts: a checksum of `initial-cluster`, and the cluster's id. Founders know the
     /// checksum before the id, and nodes that joined later know only the id, so a node sends the id
-    /// once the membership has changed.
+    /// once the membership, or its own `initial-cluster`, has changed.
     var token: UInt64
     var tokens: [UInt64]
 }

@@ -226,11 +226,11 @@ extension LivenessSettings {
         let names = configuration.members.map { "\($0.name)=\($0.host):\($0.port)" }
             .joined(separator: ",")
         // A fixed key, because all nodes must compute the same number; it is not a secret.
-        let founding = SipHash(key0: 0x736b_6569_6e00, key1: 1).hash(Array(names.utf8).span)
-        token = founding
-        tokens = [founding]
+        let checksum = SipHash(key0: 0x736b_6569_6e00, key1: 1)
+        tokens = [names, engine.foundingList ?? names].map { checksum.hash(Array($0.utf8).span) }
+        token = tokens[0]
         guard let cluster = engine.clusterToken else { return }
         tokens.append(cluster)
-        if engine.haveNodesChanged { token = cluster }
+        if engine.foundingList != names { token = cluster }
     }
 }

@@ -172,6 +172,18 @@ extension ProcessTests {
                 eventually(within: .seconds(10)) { shares(cluster)?.map(\.groups) == [2, 2, 2] })
         }
 
+        @Test func `a founder does not need initial-cluster any more`() throws {
+            let cluster = try TestCluster.running()
+            let node = cluster.nodes[1]
+            node.stop()
+            try node.letJoin()
+            try node.start()
+            #expect(eventually(within: .seconds(10)) { try cluster.acceptsWrites(node) })
+            cluster.nodes[0].kill()
+            #expect(eventually(within: .seconds(15)) { try cluster.acceptsWrites(node) })
+            for node in cluster.nodes { #expect(!node.log.contains("liveness-refused")) }
+        }
+
         @Test func `a leader that is forgotten under load logs it and stays out`() throws {
             let cluster = try TestCluster.running()
             let leader = try #require(cluster.leader())
