@@ -27,6 +27,16 @@ import Testing
         #expect(node.ask("MULTI\r\nECHO x\r\nEXEC\r\n", client).hasSuffix("*1\r\n$1\r\nx\r\n"))
     }
 
+    /// A client that pipelines may not look at the answer to WATCH.
+    @Test func `EXEC does not run after a WATCH that was refused`() throws {
+        let node = try SingleNode()
+        let client = try node.open()
+        #expect(
+            node.ask(command("WATCH", String(repeating: "a", count: 40_000)), client).hasPrefix(
+                "-ERR"))
+        #expect(node.ask("MULTI\r\nINCR n\r\nEXEC\r\n", client) == Self.broken)
+    }
+
     @Test func `transactions that only the node answers, and empty ones, obey WATCH, too`() throws {
         let node = try SingleNode()
         let client = try node.open()

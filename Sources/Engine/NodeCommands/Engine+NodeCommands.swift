@@ -104,27 +104,25 @@ extension Engine {
             return reply(index, NodeState.noSwap)
         }
         if let reason = node.standing.muteReason {
-            return reply(index) { $0.error(text: "CLUSTERDOWN \(reason)") }
+            return refuse(command, index, "CLUSTERDOWN \(reason)")
         }
         if let reason = sessions[index].refusal {
             sessions[index].refusal = nil
-            return reply(index) { $0.error(text: reason) }
+            return refuse(command, index, reason)
         }
         guard node.hasDataGroups else {
             node.waiting.block(&sessions[index], now: now.boot)
             return nil
         }
         if let script = node.busyScript(refusing: spec, now: now) {
-            return reply(index) { $0.error(script.busyError) }
+            return refuse(command, index, "\(script.busyError)")
         }
         let bytes = request.arguments.reduce(0) { $0 + $1.count }
         let most =
             spec.script == nil
             ? EngineLimits.inlineCommandBytesMax : EngineLimits.loadedCodeBytesMax
         guard bytes + 8 * request.count <= most else {
-            return reply(index) {
-                $0.error("ERR the command is too large to be asked of every group")
-            }
+            return refuse(command, index, "ERR the command is too large to be asked of every group")
         }
         switch command {
         case .size:
@@ -188,6 +186,13 @@ extension Engine {
             }
         }
         return .started
+    }
+
+    private mutating func refuse(_ command: EveryGroupCommand, _ index: Int, _ error: String)
+        -> NodeCommandStep?
+    {
+        if case .watch = command { sessions[index].watched.isBroken = true }
+        return reply(index) { $0.error(text: error) }
     }
 
     /// The group that handles a SCAN cursor. SCAN visits the slots, and so the groups, in order.
