@@ -172,8 +172,8 @@ extension NodeState {
                 }
                 let outcome = replicas[group].read(
                     request, spec, flags: command.flags, database: Int(command.database),
-                    clock: time,
-                    limit: answerRoom, into: &peers.links[link].provisional.bytes)
+                    slotsEnd: command.slotsEnd, clock: time, limit: answerRoom,
+                    into: &peers.links[link].provisional.bytes)
                 guard outcome != .mustWait else {
                     peers.links[link].provisional.keepFirst(replies)
                     return false

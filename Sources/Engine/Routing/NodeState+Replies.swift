@@ -209,7 +209,7 @@ extension NodeState {
         _ group: GroupID, _ index: Int, status: ReplyStatus, reply: Span<UInt8>,
         _ sessions: inout SessionTable
     ) {
-        if status == .moved { sessions[index].gatheredElsewhere() }
+        if status == .moved { sessions[index].gatheredElsewhere(group) }
         let part =
             status == .complete && !reply.isEmpty
             ? reply.copied

@@ -167,8 +167,12 @@ extension Engine {
     mutating func askAgain(_ index: Int, _ gather: Gather, now: ClockReading) {
         if let wait = gather.replicaWait { return countReplicas(index, wait, now: now) }
         guard let question = gather.question, !isLate(index, now: now) else {
+            if gather.merge == .watch { sessions[index].watched.isBroken = true }
             return refuseAgain(
-                index, "CLUSTERDOWN A group was split, and its new parts did not answer")
+                index,
+                gather.question?.isWrite == true
+                    ? Gather.partialError
+                    : "CLUSTERDOWN A group was split, and its new parts did not answer")
         }
         if let listing = gather.listing {
             _ = askForNames(index, listing, tableID: gather.tableID, now: now)
@@ -185,9 +189,14 @@ extension Engine {
             }
             return refuseAgain(index, NodeState.crossSlot.description)
         }
+        if question.isWrite, let map = node.map {
+            let (rest, groups) = gather.remainder(by: map)
+            return ask(
+                index, groups, question.request, question.flags, isWrite: true, rest, now: now)
+        }
         let groups = node.groupsAsked(by: sessions[index])
         ask(
-            index, groups, question.request, question.flags, isWrite: question.isWrite,
+            index, groups, question.request, question.flags, isWrite: false,
             Gather(
                 merge: gather.merge == .firstFound ? .pick : gather.merge, tableID: gather.tableID,
                 groups: groups), now: now)

@@ -134,7 +134,7 @@ extension Engine {
     ) {
         var gather = gather
         gather.question = Gather.Question(
-            request: request, flags: flags, isWrite: isWrite, revision: node.map?.revision ?? 0)
+            request: request, flags: flags, isWrite: isWrite, map: node.map)
         sessions[index].begin(gather)
         if flags.contains(.scripted),
             request.reduce(0, { $0 + $1.count + 8 }) > EngineLimits.inlineCommandBytesMax

@@ -1,4 +1,5 @@
 internal import Bytes
+internal import Cluster
 internal import Raft
 internal import Replication
 
@@ -46,15 +47,17 @@ struct Gather {
     var replicaWait: ReplicaWait?
     /// What the groups were asked.
     var question: Question?
-    /// A group had other slots than this node knew, so that keys may be missing. The answers do not count.
-    var isStale = false
+    /// The groups that had other slots than this node knew, and have executed nothing.
+    var staleGroups: [GroupID] = []
+    var isStale: Bool { !staleGroups.isEmpty }
 
     struct Question {
         var request: [[UInt8]]
         var flags: LoggedCommand.Flags
         var isWrite: Bool
-        /// The revision of the map by which the groups were chosen.
-        var revision: UInt64
+        /// The map by which the groups were chosen.
+        var map: ClusterMap?
+        var revision: UInt64 { map?.revision ?? 0 }
     }
 
     init(
@@ -89,6 +92,18 @@ struct Gather {
         candidates = groups.indices.map { ($0 + start) % groups.count }
             .filter { (Gather.integer(in: counts.parts[$0]) ?? 0) > 0 }
             .map { counts.groups[$0] }
+    }
+
+    /// For a write, which no group may execute twice: the answers so far, and the groups that have the stale ones' slots now.
+    func remainder(by map: ClusterMap) -> (Gather, missing: [GroupID]) {
+        guard let former = question?.map else { invariantFailed("a write before genesis") }
+        let missing = map.groups.filter {
+            staleGroups.contains(GroupID(former.group(for: $0.slots.first)))
+        }.map { GroupID($0.id) }
+        let done = zip(groups, parts).filter { !staleGroups.contains($0.0) }
+        var rest = Gather(merge: merge, tableID: tableID, groups: done.map(\.0) + missing)
+        for (group, part) in done { rest.add(part, of: group) }
+        return (rest, missing)
     }
 
     /// The next group to ask for `firstFound`; nil when all have been asked.

@@ -324,7 +324,7 @@ struct Session: ~Copyable {
     }
 
     /// A part of the answer came from a group that had other slots than expected.
-    mutating func gatheredElsewhere() { gather?.isStale = true }
+    mutating func gatheredElsewhere(_ group: GroupID) { gather?.staleGroups.append(group) }
 
     /// All fragments of the large command are applied. From now on it is a write like any other.
     mutating func largeCommandQueued(as write: UInt64) {

@@ -27,13 +27,13 @@ extension Replica {
     /// - Parameter limit: of the answer, in bytes.
     public mutating func read(
         _ request: Request, _ spec: CommandSpec, flags: LoggedCommand.Flags,
-        database: Int, clock: Int64, limit: Int, into output: inout ByteBuffer
+        database: Int, slotsEnd: UInt16 = 0, clock: Int64, limit: Int, into output: inout ByteBuffer
     ) -> ReadOutcome {
         invariant(hasState && !isWitness, "a read of an incomplete state")
         // WATCH waits in the backlog until everything proposed before it is applied, and WAIT needs what
         // the backlog tells it.
         if flags.contains(.watches) || flags.contains(.countsReplicas) { return .mustWait }
-        guard ReplicatedState.owns(request, spec, state.slots),
+        guard state.hasSlots(upTo: slotsEnd), ReplicatedState.owns(request, spec, state.slots),
             !state.isLocked(reading: request, spec)
         else { return .mustWait }
         state.context.mode = .read

@@ -13,6 +13,10 @@ extension Scenario {
             "clients in BLPOP, MULTI and WATCH, and those who ask every group, notice no split",
             play: splitUnderWaiters),
         Scenario(
+            "split-all-keys",
+            "commands on all keys meet a split: each key counts once, and each group executes a write once",
+            play: splitUnderGathers),
+        Scenario(
             "split-leader-dies", "the leader dies at every moment of a split",
             play: splitWhileLeadersDie),
         Scenario(
@@ -83,6 +87,31 @@ extension Scenario {
     }
 
     // MARK: Clients
+
+    private static func splitUnderGathers(_ stage: Stage) throws(ScenarioError) {
+        for client in 1...3 { try stage.connect(client, to: client) }
+        try stage.fill((0..<8).map { key("k", in: $0) }, bytes: 1)
+        let (size, swap) = (ClientCommand("DBSIZE"), ClientCommand("SWAPDB", "0", "1"))
+        for (round, (group, eighth)) in [(1, 4), (1, 2), (2, 6), (1, 1), (3, 3), (4, 7)]
+            .enumerated()
+        {
+            try split(stage, UInt32(group), at: eighth, through: 1)
+            let clients = round < 3 ? [1, 2, 3] : [round - 2]
+            let commands = round < 3 ? [size] : [swap, swap, size]
+            for client in clients {
+                stage.send(client, Array(repeatElement(commands, count: 100).joined()))
+            }
+            for client in clients {
+                let wrong = try stage.awaitReplies(client).first {
+                    $0 != .integer(8) && $0 != .simple("OK")
+                }
+                try stage.expect(
+                    wrong == nil, "split \(round + 1): \(wrong?.summary ?? "") for 8 keys")
+            }
+            stage.met("splits amid such commands", times: newest(stage) == round + 2 ? 1 : 0)
+            try awaitGroup(stage, UInt32(round + 2))
+        }
+    }
 
     private static func splitUnderPipelines(_ stage: Stage) throws(ScenarioError) {
         let keys = (0..<8).map { key("list", in: $0) }
