@@ -26,6 +26,9 @@ extension Engine {
     /// Whether this node has any replica.
     public var hasReplicas: Bool { !node.replicas.ids.isEmpty }
 
+    /// Whether it leads a group with keys.
+    public var leadsKeys: Bool { node.replicas.ids.data.contains { node.replicas[$0].isLeader } }
+
     /// The groups with keys whose replicas here do not sleep.
     public var awakeGroups: Int { node.replicas.awake.data.count }
 

@@ -187,9 +187,7 @@ public final class NodeHost {
         tellReserve(isWhole: reserve.isWhole)
         engine.update(facts, now: SystemClock.reading())
         sink.level = .init(engine.configuration.loglevel)
-        let replicas = engine.replicas
-        let leads = replicas.contains { $0.role == .leader && $0.group != .system }
-        sink.role = leads ? "M" : replicas.isEmpty ? "X" : "S"
+        sink.role = engine.leadsKeys ? "M" : engine.hasReplicas ? "S" : "X"
     }
 
     /// Logs when the reserve is gone and when it is whole again, but not while it is being

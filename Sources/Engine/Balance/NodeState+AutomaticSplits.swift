@@ -11,6 +11,7 @@ extension NodeState {
     /// Called once a second, when the meters have been read. A suggestion that gets lost is made again.
     mutating func suggestSplit(now: ClockReading) {
         guard configuration.autoSplit, let map, !shutdown.hasBegun, room.onDisk == .ample,
+            map.groups.count < configuration.splitMaxGroups,
             // Each new group needs a snapshot at once, and a node writes one at a time.
             splits.unsaved.isEmpty
         else { return }
