@@ -2,7 +2,8 @@ internal import Bytes
 
 /// Which leaderships shall go to other voters, so that the cluster's cost falls (`Burden`).
 ///
-/// `leader-priority` comes first: a node that is preferred keeps what it leads.
+/// A node that is drained gives up all, ahead of its replicas. Then `leader-priority` counts: a node that is preferred
+/// keeps what it leads.
 public struct LeaderPlan {
     /// One node shall hand a group over to another.
     public struct Transfer: Equatable, Sendable {
@@ -20,15 +21,18 @@ public struct LeaderPlan {
     }
 
     private let priorities: [UInt16: Int]
+    private let drained: [UInt16]
     private var led: [UInt16: [Leadership]] = [:]
     private var burdens: [UInt16: Burden] = [:]
 
     public init(_ map: ClusterMap, _ conditions: Conditions) {
-        self.init(groups: map.groups, conditions)
+        self.init(
+            groups: map.groups, drained: map.members.filter(\.isDrained).map(\.id), conditions)
     }
 
-    init(groups: [ClusterMap.Group], _ conditions: Conditions) {
-        priorities = conditions.priorities
+    init(groups: [ClusterMap.Group], drained: [UInt16] = [], _ conditions: Conditions) {
+        self.drained = drained
+        priorities = conditions.priorities.filter { !drained.contains($0.key) }
         let mean = conditions.mean(of: groups)
         for group in groups {
             guard let leader = conditions.leaders[group.id], let placement = group.placement else {
@@ -47,7 +51,7 @@ public struct LeaderPlan {
     public func transfers(atMost most: Int) -> [Transfer] {
         var plan = self
         var transfers: [Transfer] = []
-        while transfers.count < most, let next = plan.next() {
+        while transfers.count < most, let next = plan.nextOfDrained() ?? plan.next() {
             plan.count(next)
             transfers.append(next)
         }
@@ -56,7 +60,8 @@ public struct LeaderPlan {
 
     /// Whether a transfer lowers the cost even if only those happen that were counted.
     public func pays(_ transfer: Transfer) -> Bool {
-        led[transfer.source]?.first { $0.group == transfer.group }?.burden
+        if transfer.reason == .nodeGoes { return true }
+        return led[transfer.source]?.first { $0.group == transfer.group }?.burden
             .gain(from: burden(of: transfer.source), to: burden(of: transfer.target)) != nil
     }
 
@@ -71,6 +76,20 @@ public struct LeaderPlan {
     }
 
     private func burden(of node: UInt16) -> Burden { burdens[node] ?? Burden() }
+
+    private func nextOfDrained() -> Transfer? {
+        for source in drained {
+            for leadership in led[source] ?? [] {
+                let ranked = leadership.voters.compactMap { node in
+                    priorities[node].map { (-$0, burden(of: node).weight, node) }
+                }
+                guard let (_, _, target) = ranked.min(by: <) else { continue }
+                return Transfer(
+                    group: leadership.group, source: source, target: target, reason: .nodeGoes)
+            }
+        }
+        return nil
+    }
 
     /// The best transfer of the most burdened node that has any.
     private func next() -> Transfer? {

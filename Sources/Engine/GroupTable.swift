@@ -58,15 +58,16 @@ struct GroupTable<Value: ~Copyable>: ~Copyable {
         wake(group)
     }
 
-    mutating func remove(_ group: GroupID) {
+    @discardableResult
+    mutating func remove(_ group: GroupID) -> Value {
         guard contains(group), let place = unsafe places[Int(group.raw)] else {
             invariantFailed("\(group) is not there")
         }
         putToSleep(group)
         unsafe places[Int(group.raw)] = nil
         ids.remove(group)
-        unsafe place.deinitialize(count: 1)
-        unsafe place.deallocate()
+        defer { unsafe place.deallocate() }
+        return unsafe place.move()
     }
 
     func isAwake(_ group: GroupID) -> Bool {

@@ -111,6 +111,19 @@ import Testing
         #expect(PlacementPlanner.recipients(try settle(map).0) == [4, 5])
     }
 
+    @Test func `a drained node gives up all leaderships, and gets none`() throws {
+        let founded = try map((1...4).map { member($0) }, groups: 8)
+        let map = try #require(founded.applying(.raise(version: 5))?.applying(.drain(2, true)))
+        var conditions = Conditions()
+        conditions.priorities = [1: 100, 2: 200, 3: 100, 4: 100]
+        for group in map.groups {
+            conditions.leaders[group.id] = group.placement?.voters.contains(2) == true ? 2 : 1
+        }
+        let transfers = LeaderPlan(map, conditions).transfers(atMost: 100)
+        #expect(transfers.count { $0.source == 2 && $0.reason == .nodeGoes } == 6)
+        #expect(!transfers.contains { $0.target == 2 })
+    }
+
     @Test func `a drained node holds nothing until it is taken back`() throws {
         let old = try map((1...4).map { member($0) }, groups: 8)
         #expect(old.applying(.drain(2, true)) == nil)

@@ -1,9 +1,10 @@
 import Bytes
 import Cluster
 import Configuration
-import Engine
 import Raft
 import Testing
+
+@testable import Engine
 
 /// Groups that are on some of the nodes only. Clients notice nothing of that.
 @Suite struct PlacementTests {
@@ -191,6 +192,17 @@ import Testing
             cluster.run(seconds: 60) {
                 self.places(cluster) == [3, 3, 3, 3] && self.isSettled(cluster, groups: 4)
             }, "\(places(cluster))")
+    }
+
+    @Test func `the keys of a replica that has moved away are freed in slices`() throws {
+        let cluster = try formed(nodes: 4, groups: 1)
+        let client = try cluster.open(0)
+        let mset = "MSET " + (0..<5000).map { "k\($0) v" }.joined(separator: " ") + "\r\n"
+        #expect(cluster.expect("+OK\r\n+OK\r\n", to: mset + "SKEIN.DRAIN 1\r\n", client) == nil)
+        func keyBytes() -> Int { cluster.nodes[0].process!.engine.node.keyBytes }
+        #expect(cluster.run { self.places(cluster)[0] == 0 })
+        #expect(keyBytes() > 100_000)
+        #expect(cluster.run { keyBytes() < 1000 })
     }
 
     @Test func `a node that is gone for long is replaced, and gets its share when it returns`()

@@ -1,4 +1,5 @@
 internal import Bytes
+internal import Cluster
 internal import Configuration
 internal import PeerProtocol
 internal import Raft
@@ -97,7 +98,8 @@ extension NodeState {
     /// node should continue to lead.
     private func preferredPeer(for group: GroupID, now: Instant) -> Int? {
         var best: (at: Int, priority: Int)?
-        for follower in replicas[group].followersWithKeys {
+        for follower in replicas[group].followersWithKeys
+        where map?.member(follower.id.raw)?.isDrained != true {
             guard canTakeOver(follower, group, now: now), let at = peers.index(of: follower.id)
             else { continue }
             let priority = liveness.priority(of: follower.id)

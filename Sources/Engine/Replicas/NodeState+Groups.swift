@@ -172,7 +172,9 @@ extension NodeState {
         recovered.leave(group, departure)
         wal.release(group, departure)
         log(.notice, "replica-removed group=\(group) applied=\(replicas[group].state.applied)")
-        replicas.remove(group)
+        // Freeing its keys at once would stop the loop for as long as that takes.
+        var removed = replicas.remove(group)
+        replicas[.system].discardKeys(of: &removed)
         memberChanges.remove(group)
         snapshots.remove(group)
         splits.isGone(group)

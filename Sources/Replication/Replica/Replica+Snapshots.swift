@@ -74,6 +74,13 @@ extension Replica {
         loggedBytes = 0
     }
 
+    /// Takes the keys of a replica that has left the node, so that `reclaim` frees them in slices.
+    public mutating func discardKeys(of other: inout Replica) {
+        other.abandonScripts()
+        other.abandonImage()
+        state.context.keyspace.discard(&other.state.context.keyspace)
+    }
+
     // MARK: Getting the state from a peer
 
     /// The state is lost, and a peer must send a snapshot.
