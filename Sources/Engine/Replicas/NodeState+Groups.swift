@@ -127,7 +127,9 @@ extension NodeState {
             guard let placement = map.placement(of: group.raw), !placement.names(id.raw) else {
                 return false
             }
-            return placement.since > 0 && !replicas[group].core.isLeader
+            // Its log may be all that this node has on disk of a group that was split off it.
+            return placement.since > 0 && !splits.needLog(of: group)
+                && !replicas[group].core.isLeader
                 && replicas[group].core.isNoMember(asOf: placement.since, term: placement.term)
         }
         leaving.removeAll { gone.contains($0) }
