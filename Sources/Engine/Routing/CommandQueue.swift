@@ -107,7 +107,7 @@ struct CommandQueue: ~Copyable {
     /// Appends the reference to a large command whose fragments are all applied.
     mutating func append(
         _ reference: LargeReference, _ kind: CommandKind = .command, flags: LoggedCommand.Flags,
-        database: Int, session: SessionID, ticket: UInt32,
+        database: Int, slotsEnd: UInt16 = 0, session: SessionID, ticket: UInt32,
         command: UInt16 = CommandStatistics.none, now: Instant
     ) -> UInt64 {
         let before = bytes.count
@@ -115,7 +115,7 @@ struct CommandQueue: ~Copyable {
         reference.encode(into: &encoded)
         // The session had nothing else in flight, but may have given something up.
         LoggedCommand.encodeHead(
-            kind, flags: flags.union(.large), database: database,
+            kind, flags: flags.union(.large), database: database, slotsEnd: slotsEnd,
             after: distance(to: 0, of: session), argumentBytes: encoded.count, into: &bytes)
         bytes.append(encoded.readable)
         if flags.contains(.scripted) { lastScript = next }

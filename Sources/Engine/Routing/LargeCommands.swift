@@ -39,8 +39,8 @@ struct LargeCommands {
 
     mutating func add(
         _ command: SharedBytes, _ kind: CommandKind, session: SessionID, ticket: UInt32,
-        flags: LoggedCommand.Flags, database: Int, tableID: UInt16, limits: NodeLimits,
-        now: Instant
+        flags: LoggedCommand.Flags, database: Int, slotsEnd: UInt16 = 0, tableID: UInt16,
+        limits: NodeLimits, now: Instant
     ) {
         lastNumber += 1
         commands.append(
@@ -49,6 +49,7 @@ struct LargeCommands {
                 flags: flags, database: database, tableID: tableID,
                 pieceBytes: limits.fragmentBytes, windowBytes: limits.fragmentWindowBytes,
                 startedAt: now))
+        commands[commands.count - 1].slotsEnd = slotsEnd
     }
 
     /// Sends again what is not applied.
@@ -123,6 +124,8 @@ struct LargeCommand {
     let ticket: UInt32
     let flags: LoggedCommand.Flags
     let database: Int
+    /// See `CommandPayload`; 0 unless it goes to all groups.
+    fileprivate(set) var slotsEnd: UInt16 = 0
     /// Its place in the command table.
     let tableID: UInt16
     /// Bytes of one fragment, and of all fragments in flight (`NodeLimits`).

@@ -429,12 +429,12 @@ struct Route: ~Copyable {
 
     mutating func addLargeCommand(
         _ command: SharedBytes, _ kind: CommandKind, session: SessionID, ticket: UInt32,
-        flags: LoggedCommand.Flags, database: Int, tableID: UInt16, limits: NodeLimits,
-        now: Instant
+        flags: LoggedCommand.Flags, database: Int, slotsEnd: UInt16 = 0, tableID: UInt16,
+        limits: NodeLimits, now: Instant
     ) {
         largeCommands.add(
             command, kind, session: session, ticket: ticket, flags: flags, database: database,
-            tableID: tableID, limits: limits, now: now)
+            slotsEnd: slotsEnd, tableID: tableID, limits: limits, now: now)
     }
 
     /// The next fragment of a large command was sent.
@@ -453,8 +453,8 @@ struct Route: ~Copyable {
         guard let large = largeCommands.takeComplete() else { return nil }
         let write = writes.append(
             LargeReference(command: large.number, length: UInt64(large.command.count)),
-            large.kind, flags: large.flags, database: large.database, session: large.session,
-            ticket: large.ticket, command: large.tableID, now: now)
+            large.kind, flags: large.flags, database: large.database, slotsEnd: large.slotsEnd,
+            session: large.session, ticket: large.ticket, command: large.tableID, now: now)
         largeCommands.keep(large, as: write)
         return (large.session, write)
     }

@@ -71,7 +71,9 @@ extension Engine {
         _ moved: MovedCommands.Command, _ index: Int, now: ClockReading
     ) {
         let (item, maySpan) = (moved.item, node.maySpanGroups(sessions[index]))
-        guard maySpan || moved.isReturned else {
+        // SCAN and the like name no keys that could be in different slots.
+        let hasNoKeys = moved.withCommand { $0.kind == .command && $0.slotsEnd > 0 }
+        guard maySpan || moved.isReturned || hasNoKeys && node.spansGroups else {
             return refuse(
                 item.session, item.ticket, of: .undetermined, "\(NodeState.crossSlot)",
                 command: item.command, since: item.queuedAt, now: now)

@@ -310,8 +310,9 @@ extension Engine {
             command, kind, session: sessions[index].id,
             ticket: sessions[index].order.next,
             flags: sessions[index].flags.union(flags),
-            database: sessions[index].database, tableID: tableID,
-            limits: node.limits, now: now.boot)
+            database: sessions[index].database,
+            slotsEnd: sessions[index].gather == nil ? 0 : node.roster.slotsEnd(of: group),
+            tableID: tableID, limits: node.limits, now: now.boot)
     }
 
     private static let execID = UInt16(NodeState.execID)

@@ -193,8 +193,8 @@ extension NodeState {
         case .node:
             guard session.wait == .nothing, session.leaseMark == nil else { return .wait }
             return .node
-        // One group can also take a script that is too large for an entry.
-        case .everyGroup where spec.script != nil && routes.ids.onlyData != nil:
+        // With one group it may be pipelined. If that is split meanwhile, the client loads it again after NOSCRIPT.
+        case .everyGroup where spec.script == .loadScript && routes.ids.onlyData != nil:
             return executeKeyed(
                 &session, request, spec, keysOf: request, spec, now: now, mayRead: mayRead)
         case .everyGroup:

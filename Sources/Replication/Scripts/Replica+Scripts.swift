@@ -229,6 +229,7 @@ extension Replica {
         _ command: borrowing LoggedCommand, _ flags: LoggedCommand.Flags, _ header: RunHeader,
         _ random: SeededGenerator, _ batch: inout ScriptBatch
     ) throws(DecodeError) -> Bool {
+        guard state.hasSlots(upTo: command.slotsEnd) else { return false }
         guard flags.contains(.large) else {
             var decoder = ArgumentDecoder()
             _ = try decoder.decode(command.arguments)

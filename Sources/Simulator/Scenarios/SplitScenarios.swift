@@ -17,6 +17,10 @@ extension Scenario {
             "commands on all keys meet a split: each key counts once, and each group executes a write once",
             play: splitUnderGathers),
         Scenario(
+            "split-libraries",
+            "short and long libraries are loaded during splits: each group gets them once",
+            play: splitUnderLoads),
+        Scenario(
             "split-leader-dies", "the leader dies at every moment of a split",
             play: splitWhileLeadersDie),
         Scenario(
@@ -109,6 +113,25 @@ extension Scenario {
                     wrong == nil, "split \(round + 1): \(wrong?.summary ?? "") for 8 keys")
             }
             stage.met("splits amid such commands", times: newest(stage) == round + 2 ? 1 : 0)
+            try awaitGroup(stage, UInt32(round + 2))
+        }
+    }
+
+    private static func splitUnderLoads(_ stage: Stage) throws(ScenarioError) {
+        for (round, (group, eighth)) in [(1, 4), (1, 2), (2, 6), (1, 1)].enumerated() {
+            try stage.connect(1, to: round % 3 + 1)
+            let code =
+                "#!lua name=l\nredis.register_function('f', function() end)"
+                + String(repeating: " ", count: round % 2 * 40_000)
+            try split(stage, UInt32(group), at: eighth, through: 1)
+            for _ in 0..<15 {
+                stage.send(
+                    1, ClientCommand("FUNCTION", "LOAD", code),
+                    ClientCommand("FUNCTION", "DELETE", "l"))
+                let error = try stage.awaitReplies(1).first(where: \.isError)
+                try stage.expect(error == nil, "split \(round + 1): \(error?.summary ?? "")")
+            }
+            stage.met("splits amid loads", times: newest(stage) == round + 2 ? 1 : 0)
             try awaitGroup(stage, UInt32(round + 2))
         }
     }
