@@ -125,6 +125,21 @@ import Testing
         #expect(cluster.run(until: cluster.isConverged))
     }
 
+    @Test func `a snapshot that is wanted during a script is written after it`() throws {
+        let cluster = try EngineCluster.formed()
+        let leader = cluster.leader()!
+        let (client, other) = (try cluster.open(leader), try cluster.open(leader))
+        cluster.send(command("EVAL", "while true do end", "0"), client)
+        cluster.run(milliseconds: 50)
+        _ = cluster.ask("BGSAVE\r\n", other)
+        cluster.run(milliseconds: 500)
+        _ = cluster.ask("SCRIPT KILL\r\n", other)
+        let isWritten = cluster.run(seconds: 3) {
+            cluster.replica(leader)?.snapshots.isEmpty == false
+        }
+        #expect(isWritten)
+    }
+
     @Test func `a script that never ends can be killed, and has changed nothing`() throws {
         let cluster = try EngineCluster.formed()
         let leader = cluster.leader()!

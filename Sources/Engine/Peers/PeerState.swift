@@ -32,6 +32,8 @@ struct PeerState {
     var obstacle = ""
     /// No snapshot is sent to the peer before this time: it had no room for the last one.
     var snapshotRetryAt = Instant(nanoseconds: .min)
+    /// Until then it gets no snapshot that the log can replace: it did not take the last one.
+    var prefersLogUntil = Instant(nanoseconds: .min)
     /// Over all links to the peer.
     var (bytesSent, bytesReceived) = (0, 0)
     /// Results of the checks that run once a second.

@@ -191,6 +191,7 @@ struct Peers: ~Copyable {
 
     /// A peer could not store a snapshot. If its disk is full, it gets no other one until `retryAt`.
     mutating func failedToStore(_ at: Int, retryAt: Instant) {
+        all[at].prefersLogUntil = retryAt
         if all[at].space != .ample { all[at].snapshotRetryAt = retryAt }
     }
 

@@ -48,7 +48,8 @@ extension NodeState {
         guard replicas.ids.data.count > 1, !snapshots.groups[group].isInherited,
             // What a witness has in its log may be the only other copy.
             !replicas[group].isWitness, !replicas[group].core.witnesses.contains(peer),
-            let at = peers.index(of: peer), peers[at].snapshotRetryAt <= now.boot
+            let at = peers.index(of: peer), peers[at].space == .ample,
+            peers[at].prefersLogUntil <= now.boot
         else { return false }
         let logBytes = wal.distance(
             from: first, to: min(last, replicas[group].core.log.firstInMemory - 1), of: group)

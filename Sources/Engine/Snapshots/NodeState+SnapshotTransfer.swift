@@ -154,9 +154,11 @@ extension NodeState {
         // snapshots, and it would take a refused piece for a slow one.
         guard replicas.contains(group), let id = self.id(of: piece.header),
             replicas[group].core.leader ?? peer == peer,
-            replicas[group].core.term == piece.header.leaderTerm,
-            !splits.needLog(of: group) || replicas[group].lacksState
+            replicas[group].core.term == piece.header.leaderTerm
         else { return }
+        guard !splits.needLog(of: group) || replicas[group].lacksState else {
+            return tell(.failed, id, leaderTerm: piece.header.leaderTerm, group: group, to: peer)
+        }
         if !replicas[group].lacksState, replicas[group].core.commit >= id.index {
             tellInstalled(id, leaderTerm: piece.header.leaderTerm, group: group, to: peer)
             return

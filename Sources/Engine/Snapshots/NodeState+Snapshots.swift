@@ -97,7 +97,7 @@ extension NodeState {
             if !snapshots.groups[group].isInherited { endTurn(of: group) }
             return
         }
-        guard hasTurn(group, now: now), !replicas[group].isRunningScript else { return }
+        guard !replicas[group].isRunningScript, hasTurn(group, now: now) else { return }
         beginSnapshot(group, now: now)
     }
 
