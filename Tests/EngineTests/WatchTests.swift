@@ -13,6 +13,7 @@ import Testing
         ("MULTI\r\nDISCARD\r\nSET a 2\r\n", true), ("MULTI\r\nEXEC\r\nSET a 2\r\n", true),
         ("MULTI\r\nSET a 2\r\nEXEC\r\n", true), ("RESET\r\nSET a 2\r\n", true),
         ("MULTI\r\nSET a 2\r\nEXEC\r\nWATCH b\r\n", true), ("WATCH b\r\nSET b 2\r\n", false),
+        ("FUNCTION FLUSH\r\n", true),
     ])
     func `EXEC runs unless a watched key was written`(between: String, runs: Bool) throws {
         let node = try SingleNode()

@@ -99,6 +99,7 @@ struct WrittenKeys: ~Copyable {
 
     mutating func record(_ command: Request, in index: LogIndex) {
         guard case .found(let spec) = CommandTable.resolve(command), spec.isWrite else { return }
+        if case .everyGroup(.scripts) = spec.scope { return }
         if case .everyGroup = spec.scope { recordAll(in: index) }
         let hash = hash
         var written: [Int] = []
