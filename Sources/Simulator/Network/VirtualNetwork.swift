@@ -171,7 +171,8 @@ struct VirtualNetwork {
         guard var connection = connections[number], connection.states[0] == .waiting else {
             return false
         }
-        guard let life, !connection.isBroken,
+        // A node may dial its predecessor at its own address. Both ends would have one link id here, unlike sockets.
+        guard let life, !connection.isBroken, connection.sides[0] != connection.sides[1],
             !isBlocked(connection.sides[0], connection.sides[1]),
             !isBlocked(connection.sides[1], connection.sides[0])
         else {
