@@ -113,6 +113,8 @@ extension NodeState {
             // Later changes may have been applied together with genesis, so there may be new
             // members.
             if map.epoch > 0 { arrangePeers(now: now) }
+            // From now on, liveness accepts the cluster's id.
+            peers.announce()
             // Note the starts of peers that were admitted before there was a map: their next hello
             // may be far off.
             for at in peers.indices {
