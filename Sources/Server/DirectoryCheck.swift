@@ -1,3 +1,4 @@
+internal import Engine
 internal import Glibc
 internal import Raft
 internal import Snapshot
@@ -80,8 +81,11 @@ public struct DirectoryCheck {
                 problems.append("snapshot \(id): \(reason)")
             }
         }
+        let map = DirectoryMap(report.nodeRecords)
         for group in report.groups where group.firstIndex > 1 {
             guard usable[group.group.raw] ?? 0 < group.firstIndex - 1 else { continue }
+            // Of a replica that has moved away only the term and the vote stay.
+            if map?.isElsewhere(group.group) == true { continue }
             problems.append(
                 "\(group.group): the log begins at entry \(group.firstIndex), and no whole snapshot reaches it; a peer must send one"
             )

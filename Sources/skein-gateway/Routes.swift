@@ -224,7 +224,8 @@ struct Routes: Sendable {
                     applied_index: figure("applied"),
                     lag: figure("lag")))
         }
-        guard let first = groups.first(where: { $0.group > 0 }) else {
+        // A drained node has only the system group.
+        guard let first = groups.first(where: { $0.group > 0 }) ?? groups.first else {
             throw Failure(.serviceUnavailable, "the node belongs to no cluster yet")
         }
         return .json(

@@ -111,6 +111,8 @@ extension ProcessTests {
             #expect(
                 eventually(within: .seconds(15)) { try cluster.acceptsWrites(cluster.nodes[4]) })
             for keys in written { #expect(try missing(keys, through: cluster.nodes[3]) == []) }
+            let check = try shell("'\(Binary.tool)' check \(cluster.nodes[0].dataFolder.path) 2>&1")
+            #expect(check.code == 0, "groups that have moved away are no damage: \(check.output)")
         }
 
         @Test func `a cluster with one group grows when the group is split, under load`() throws {
