@@ -190,6 +190,8 @@ import Testing
                 {
                     #expect(cluster.expect("-" + busy, to: sent + "\r\n", other) == nil, "\(sent)")
                 }
+                // The refused WATCH ends the next transaction.
+                #expect(cluster.expect("+OK\r\n*-1\r\n", to: "MULTI\r\nEXEC\r\n", other) == nil)
                 #expect(
                     cluster.expect(
                         "+OK\r\n+QUEUED\r\n-EXECABORT Transaction discarded because of: \(busy)+PONG\r\n",

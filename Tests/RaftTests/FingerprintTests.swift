@@ -8,8 +8,9 @@ import Testing
     @Test func `a new field is added to the fingerprint, or left out on purpose`() {
         // If a size differs, check whether `RaftCore+Fingerprint.swift` must encode the new field,
         // then update it here. `witnesses` is left out: no model has any. So is `doubtsLeader`: none sleeps.
+        // And `skippedUpTo`: none prefers a snapshot.
         #expect(MemoryLayout<RaftCore>.size == 1026)
-        #expect(MemoryLayout<Progress>.size == 217)
+        #expect(MemoryLayout<Progress>.size == 225)
         #expect(MemoryLayout<Durability>.size == 104)
         #expect(MemoryLayout<PairLiveness.Peer>.size == 304)
     }
