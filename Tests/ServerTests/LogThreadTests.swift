@@ -69,9 +69,14 @@ import Testing
     /// Copies a directory while it is being written: newest file first, so that no segment's copy
     /// is older than the copy of a later segment.
     private func copyFiles(from source: String, to target: String) {
-        let names = TemporaryDirectory.names(in: source).filter { $0.hasPrefix("wal-") }
-        for name in names.reversed() {
-            write(contents(ofFile: "\(source)/\(name)")!, toFile: "\(target)/\(name)")
+        // The mark may name a segment that was just made, so segments are listed only after it is copied.
+        for areSegments in [false, true] {
+            let names = TemporaryDirectory.names(in: source).filter {
+                $0.hasPrefix("wal-") && $0.hasSuffix(".log") == areSegments
+            }
+            for name in names.reversed() {
+                write(contents(ofFile: "\(source)/\(name)")!, toFile: "\(target)/\(name)")
+            }
         }
     }
 
