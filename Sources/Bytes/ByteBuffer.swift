@@ -250,6 +250,14 @@ public struct ByteBuffer: ~Copyable, @unchecked Sendable {
         allocated = limit
     }
 
+    /// Lets `body` exchange the buffer's memory, which it gets with its size, for a copy from `malloc`.
+    @unsafe
+    public mutating func moveMemory(
+        _ body: (UnsafeMutableRawPointer, Int) -> UnsafeMutableRawPointer
+    ) {
+        if let old = unsafe base { unsafe base = body(old, allocated) }
+    }
+
     /// Gives `body` at least `minimum` free bytes at the end; `body` returns how many it filled.
     /// The pointer is valid only during the call. For reading from a socket or file without
     /// copying.

@@ -364,6 +364,7 @@ public struct Engine: ~Copyable {
         outbox.releasesMemory = node.freedMemory.takeDue()
         if !sessions.ready.isEmpty || node.hasUnrouted(now: now) || node.freedMemory.hasGarbage
             || node.snapshots.hasWork || node.hasMessagesHeldBack || node.coordinated.hasWork
+            || node.defragmenter.hasWork
         {
             hasMoreWork = true
         }

@@ -153,6 +153,10 @@ enum EngineLimits {
 
     /// Memory is returned to the system when keys take this much less than before.
     static let releaseBytes = 64 << 20
+    /// Fewer freed bytes are not worth a defragmentation.
+    static let defragmentBytes = 16 << 20
+    /// Heap blocks that a defragmentation looks at per turn, which takes well under a millisecond.
+    static let defragmentStepsPerTurn = 1000
     /// Bytes of a SCRIPT LOAD or the like that goes to several groups, none of which keeps more. A longer one is refused.
     static let loadedCodeBytesMax = 64 << 20
     /// Moves of replicas, and of leaders, that are planned ahead. Each takes a look at the whole cluster map.

@@ -48,6 +48,9 @@ public struct NodeLimits: Equatable, Sendable {
     /// The size and the load of groups from which on these count in full for their placement.
     public var slightBytes = GroupLoad.slight.bytes
     public var slightRate = GroupLoad.slight.rate
+    /// The keys move together only if they take this much less than before, and so many heap blocks in a turn.
+    public var defragmentBytes = EngineLimits.defragmentBytes
+    public var defragmentSteps = EngineLimits.defragmentStepsPerTurn
 
     public init() {}
 
@@ -81,6 +84,7 @@ public struct NodeLimits: Equatable, Sendable {
             ("inflight", inflightBytes), ("uncommitted", uncommittedBytes),
             ("chunk", logChunkBytes), ("names", namesAtOnce),
             ("size", slightBytes), ("rate", slightRate),
+            ("holes", defragmentBytes), ("steps", defragmentSteps),
         ]
     }
 

@@ -44,6 +44,7 @@ struct NodeState: ~Copyable {
     var wal: NodeLog
     var snapshots: SnapshotBoard
     var freedMemory = FreedMemory()
+    var defragmenter = Defragmenter()
     var room = Room()
     /// After a start this node neither votes nor campaigns for this long: an earlier process may
     /// have promised a leader that much.

@@ -73,6 +73,12 @@ struct BlockedExpiries: ~Copyable {
         change(slot) { $0.moved(to: open, at: index) }
     }
 
+    /// Lets a pass move the index of a block, without its items.
+    mutating func defragment(block: Int, _ pass: inout Defragmentation) -> Bool {
+        guard let blocks = unsafe blocks else { return true }
+        return unsafe blocks[block].defragment(&pass)
+    }
+
     @inline(__always)
     private mutating func change(_ slot: Int, _ body: (inout ExpiryIndex) -> Void) {
         let block = slot / Database.slotsPerBlock

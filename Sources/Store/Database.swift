@@ -265,6 +265,40 @@ struct Database: ~Copyable {
         }
     }
 
+    /// Lets a pass move the keys and the indexes.
+    mutating func defragment(_ pass: inout Defragmentation) -> Bool {
+        guard count > 0 else { return true }
+        return pass.each(Self.blockCount + 1) { pass, block in
+            guard block < Self.blockCount else { return names.defragment(&pass) }
+            guard unsafe blocks![block].count > 0 else { return true }
+            return pass.each(3) { pass, part in
+                switch part {
+                case 0: defragmentKeys(of: block, &pass)
+                case 1: expiries.defragment(block: block, &pass)
+                default: fieldExpiries.defragment(block: block, &pass)
+                }
+            }
+        }
+    }
+
+    private mutating func defragmentKeys(of block: Int, _ pass: inout Defragmentation) -> Bool {
+        guard let tables = unsafe tables else { invariantFailed("keys without tables") }
+        return pass.each(Self.slotsPerBlock) { pass, offset in
+            let slot = block * Self.slotsPerBlock + offset
+            return unsafe tables[slot].defragment(&pass) { item, pass in
+                let open = OpenItem(part: item).moved(&pass)
+                if open.item != item, open.item.hasExpiry {
+                    expiries.moved(to: open, at: open.item.heapIndex, slot: slot)
+                }
+                item = open.item
+                if item.form == .timedHash, let times = open.moveParts(&pass) {
+                    fieldExpiries.moved(to: times, at: times.item.heapIndex, slot: slot)
+                }
+                return open.defragmentValue(&pass)
+            }
+        }
+    }
+
     /// The progress of draining a whole database.
     struct DrainPosition {
         var slot = 0

@@ -41,8 +41,8 @@ struct ExpiryIndex: ~Copyable {
 
     private static let chunkBytes = HeapBlock.bytes(chunkCount * MemoryLayout<Entry>.stride)
 
-    /// Heap bytes of the index.
-    var bytes: Int { unsafe chunks.count * Self.chunkBytes + chunks.capacity * 8 }
+    /// Heap bytes of the index. Not by the array's capacity, which depends on what the allocator had at hand.
+    var bytes: Int { unsafe chunks.count * (Self.chunkBytes + 8) }
 
     /// Frees a chunk of an index that is no longer needed. Returns false when none is left.
     mutating func freeChunk() -> Bool {
@@ -95,6 +95,14 @@ struct ExpiryIndex: ~Copyable {
     func moved(to open: OpenItem, at index: Int) {
         open.expiry = self[index].expiry
         self[index] = Entry(expiry: open.expiry, item: open.item)
+    }
+
+    /// Lets a pass move the chunks.
+    mutating func defragment(_ pass: inout Defragmentation) -> Bool {
+        pass.each(unsafe chunks.count) { pass, at in
+            unsafe chunks[at] = pass.move(chunks[at], count: Self.chunkCount)
+            return true
+        }
     }
 
     private func precedes(_ one: Entry, _ other: Entry) -> Bool {

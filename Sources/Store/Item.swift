@@ -81,7 +81,7 @@ struct Item: Equatable {
         }
     }
 
-    private static func block(front: Int, room: Int) -> Int { (front + room + 7) / 16 * 16 + 8 }
+    fileprivate static func block(front: Int, room: Int) -> Int { (front + room + 7) / 16 * 16 + 8 }
 
     /// Restores an item from its `address`.
     init(address: UInt) {
@@ -294,6 +294,13 @@ struct OpenItem {
         successor.item.accessed = item.accessed
         unsafe item.base.deallocate()
         return successor
+    }
+
+    /// Lets a pass move the item's own block. The caller updates what refers to it.
+    func moved(_ pass: inout Defragmentation) -> OpenItem {
+        let bytes = Item.block(front: item.valueOffset, room: item.capacity)
+        let block = unsafe pass.move(item.base, bytes: bytes)
+        return OpenItem(part: Item(address: UInt(bitPattern: block)))
     }
 
     /// Frees the item and its value.

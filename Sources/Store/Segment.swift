@@ -46,6 +46,12 @@ struct Segment: Equatable {
     /// Frees the segment, but not the items.
     func deallocate() { unsafe base.deallocate() }
 
+    /// Lets a pass move the segment; the returned one replaces it.
+    func moved(_ pass: inout Defragmentation) -> Segment {
+        let block = unsafe pass.move(base, bytes: Self.headerBytes + capacity * 16)
+        return Segment(address: UInt(bitPattern: block))
+    }
+
     private var header: UnsafeMutablePointer<Header> {
         unsafe base.assumingMemoryBound(to: Header.self)
     }

@@ -300,6 +300,27 @@ struct Table: ~Copyable {
         depth = 0
     }
 
+    /// Lets a pass move the directory, the segments, and the items, which `body` exchanges.
+    mutating func defragment(
+        _ pass: inout Defragmentation, _ body: (inout Item, inout Defragmentation) -> Bool
+    ) -> Bool {
+        guard root != 0 else { return true }
+        if depth > 0 {
+            root = unsafe UInt(bitPattern: pass.move(directory - 1, count: 1 + directoryCount))
+        }
+        return pass.each(directoryCount) { pass, index in
+            let old = segment(at: index)
+            guard index % (1 << (depth - old.depth)) == 0 else { return true }
+            let segment = old.moved(&pass)
+            replace(old, with: segment, at: index)
+            return pass.each(segment.count) { pass, entry in
+                var item = segment.item(at: entry)
+                defer { segment.setItem(item, at: entry) }
+                return body(&item, &pass)
+            }
+        }
+    }
+
     // Order.
 
     /// Calls `body` with the entries in content order, starting at the first whose hash is not

@@ -123,7 +123,8 @@ enum InfoReport {
             "mem_clients_normal:\(node.clients.bytes)",
             "maxmemory_clients:\(node.clients.bytesMax == .max ? 0 : node.clients.bytesMax)",
             "mem_fragmentation_ratio:\(ratio(resident, used))",
-            "mem_allocator:libc", "lazyfree_pending_objects:0",
+            "mem_allocator:libc", "active_defrag_running:\(node.defragmenter.isRunning ? 1 : 0)",
+            "lazyfree_pending_objects:0",
         ] + scripts(node)
     }
 

@@ -27,7 +27,7 @@ struct FreedMemory {
         returnsAtEnd = hasGarbage
     }
 
-    /// A client asks for it.
+    /// A client asks for it, or keys have moved together.
     mutating func purge() { isDue = true }
 
     /// Whether the host is to return memory now.

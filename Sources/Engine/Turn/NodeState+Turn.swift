@@ -51,7 +51,7 @@ extension NodeState {
         }
         sleepers.isBedtime = false
         summarizeSleepers()
-        reclaim()
+        reclaim(now: now)
         watchPeers(now: now)
         proceedSnapshots(now: now)
         if shutdown.hasBegun, standing.membership != .empty {
@@ -133,13 +133,15 @@ extension NodeState {
     // MARK: Memory
 
     /// Frees a slice of what FLUSHALL, UNLINK and the like left behind.
-    private mutating func reclaim() {
+    private mutating func reclaim(now: ClockReading) {
         var hasGarbage = false
         for group in replicas.awake
         where replicas[group].reclaim(budget: EngineLimits.reclaimPerTurn) {
             hasGarbage = true
         }
+        let keyBytes = keyBytes
         freedMemory.note(keyBytes: keyBytes, hasGarbage: hasGarbage)
+        defragment(keyBytes: keyBytes, now: now)
     }
 
     // MARK: What leaves

@@ -5,7 +5,7 @@ internal import PeerProtocol
 internal import RESP
 public import Raft
 internal import Scripting
-internal import Store
+public import Store
 
 /// This node's replica of one Raft group: consensus, state, and work in progress.
 ///
@@ -200,6 +200,14 @@ public struct Replica: ~Copyable {
     /// Frees a slice of what FLUSHALL, UNLINK, splits and the like left behind; whether there is more.
     public mutating func reclaim(budget: Int) -> Bool {
         state.context.keyspace.hasChores && state.context.keyspace.reclaim(budget: budget)
+    }
+
+    /// Whether `defragment` may be called now.
+    public var canDefragment: Bool { state.context.keyspace.canDefragment }
+
+    /// Goes on with a pass over the keys; whether it is done with them.
+    public mutating func defragment(_ pass: inout Defragmentation, budget: Int) -> Bool {
+        state.context.keyspace.defragment(&pass, budget: budget)
     }
 
     /// Commands that came a second time and were not executed again.

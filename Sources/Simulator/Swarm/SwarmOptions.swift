@@ -165,6 +165,9 @@ public struct SwarmOptions: Sendable {
         spansGroups = !mixesVersions && disk.mode == .always && later.happens(0.8)
         if spansGroups { workloads.append(.transfers) }
         drawWitnesses(seed: seed)
+        if later.happens(0.5) {
+            (limits.defragmentBytes, limits.defragmentSteps) = (1, later.pick([10, 1000]))
+        }
     }
 
     /// A minority of the founders, and perhaps a spare, hold no keys.

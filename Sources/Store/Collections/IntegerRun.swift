@@ -94,6 +94,13 @@ struct IntegerRun {
         return run
     }
 
+    /// Lets a pass move the run; the returned one replaces it.
+    func moved(_ pass: inout Defragmentation) -> IntegerRun {
+        guard let block = unsafe block else { return self }
+        let moved = unsafe pass.move(block, bytes: Self.headerBytes + capacity * 8)
+        return IntegerRun(address: UInt(bitPattern: moved))
+    }
+
     /// An independent copy.
     func copied() -> IntegerRun {
         guard count > 0 else { return IntegerRun() }

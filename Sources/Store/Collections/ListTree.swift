@@ -108,6 +108,12 @@ struct ListTree: ~Copyable {
         }
     }
 
+    /// Lets a pass move the nodes.
+    mutating func defragment(_ pass: inout Defragmentation) -> Bool {
+        let height = height
+        return root?.defragment(height: height, &pass) { Listpack($0).moved(&$1).node } ?? true
+    }
+
     // MARK: Reading
 
     /// The leaf that holds the element at `rank`, and the element's index in that leaf.

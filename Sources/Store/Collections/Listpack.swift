@@ -73,6 +73,12 @@ struct Listpack {
         return copy
     }
 
+    /// Lets a pass move the pack; the returned one replaces it.
+    func moved(_ pass: inout Defragmentation) -> Listpack {
+        guard let block = unsafe block, !node.isShared else { return self }
+        return unsafe Listpack(TreeNode(raw: pass.move(block, bytes: Self.headerBytes + capacity)))
+    }
+
     private mutating func allocate(_ capacity: Int) {
         invariant(capacity < Int(UInt32.max), "a listpack is limited to 4 GB")
         let made = UnsafeMutableRawPointer.allocate(

@@ -89,6 +89,12 @@ struct RankedTree: ~Copyable {
         return true
     }
 
+    /// Lets a pass move the nodes.
+    mutating func defragment(_ pass: inout Defragmentation) -> Bool {
+        let height = height
+        return root?.defragment(height: height, &pass) { TreeLeaf($0).moved(&$1).node } ?? true
+    }
+
     // MARK: Lookup
 
     /// Calls `body` with the value of (prefix, key); nil if there is no such entry.

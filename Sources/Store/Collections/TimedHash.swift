@@ -126,6 +126,16 @@ extension OpenItem {
         setBoxed(TimedHash(fields: fields.item, times: times.item), form: .timedHash)
     }
 
+    /// Lets a pass move the items of both parts, without their values. Returns the times if they have moved.
+    func moveParts(_ pass: inout Defragmentation) -> OpenItem? {
+        let box = unsafe moveBox(TimedHash.self, &pass)
+        let old = item.timedHash
+        let times = OpenItem(part: old.times).moved(&pass)
+        unsafe box.pointee = TimedHash(
+            fields: OpenItem(part: old.fields).moved(&pass).item, times: times.item)
+        return times.item == old.times ? nil : times
+    }
+
     /// Frees both parts.
     func destroyTimedHash() {
         let hash = takeBoxed(TimedHash.self)

@@ -12,14 +12,14 @@ internal import Bytes
 struct TreeBranch {
     // @safe: every index is checked against count; the size is fixed.
     static let childrenMax = 64
+    private static let blockBytes = 16 + childrenMax * 24
     private let base: UnsafeMutableRawPointer
 
     init(_ node: TreeNode) { unsafe base = node.raw }
 
     /// A branch without children.
     static func empty() -> TreeBranch {
-        let raw = UnsafeMutableRawPointer.allocate(
-            byteCount: 16 + childrenMax * 24, alignment: 16)
+        let raw = UnsafeMutableRawPointer.allocate(byteCount: blockBytes, alignment: 16)
         let branch = unsafe TreeBranch(TreeNode(raw: raw))
         unsafe raw.storeBytes(of: 1, as: UInt32.self)
         branch.count = 0
@@ -33,7 +33,7 @@ struct TreeBranch {
     }
 
     /// Heap bytes of a branch.
-    static var allocatedBytes: Int { HeapBlock.bytes(16 + childrenMax * 24) }
+    static var allocatedBytes: Int { HeapBlock.bytes(blockBytes) }
 
     /// A copy with one owner; each child gets an additional owner.
     func copied() -> TreeBranch {
@@ -42,6 +42,11 @@ struct TreeBranch {
             from: base + 4, byteCount: 12 + Self.childrenMax * 24)
         for index in 0..<count { child(index).retain() }
         return copy
+    }
+
+    /// Lets a pass move the branch; the returned one replaces it.
+    func moved(_ pass: inout Defragmentation) -> TreeBranch {
+        unsafe TreeBranch(TreeNode(raw: pass.move(base, bytes: Self.blockBytes)))
     }
 
     var node: TreeNode { unsafe TreeNode(raw: base) }

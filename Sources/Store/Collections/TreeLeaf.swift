@@ -54,9 +54,16 @@ struct TreeLeaf {
     /// The size of all entries in bytes.
     var used: Int { Int(header.used) }
     /// Heap bytes of the allocation.
-    var allocatedBytes: Int {
+    var allocatedBytes: Int { HeapBlock.bytes(blockBytes) }
+
+    private var blockBytes: Int {
         let header = header
-        return HeapBlock.bytes(Self.prefixesAt + Int(header.slots) * 12 + Int(header.heap))
+        return Self.prefixesAt + Int(header.slots) * 12 + Int(header.heap)
+    }
+
+    /// Lets a pass move the leaf; the returned one replaces it.
+    func moved(_ pass: inout Defragmentation) -> TreeLeaf {
+        unsafe TreeLeaf(TreeNode(raw: pass.move(base, bytes: blockBytes)))
     }
 
     private var prefixes: UnsafeMutablePointer<UInt64> {

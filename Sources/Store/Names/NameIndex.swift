@@ -183,6 +183,12 @@ struct NameIndex: ~Copyable {
         return true
     }
 
+    /// Lets a pass move the nodes.
+    mutating func defragment(_ pass: inout Defragmentation) -> Bool {
+        let height = height
+        return root?.defragment(height: height, &pass) ?? true
+    }
+
     // MARK: Reading
 
     func contains(_ name: Span<UInt8>) -> Bool {

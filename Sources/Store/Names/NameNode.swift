@@ -41,6 +41,21 @@ struct NameNode: Equatable {
 
     func deallocate() { unsafe base.deallocate() }
 
+    /// Lets a pass move this node and those below it.
+    mutating func defragment(height: Int, _ pass: inout Defragmentation) -> Bool {
+        let block = unsafe pass.move(base, bytes: Self.headerBytes + capacity)
+        let node = NameNode(address: UInt(bitPattern: block))
+        self = node
+        guard height > 0 else { return true }
+        let places = Array(
+            sequence(first: 0) { node.entry($0, isBranch: true).end }.prefix { $0 < node.used })
+        return pass.each(places.count) { pass, index in
+            var child = node.child(places[index])
+            defer { node.setChild(child, at: places[index]) }
+            return child.defragment(height: height - 1, &pass)
+        }
+    }
+
     /// The size of all entries in bytes.
     private(set) var used: Int {
         get { unsafe Int(base.load(as: UInt32.self)) }
