@@ -7,11 +7,13 @@ extension ClusterMap {
     public var holders: [Member] { staying.filter { !$0.isAway && !$0.isDrained } }
 
     /// Why a node cannot be emptied; nil if it can.
-    public func refusal(ofDraining id: UInt16) -> String? {
+    ///
+    /// - Parameter down: nodes that cannot take its groups now.
+    public func refusal(ofDraining id: UInt16, down: [UInt16] = []) -> String? {
         guard clusterVersion >= Self.drainingVersion else {
             return "not all nodes have a version that can drain nodes"
         }
-        let left = Self.votersPossible(on: holders.filter { $0.id != id })
+        let left = Self.votersPossible(on: holders.filter { $0.id != id && !down.contains($0.id) })
         let needed = max(1, min(replicationFactor, Self.votersPossible(on: holders)))
         guard left < needed else { return nil }
         return "\(left) nodes would be left for the \(needed) replicas of each group"

@@ -15,6 +15,8 @@ public struct PlacementPlanner {
     public enum Reason: String, Sendable {
         /// One of the group's nodes is leaving, drained, or gone for long.
         case nodeGoes = "node-goes"
+        /// The node that was to get a replica is down, or its disk is full.
+        case receiverStalls = "receiver-stalls"
         case tooFewReplicas = "too-few-replicas"
         case tooManyReplicas = "too-many-replicas"
         case sharedZone = "shared-zone"
@@ -224,13 +226,22 @@ public struct PlacementPlanner {
         )
     }
 
+    /// The nodes that could take a replica, now or soon.
+    private func free(beside others: [UInt16]) -> [ClusterMap.Member] {
+        candidates.filter { fits($0, beside: others) && !conditions.stalled.contains($0.id) }
+    }
+
+    private func canReceive(_ node: UInt16) -> Bool {
+        arrivals[node] ?? 0 < Self.arrivalsMax && !conditions.unavailable.contains(node)
+    }
+
     /// The best node for one more replica.
     private func newcomer(beside others: [UInt16]) -> ClusterMap.Member? {
         func best(_ nodes: [ClusterMap.Member]) -> ClusterMap.Member? {
             nodes.min { rank($0.id, beside: others) < rank($1.id, beside: others) }
         }
-        let free = candidates.filter { fits($0, beside: others) }
-        let next = best(free.filter { arrivals[$0.id] ?? 0 < Self.arrivalsMax })
+        let free = free(beside: others)
+        let next = best(free.filter { canReceive($0.id) })
         // A witness does not stand in for a node that is only busy.
         return next?.isWitness == true && best(free)?.isWitness == false ? nil : next
     }
@@ -253,7 +264,6 @@ public struct PlacementPlanner {
         for node in target where isWitness(node) {
             let others = target.filter { $0 != node }
             guard let next = newcomer(beside: others), !next.isWitness,
-                !conditions.unavailable.contains(next.id),
                 !isCrowded(next.id, beside: others) || isCrowded(node, beside: others)
             else { continue }
             return (others + [next.id]).sorted()
@@ -267,11 +277,17 @@ public struct PlacementPlanner {
     private func flaw(of placement: Placement) -> Reason? {
         let target = placement.target
         if !target.allSatisfy(candidateIDs.contains) { return .nodeGoes }
-        guard !placement.isMoving else { return nil }
+        guard !placement.isMoving else {
+            return stalledReceiver(of: placement) == nil ? nil : .receiverStalls
+        }
         if target.count < replicationFactor { return .tooFewReplicas }
         if target.count > replicationFactor { return .tooManyReplicas }
         if replacingWitness(in: target) != nil { return .needlessWitness }
         return target.contains { isCrowded($0, beside: target) } ? .sharedZone : nil
+    }
+
+    private func stalledReceiver(of placement: Placement) -> UInt16? {
+        placement.target.first { conditions.stalled.contains($0) && !placement.voters.contains($0) }
     }
 
     /// A better target; nil if there is none now.
@@ -279,7 +295,22 @@ public struct PlacementPlanner {
         let target = placement.target
         switch reason {
         case .nodeGoes:
-            return replacing(target.filter { !candidateIDs.contains($0) }, in: target)
+            // The map takes no target with a node that is leaving, so all of these go first, and together.
+            guard target.contains(where: isLeaving) else {
+                return replacing(target.filter { !candidateIDs.contains($0) }, in: target)
+            }
+            var next = target
+            while let node = next.first(where: isLeaving) {
+                guard let replaced = replacing([node], in: next) else { return nil }
+                next = replaced
+            }
+            return next
+        case .receiverStalls:
+            let stalled = stalledReceiver(of: placement)
+            let others = target.filter { $0 != stalled }
+            // Staying costs no copy.
+            let former = free(beside: others).first { placement.voters.contains($0.id) }
+            return (former ?? newcomer(beside: others)).map { (others + [$0.id]).sorted() }
         case .tooFewReplicas:
             return newcomer(beside: target).map { (target + [$0.id]).sorted() }
         case .tooManyReplicas:
@@ -299,6 +330,8 @@ public struct PlacementPlanner {
         }
     }
 
+    private func isLeaving(_ node: UInt16) -> Bool { members[node]?.isLeaving ?? true }
+
     /// The target without one of the nodes that go, and with another one in its place.
     private func replacing(_ gone: [UInt16], in target: [UInt16]) -> [UInt16]? {
         for node in gone {
@@ -309,9 +342,7 @@ public struct PlacementPlanner {
             if let next = heir ?? newcomer(beside: others) { return (others + [next.id]).sorted() }
             // Somebody who is away may come back, but nobody waits for a node that leaves. If the others are only busy,
             // one of them takes its place later.
-            let isLeaving = members[node]?.isLeaving ?? true
-            if isLeaving, !others.isEmpty, !candidates.contains(where: { fits($0, beside: others) })
-            {
+            if isLeaving(node), !others.isEmpty, free(beside: others).isEmpty {
                 let surplus = outnumberWitnesses(others) ? nil : others.last(where: isWitness)
                 return others.filter { $0 != surplus }
             }
@@ -324,9 +355,7 @@ public struct PlacementPlanner {
     /// A move of the most burdened node that has any.
     private func balance() -> Decision? {
         let nodes = candidates.map { (burden(of: $0.id).weight, $0.id) }.sorted(by: <).map(\.1)
-        let receivers = nodes.filter {
-            arrivals[$0] ?? 0 < Self.arrivalsMax && !conditions.unavailable.contains($0)
-        }
+        let receivers = nodes.filter(canReceive)
         for source in nodes.reversed() {
             let moves = (held[source] ?? []).compactMap { move($0, from: source, to: receivers) }
             let first = moves.min {

@@ -124,6 +124,31 @@ import Testing
         #expect(!transfers.contains { $0.target == 2 })
     }
 
+    @Test(arguments: [NodeChange.drain(1, true), .away(1, true), .leave(1)])
+    func `a node leaves while another one of its groups goes, too`(other: NodeChange) throws {
+        var map = try map((1...5).map { member($0) }, groups: 8)
+        for change in [.raise(version: 5), other, .leave(2)] {
+            map = try #require(map.applying(change))
+        }
+        map = try settle(map).0
+        #expect(map.groups.allSatisfy { $0.placement?.voters == [3, 4, 5] })
+    }
+
+    @Test func `a replica whose receiver stalls stays, or goes to another node`() throws {
+        let founded = try #require(
+            try map((1...5).map { member($0) }, groups: 1).applying(.raise(version: 5)))
+        var conditions = Conditions()
+        conditions.unavailable = [4]
+        let moving = try #require(founded.applying(.place(group: 1, target: [1, 2, 4])))
+        #expect(PlacementPlanner.next(moving, conditions) == nil)
+        conditions.stalled = [4]
+        #expect(PlacementPlanner.next(moving, conditions)?.target == [1, 2, 3])
+        let drained = try #require(moving.applying(.drain(3, true)))
+        #expect(PlacementPlanner.next(drained, conditions)?.target == [1, 2, 5])
+        (conditions.unavailable, conditions.stalled) = ([4, 5], [4, 5])
+        #expect(PlacementPlanner.next(drained, conditions) == nil)
+    }
+
     @Test func `a drained node holds nothing until it is taken back`() throws {
         let old = try map((1...4).map { member($0) }, groups: 8)
         #expect(old.applying(.drain(2, true)) == nil)

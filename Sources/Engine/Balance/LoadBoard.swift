@@ -17,10 +17,14 @@ struct LoadBoard {
     var priorities: [UInt16: Int] = [:]
     /// When each group was last seen moving.
     private var movedAt: [UInt32: Instant] = [:]
+    /// When each node's disk last ran short while it was getting a replica.
+    private var filledAt: [UInt16: Instant] = [:]
 
     private static let measureInterval = Interval.seconds(1)
     /// How long a group stays where it is before its bytes or its load move it again. Its figures have settled by then.
     private static let coolDown = Interval.seconds(60)
+    /// How long such a node gets no other one. It has room again as soon as it drops the copy.
+    private static let filledCoolDown = Interval.seconds(300)
 
     /// Whether it is time to read the meters.
     mutating func beginsMeasuring(at now: Instant) -> Bool {
@@ -57,6 +61,13 @@ struct LoadBoard {
     /// The groups whose cool-down is not over.
     func resting(at now: Instant) -> Set<UInt32> {
         Set(movedAt.filter { now < $0.value + Self.coolDown }.keys)
+    }
+
+    mutating func noteFilled(_ node: UInt16, now: Instant) { filledAt[node] = now }
+
+    /// The nodes whose disk a copy has filled a short time ago.
+    func filled(at now: Instant) -> Set<UInt16> {
+        Set(filledAt.filter { now < $0.value + Self.filledCoolDown }.keys)
     }
 
     /// Whether there are figures of every group.

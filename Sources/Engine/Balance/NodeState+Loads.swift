@@ -12,6 +12,8 @@ internal import Store
 extension NodeState {
     /// How long a new leader of the system group waits for the figures of a group. It may have lost its majority.
     private static let loadPatience = Interval.seconds(30)
+    /// How long a move waits for a node that is down, before the replica goes elsewhere.
+    private static let receiverPatience = Interval.seconds(5)
 
     private var reportsLoads: Bool { roster.clusterVersion >= LoadReport.version }
 
@@ -96,10 +98,17 @@ extension NodeState {
     func conditions(for map: ClusterMap, now: Instant) -> Conditions {
         var conditions = conditions
         conditions.resting = loads.resting(at: now)
+        conditions.unavailable = loads.filled(at: now)
         for peer in peers.all where !peers.isLinked(peer.id) || peer.space != .ample {
             conditions.unavailable.insert(peer.id.raw)
+            if peers.isLinked(peer.id) || peer.unlinkedSince + Self.receiverPatience <= now {
+                conditions.stalled.insert(peer.id.raw)
+            }
         }
-        if room.onDisk != .ample { conditions.unavailable.insert(id.raw) }
+        if room.onDisk != .ample {
+            conditions.unavailable.insert(id.raw)
+            conditions.stalled.insert(id.raw)
+        }
         // After a restart of all nodes, mere counting would undo what the figures have brought about.
         if reportsLoads, !loads.covers(map), let since = replicas[.system].core.leadsSince {
             conditions.awaitsLoads = now < since + Self.loadPatience

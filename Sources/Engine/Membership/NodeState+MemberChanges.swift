@@ -92,7 +92,7 @@ extension NodeState {
             // it could not lead.
             if handOver(group, to: wanted, now: now) || learners.contains(id) { return true }
         }
-        let target = wanted.filter {
+        var target = wanted.filter {
             $0 == id || members.voters.contains($0) || peers.isLinked($0)
         }
         // A replacement for a missing node may be about to connect. Wait for it, to make one change
@@ -104,6 +104,16 @@ extension NodeState {
             now.boot < memberChanges[group].wantedSince + Self.notice
         {
             return true
+        }
+        if hasPlacements, group != .system {
+            // A replica stays until the one that replaces it is there, unless its node is being removed.
+            let old = members.voters.filter {
+                !wanted.contains($0) && map.member($0.raw)?.isLeaving == false
+            }
+            let best =
+                old.filter { $0 == id || peers.isLinked($0) }
+                + old.filter { $0 != id && !peers.isLinked($0) }
+            target = (target + best.prefix(wanted.count - target.count)).sorted()
         }
         // Without the missing node, the witnesses may be too many.
         guard group == .system || map.outnumberWitnesses(target.map(\.raw)) else { return true }

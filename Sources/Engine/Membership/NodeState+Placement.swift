@@ -36,11 +36,22 @@ extension NodeState {
         }
         if considerAbsence(map, now: now) { return true }
         guard let decision = PlacementPlanner.next(map, conditions(for: map, now: now.boot)) else {
-            // No event tells when a cool-down is over, or a node has room again.
-            loads.mustPlan = !PlacementPlanner.plan(map, conditions, atMost: 1).isEmpty
+            // No event tells when a cool-down is over, a node has room again, or a move has stalled.
+            loads.mustPlan =
+                map.groups.contains { $0.placement?.isMoving == true }
+                || !PlacementPlanner.plan(map, conditions, atMost: 1).isEmpty
             return false
         }
         if proposeNodes(decision.change, now: now) {
+            if decision.reason == .receiverStalls {
+                // It is not down, so its disk is the reason.
+                for node in map.placement(of: decision.group)?.target ?? []
+                where !decision.target.contains(node)
+                    && (node == id.raw || peers.isLinked(NodeID(node)))
+                {
+                    loads.noteFilled(node, now: now.boot)
+                }
+            }
             let nodes = decision.target.map { "\($0)" }.joined(separator: ",")
             log(
                 .notice,
@@ -104,6 +115,8 @@ extension NodeState {
                 replicas[group].core.committedInTerm,
                 let term = replicas[group].core.log.term(at: commit)
             else { continue }
+            // The map takes only a report of a later entry. After a move that was taken back, there may be none.
+            if commit <= known.since { replicas[group].proposeNothing(moment(now)) }
             submit(
                 .settled(
                     group: group.raw, voters: members.voters.map(\.raw), since: commit, term: term),

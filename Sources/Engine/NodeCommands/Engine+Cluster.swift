@@ -143,7 +143,8 @@ extension Engine {
         }
         let isDrained = mode == "on"
         if member.isDrained == isDrained { return reply(index) { $0.ok() } }
-        if isDrained, let reason = map.refusal(ofDraining: member.id) {
+        let down = map.members.filter { !ClusterReport.isLinked($0, node) }.map(\.id)
+        if isDrained, let reason = map.refusal(ofDraining: member.id, down: down) {
             return reply(index, "ERR The node cannot be drained: \(reason)")
         }
         node.submit(.drain(member.id, isDrained), now: now)

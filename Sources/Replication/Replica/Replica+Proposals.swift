@@ -32,6 +32,12 @@ extension Replica {
         return true
     }
 
+    /// Proposes an entry without effect, unless another one is under way.
+    public mutating func proposeNothing(_ moment: Moment) {
+        guard core.commit == core.lastIndex, !isRunningScript else { return }
+        propose(.noop, Span(), moment)
+    }
+
     // MARK: Commands
 
     /// Bytes of commands that wait for the next entry.

@@ -1,0 +1,83 @@
+internal import Bytes
+
+/// The node that is to get a replica fails. At first the nodes 1 to 3 hold the only group.
+extension Scenario {
+    static let moveScenarios: [Scenario] = [
+        Scenario(
+            "move-receiver-dies",
+            "the only node that can take a drained replica dies: the group keeps its three replicas",
+            options: { weighing(nodes: 4, groups: 1) }, play: keepReplica),
+        Scenario(
+            "move-receiver-replaced",
+            "the node that is to take a drained replica dies: another one takes it",
+            options: { weighing(nodes: 5, groups: 1) }, play: chooseAgain),
+        Scenario(
+            "move-past-dead-node", "a node that is down is not chosen for a replica",
+            options: { weighing(nodes: 5, groups: 1) }, play: passDeadNode),
+        Scenario(
+            "move-undone",
+            "the move of an idle group is taken back before it has begun, and the map learns that",
+            options: { weighing(nodes: 4, groups: 1) }, play: undoMove),
+    ]
+
+    private static func holders(_ stage: Stage) -> [Int] {
+        stage.nodes.filter { stage.reading($0) != nil }
+    }
+
+    private static func drain(_ stage: Stage, _ node: Int, _ mode: String = "ON")
+        throws(ScenarioError)
+    {
+        let reply = try stage.call(1, to: 2, ClientCommand("SKEIN.DRAIN", "\(node)", mode))
+        try stage.expect(!reply.isError, "SKEIN.DRAIN: \(reply.summary)")
+    }
+
+    /// Drains a node, and kills the one that is chosen instead before it gets anything.
+    private static func loseReceiver(_ stage: Stage, of node: Int, _ receiver: Int)
+        throws(ScenarioError)
+    {
+        try drain(stage, node)
+        try stage.wait("node \(receiver) to be chosen") { stage.reading(receiver) != nil }
+        stage.kill(receiver)
+        stage.met("receivers that died", times: stage.reading(node) == nil ? 0 : 1)
+    }
+
+    private static func awaitHolders(_ stage: Stage, _ wanted: [Int], within: Interval)
+        throws(ScenarioError)
+    {
+        try stage.wait("the group to be on the nodes \(wanted)", within: within) {
+            holders(stage) == wanted && stage.placements.allSatisfy { !$0.contains(" to ") }
+        }
+    }
+
+    private static func keepReplica(_ stage: Stage) throws(ScenarioError) {
+        try loseReceiver(stage, of: 3, 4)
+        stage.pass(.seconds(20))
+        try stage.expect(holders(stage) == [1, 2, 3], "only \(holders(stage)) have the group")
+        stage.start(4)
+        try awaitHolders(stage, [1, 2, 4], within: .seconds(10))
+    }
+
+    private static func chooseAgain(_ stage: Stage) throws(ScenarioError) {
+        try loseReceiver(stage, of: 3, 4)
+        try awaitHolders(stage, [1, 2, 5], within: .seconds(10))
+    }
+
+    private static func passDeadNode(_ stage: Stage) throws(ScenarioError) {
+        stage.kill(4)
+        stage.pass(.seconds(1))
+        try drain(stage, 3)
+        try awaitHolders(stage, [1, 2, 5], within: .seconds(2))
+        stage.met("dead nodes that were passed over")
+    }
+
+    private static func undoMove(_ stage: Stage) throws(ScenarioError) {
+        // After this move the map knows the group's last entry.
+        try drain(stage, 3)
+        try awaitHolders(stage, [1, 2, 4], within: .seconds(10))
+        try drain(stage, 3, "OFF")
+        stage.pass(.seconds(1))
+        try loseReceiver(stage, of: 4, 3)
+        try drain(stage, 4, "OFF")
+        try awaitHolders(stage, [1, 2, 4], within: .seconds(10))
+    }
+}
