@@ -79,12 +79,15 @@ struct BlockedClients: ~Copyable {
     mutating func add(_ client: Client, now: Instant) -> UInt64 {
         last += 1
         clients[last] = client
+        clients[last]?.end = nil
         byteCount += client.bytes.count
         news.append((.begins, last))
         unconfirmed.append((now, last))
         if client.deadline != .distantFuture {
             deadlines.insert((client.deadline, last), at: position(of: client.deadline, last))
         }
+        // The wait ended on its way here. This group's leader must confirm that there is nothing.
+        if let reason = client.end { _ = end(last, reason, now: now) }
         return last
     }
 

@@ -149,8 +149,6 @@ extension NodeState {
             return false
         }
         let client = queue == .waiters ? routes[group].blocked[sequence] : nil
-        // Its wait is over, and there was nothing.
-        if let client, client.end != nil { return false }
         let large = queue == .writes ? routes[group].takeLarge(sequence) : nil
         let item = routes[group].answer(
             queue, sequence, waitLimit: configuration.queueWaitLimit, now: now.boot)
@@ -168,6 +166,14 @@ extension NodeState {
         sessions[index].moved += 1
         diagnostics.count(.movedCommands)
         return true
+    }
+
+    /// The slots that the group must have to execute a command which the engine has composed; 0 for any.
+    ///
+    /// With several groups, a transaction that goes to one of them concerns only the keys that it names. It must not count
+    /// on more: the map divides a group before the group's log does.
+    func slotsEnd(for kind: CommandKind, in group: GroupID) -> UInt16 {
+        kind == .command || routes.ids.onlyData != nil ? roster.slotsEnd(of: group) : 0
     }
 
     /// The groups of a command's keys.

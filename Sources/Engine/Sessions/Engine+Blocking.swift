@@ -123,6 +123,15 @@ extension Engine {
         }
     }
 
+    /// Ends a wait for keys of several groups. False if the client has none.
+    mutating func endCoordinatedWait(_ index: Int, _ end: BlockedClients.End, now: ClockReading)
+        -> Bool
+    {
+        guard let job = sessions[index].job else { return false }
+        return node.coordinator(now: now).endWait(
+            of: job, with: end == .unblocked ? BlockedClients.unblockedReply : nil)
+    }
+
     /// The client has closed its side of the connection, so it may be gone. It gets what is there, but
     /// nothing that comes later.
     mutating func stopWaiting(_ index: Int, now: ClockReading) {
@@ -131,7 +140,7 @@ extension Engine {
             sessions.markFlushing(index)
             hasMoreWork = true
         }
-        if let job = sessions[index].job { _ = node.coordinator(now: now).endWait(of: job) }
+        _ = endCoordinatedWait(index, .timeout, now: now)
         guard case .elements(let group, let number) = sessions[index].wait else { return }
         if node.routes[group].blocked[number]?.hasWaited == true {
             sessions[index].isClosing = true
@@ -171,9 +180,8 @@ extension Engine {
         for other in sessions.openIndices where sessions[other].clientID == id {
             if case .elements(let group, let number) = sessions[other].wait {
                 isUnblocked = node.routes[group].endWait(number, end, now: now.boot)
-            } else if let job = sessions[other].job {
-                isUnblocked = node.coordinator(now: now).endWait(
-                    of: job, with: end == .unblocked ? BlockedClients.unblockedReply : nil)
+            } else if sessions[other].job != nil {
+                isUnblocked = endCoordinatedWait(other, end, now: now)
             } else {
                 isUnblocked = unblockReplicaWait(other, end, now: now)
             }

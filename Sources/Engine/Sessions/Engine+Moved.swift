@@ -89,6 +89,7 @@ extension Engine {
         node.coordinate(
             packed.request, kind, item, of: &sessions[index], flags: flags, database: database,
             waitsUntil: moved.client?.deadline, scriptSlots: slots, now: now)
+        if let end = moved.client?.end { _ = endCoordinatedWait(index, end, now: now) }
     }
 
     /// Whether this node's map is as new as the split that the command met.
@@ -125,7 +126,7 @@ extension Engine {
             moved.item, command.kind, to: moved.queue,
             after: sessions[index].underWay.last(in: moved.queue, of: owner),
             flags: command.flags, database: Int(command.database),
-            slotsEnd: command.slotsEnd > 0 ? node.roster.slotsEnd(of: owner) : 0,
+            slotsEnd: command.slotsEnd > 0 ? node.slotsEnd(for: command.kind, in: owner) : 0,
             arguments: command.arguments.copied)
         sessions[index].underWay.queued(number, for: owner)
     }

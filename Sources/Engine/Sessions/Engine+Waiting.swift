@@ -191,7 +191,7 @@ extension Engine {
         let number = node.routes[group].append(
             request, to: isWrite ? .writes : .reads, kind,
             flags: sessions[index].flags.union(flags), database: database,
-            slotsEnd: node.roster.slotsEnd(of: group), session: session, ticket: ticket,
+            slotsEnd: node.slotsEnd(for: kind, in: group), session: session, ticket: ticket,
             command: command,
             now: now.boot)
         if sessions[index].gather == nil { sessions[index].underWay.queued(number, for: group) }

@@ -311,7 +311,7 @@ extension Engine {
             ticket: sessions[index].order.next,
             flags: sessions[index].flags.union(flags),
             database: sessions[index].database,
-            slotsEnd: sessions[index].gather == nil ? 0 : node.roster.slotsEnd(of: group),
+            slotsEnd: node.slotsEnd(for: kind, in: group),
             tableID: tableID, limits: node.limits, now: now.boot)
     }
 

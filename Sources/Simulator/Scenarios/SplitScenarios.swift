@@ -13,6 +13,12 @@ extension Scenario {
             "clients in BLPOP, MULTI and WATCH, and those who ask every group, notice no split",
             play: splitUnderWaiters),
         Scenario(
+            "split-transactions", "EXEC and SKEIN.SESSION OPEN meet a split, and only wait for it",
+            play: splitUnderTransactions),
+        Scenario(
+            "split-timeouts", "waits in BLPOP end at every moment of a split, all with nil",
+            play: splitUnderTimeouts),
+        Scenario(
             "split-all-keys",
             "commands on all keys meet a split: each key counts once, and each group executes a write once",
             play: splitUnderGathers),
@@ -114,6 +120,43 @@ extension Scenario {
             }
             stage.met("splits amid such commands", times: newest(stage) == round + 2 ? 1 : 0)
             try awaitGroup(stage, UInt32(round + 2))
+        }
+    }
+
+    /// Splits groups six times. Meanwhile the clients 1 to 3 send `commands` again and again, and must get no error.
+    private static func splitWithoutErrors(
+        _ stage: Stage, _ commands: (_ client: Int, _ eighth: Int) -> [ClientCommand]
+    ) throws(ScenarioError) {
+        for client in 1...3 { try stage.connect(client, to: client) }
+        for (round, (group, eighth)) in [(1, 4), (1, 2), (2, 6), (1, 1), (3, 3), (4, 7)]
+            .enumerated()
+        {
+            try split(stage, UInt32(group), at: eighth, through: 1)
+            for client in 1...3 {
+                stage.send(
+                    client, Array(repeatElement(commands(client, eighth), count: 40).joined()))
+            }
+            for client in 1...3 {
+                let error = try stage.awaitReplies(client).first(where: \.isError)
+                try stage.expect(error == nil, "split \(round + 1): \(error?.summary ?? "")")
+            }
+            stage.met("splits amid such commands", times: newest(stage) == round + 2 ? 1 : 0)
+            try awaitGroup(stage, UInt32(round + 2))
+        }
+    }
+
+    private static func splitUnderTransactions(_ stage: Stage) throws(ScenarioError) {
+        try splitWithoutErrors(stage) { client, eighth in
+            guard client < 3 else { return [ClientCommand("SKEIN.SESSION", "OPEN")] }
+            // One key stays in the old group, and the other one leaves.
+            let name = key("count", in: eighth + client - 2)
+            return [ClientCommand("MULTI"), ClientCommand("INCR", name), ClientCommand("EXEC")]
+        }
+    }
+
+    private static func splitUnderTimeouts(_ stage: Stage) throws(ScenarioError) {
+        try splitWithoutErrors(stage) { client, eighth in
+            [ClientCommand("BLPOP", key("queue", in: eighth), "0.00\(4 + client + eighth % 2)")]
         }
     }
 
