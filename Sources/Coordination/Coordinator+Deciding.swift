@@ -10,6 +10,10 @@ extension Coordinator {
         "CLUSTERDOWN No leader answered in time, the command was not executed"
     public static let uncertainError =
         "UNCERTAIN No leader answered in time, the command may have been executed"
+    /// For one that was answered all the time. Trying again would not help, so it is no CLUSTERDOWN.
+    private static let tooSlowError =
+        "ERR The transaction or script has too many steps over several groups for request-timeout, and was not executed. Give its keys a common hash tag"
+    private static let manyRounds = 100
 
     /// All locks are held, and the reply is known.
     func conclude(_ job: Job, _ attempt: Attempt, _ reply: Reply) {
@@ -82,7 +86,8 @@ extension Coordinator {
         switch job.phase {
         case .staging(let attempt):
             abort(attempt, hasStepsInFlight: true)
-            if job.isBatch { dissolve(job) } else { finish(job, .error(Self.downError)) }
+            let error = attempt.rounds < Self.manyRounds ? Self.downError : Self.tooSlowError
+            if job.isBatch { dissolve(job) } else { finish(job, .error(error)) }
         case .queued, .pausing: finish(job, .error(Self.downError))
         // The groups' leaders find out.
         case .deciding: finish(job, .error(Self.uncertainError))

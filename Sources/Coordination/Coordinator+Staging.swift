@@ -121,6 +121,7 @@ extension Coordinator {
         }
         send(steps, locks: true) { [unowned self, positions] answers in
             guard isCurrent(attempt, of: job) else { return }
+            if !waits { attempt.rounds += 1 }
             attempt.answerBytes += answers.reduce(0) { $0 + $1.byteCount }
             guard attempt.answerBytes <= StepAnswer.bytesMax else {
                 return failed(job, attempt, [.tooLong])

@@ -143,6 +143,8 @@ final class Attempt {
     var scripts: ScriptRunner?
     /// Of all answers so far.
     var answerBytes = 0
+    /// The rounds that were answered.
+    var rounds = 0
     /// When it stops waiting in several groups at once: see `Coordinator+Mark`.
     var givesWayAt = Instant.distantFuture
 

@@ -47,6 +47,38 @@ import Testing
         }
     }
 
+    /// The reply to EXEC, or nothing, after so many turns.
+    private func execute(_ commands: [String], on node: SingleNode, turns: Int) throws -> String {
+        let client = try node.open()
+        _ = node.ask((["MULTI"] + commands).map { $0 + "\r\n" }.joined(), client)
+        node.send("EXEC\r\n", client)
+        for _ in 0..<turns { node.turn() }
+        return node.output(client)
+    }
+
+    @Test func `commands of a transaction that share no key share their rounds`() throws {
+        let node = try Self.node(groups: 4)
+        let client = try node.open()
+        _ = node.ask((0..<200).map { "SET k\($0) \($0)\r\n" }.joined(), client)
+        let renames = (0..<200).map { "RENAME k\($0) r\($0)" } + ["RENAME r7 a", "GET a", "GET k7"]
+        #expect(
+            try execute(renames, on: node, turns: 40)
+                == "*203\r\n" + String(repeating: "+OK\r\n", count: 201) + "$1\r\n7\r\n$-1\r\n")
+    }
+
+    @Test func `a transaction with too many rounds is not told to try again`() throws {
+        var configuration = Configuration()
+        (configuration.initialGroups, configuration.requestTimeout) = (4, .seconds(10))
+        let node = try SingleNode(configuration)
+        let client = try node.open()
+        _ = node.ask("RPUSH a " + String(repeating: "x ", count: 500) + "\r\n", client)
+        let moves = Array(repeating: "RPOPLPUSH a b", count: 500)
+        #expect(
+            try execute(moves, on: node, turns: 600).hasPrefix(
+                "-ERR The transaction or script has too many"))
+        #expect(node.ask("LLEN a\r\n", client) == ":500\r\n")
+    }
+
     @Test(arguments: Form.allCases) func `replies and events are those of one group`(form: Form)
         throws
     {

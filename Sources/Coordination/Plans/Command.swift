@@ -35,6 +35,13 @@ struct Command {
 
     var name: String { spec.name.description }
 
+    /// The names of all keys that it can use; nil if they cannot be known. Commands on scripts count as using all.
+    var usedKeys: [Word]? {
+        if case .everyGroup = spec.scope { return nil }
+        guard spec.script == nil, !inspect(spec.mayUseAnyKey) else { return nil }
+        return keys.map { words[$0] }
+    }
+
     func inspect<Result>(_ body: (Request) -> Result) -> Result {
         let packed = PackedRequest(words)
         return body(packed.request)

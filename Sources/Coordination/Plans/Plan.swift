@@ -32,39 +32,70 @@ enum Plan {
         }
     }
 
-    /// Plans that follow each other, with an array of their replies. As many as possible share a round.
-    ///
-    /// - Parameter make: the plan at a position.
-    static func row(of count: Int, after earlier: [Reply] = [], _ make: @escaping (Int) -> Plan)
-        -> Plan
-    {
-        guard earlier.count < count else { return .reply(.array(earlier)) }
-        var calls: [Call] = []
-        var members: [(answers: Int, then: ([Reply]) -> Plan)] = []
-        for position in earlier.count..<count {
-            let plan = make(position)
-            guard case .ask(let own, let isLast, let then) = plan else {
-                members.append((0, { _ in plan }))
-                guard case .reply = plan else { break }
-                continue
-            }
-            calls += own
-            members.append((own.count { $0.operation.use.isAnswered }, then))
-            if !isLast { break }
+    /// Whether its reply may take more than one round.
+    private var goesOn: Bool {
+        switch self {
+        case .reply, .ask(_, isLast: true, _): false
+        case .ask, .pause, .fail: true
         }
-        return .first(calls) { [members] answers in
-            var (replies, rest) = (earlier, answers[...])
-            for member in members.dropLast() {
-                guard case .reply(let reply) = member.then(Array(rest.prefix(member.answers)))
-                else {
-                    invariantFailed("a command goes on after its last round")
-                }
-                replies.append(reply)
-                rest = rest.dropFirst(member.answers)
+    }
+
+    /// Plans that follow each other, with an array of their replies. As many as possible share their rounds: a plan waits
+    /// only for earlier ones that take several rounds and may use the same keys.
+    ///
+    /// - Parameters:
+    ///   - keys: those of the plan at a position; nil if it may use any.
+    ///   - make: the plan at a position.
+    static func row(
+        of count: Int, after earlier: [Reply] = [], keys: @escaping (Int) -> [Word]?,
+        _ make: @escaping (Int) -> Plan
+    ) -> Plan {
+        guard earlier.count < count else { return .reply(.array(earlier)) }
+        var plans: [Plan] = []
+        var busy = Set<Word>()
+        for position in earlier.count..<count {
+            if !busy.isEmpty, keys(position).map(busy.isDisjoint) != true { break }
+            let plan = make(position)
+            plans.append(plan)
+            guard plan.goesOn else { continue }
+            guard let own = keys(position), !own.isEmpty else { break }
+            busy.formUnion(own)
+        }
+        return sideBySide(plans) { row(of: count, after: earlier + $0, keys: keys, make) }
+    }
+
+    /// Takes the next round of all plans together, in their order, until each has its reply.
+    private static func sideBySide(_ plans: [Plan], then: @escaping ([Reply]) -> Plan) -> Plan {
+        var (calls, replies, isAsking): ([Call], [Reply], Bool) = ([], [], false)
+        for plan in plans {
+            switch plan {
+            case .reply(let reply): replies.append(reply)
+            case .ask(let own, _, _):
+                calls += own
+                isAsking = true
+            case .pause: break
+            case .fail: return plan
             }
-            return members[members.count - 1].then(Array(rest)).then { [replies] in
-                row(of: count, after: replies + [$0], make)
+        }
+        // By an empty round, so that a long row does not grow the stack.
+        guard replies.count < plans.count else {
+            return .first([]) { [replies] _ in then(replies) }
+        }
+        guard isAsking else {
+            return .pause {
+                sideBySide(
+                    plans.map { if case .pause(let rest) = $0 { rest() } else { $0 } }, then: then)
             }
+        }
+        return .first(calls) { answers in
+            var rest = answers[...]
+            let next = plans.map { plan in
+                guard case .ask(let own, _, let follow) = plan else { return plan }
+                let count = own.count { $0.operation.use.isAnswered }
+                defer { rest = rest.dropFirst(count) }
+                return follow(Array(rest.prefix(count)))
+            }
+            return sideBySide(next, then: then)
         }
     }
 }

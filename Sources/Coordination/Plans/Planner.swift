@@ -18,7 +18,11 @@ struct Planner {
 
     func plan(_ job: Job) -> Plan {
         let commands = job.commands
-        if job.isTransaction { return .row(of: commands.count) { plan(commands[$0], place: $0) } }
+        if job.isTransaction {
+            return .row(of: commands.count, keys: { commands[$0].usedKeys }) {
+                plan(commands[$0], place: $0)
+            }
+        }
         guard job.waitsUntil != nil else { return plan(commands[0]) }
         if commands[0].spec.awaits == .stream { return awaitEntries(job) }
         return spread(commands[0], hasWaited: job.hasWaited)
