@@ -45,6 +45,7 @@ struct NodeState: ~Copyable {
     var snapshots: SnapshotBoard
     var freedMemory = FreedMemory()
     var defragmenter = Defragmenter()
+    var begunScans = BegunScans()
     var room = Room()
     /// After a start this node neither votes nor campaigns for this long: an earlier process may
     /// have promised a leader that much.

@@ -123,6 +123,69 @@ import Testing
                 && nodes.components(of: " master ") + nodes.components(of: "myself,master ") == 3)
     }
 
+    @Test func `scans of all masters miss no key while a group is split and changes its master`()
+        throws
+    {
+        let cluster = try Self.formed(groups: 3)
+        let ordinary = try cluster.open(0)
+        func lead(_ group: Int, by node: Int) {
+            let transfer = "SKEIN.TRANSFER \(group) \(node + 1)\r\n"
+            #expect(cluster.expect("+OK\r\n", to: transfer, ordinary) == nil)
+            cluster.run(milliseconds: 50)
+        }
+        _ = cluster.ask((0..<300).map { "SET k\($0) v\r\n" }.joined(), ordinary)
+        for (group, node) in [(1, 0), (2, 1), (3, 0)] { lead(group, by: node) }
+        let masters = try (0..<2).map { try cluster.open($0, isInClusterMode: true) }
+        var found = Set<Substring>()
+        func scan(_ master: Int, from cursor: Substring) -> Substring {
+            let lines = cluster.ask(
+                "SCAN \(cursor) COUNT 20\r\n", masters[master], milliseconds: 50
+            )
+            .split(separator: "\r\n")
+            found.formUnion(lines.filter { $0.hasPrefix("k") })
+            return lines.count > 2 ? lines[2] : "0"
+        }
+        var (slow, fast) = (scan(0, from: "0"), scan(1, from: "0"))
+        while fast != "0" { fast = scan(1, from: fast) }
+        _ = cluster.ask("SKEIN.SPLIT 3\r\n", ordinary)
+        for group in [3, 4] { lead(group, by: 1) }
+        while slow != "0" { slow = scan(0, from: slow) }
+        #expect(found.count == 300)
+    }
+
+    @Test func `a client that knows one master flushes all keys, and loads into all groups`() throws
+    {
+        let cluster = try Self.formed(groups: 3)
+        let ordinary = try cluster.open(0)
+        for group in 1...3 { _ = cluster.ask("SKEIN.TRANSFER \(group) \(group)\r\n", ordinary) }
+        _ = cluster.ask("MSET a 1 b 1 c 1\r\n", ordinary)
+        let code = "#!lua name=l\nredis.register_function('f', function() return 1 end)"
+        #expect(
+            cluster.ask(
+                "FLUSHALL\r\n" + command("FUNCTION", "LOAD", "REPLACE", code),
+                try cluster.open(0, isInClusterMode: true)) == "+OK\r\n$1\r\nl\r\n")
+        #expect(
+            cluster.ask("DBSIZE\r\nFCALL f 1 a\r\nFCALL f 1 b\r\nFCALL f 1 c\r\n", ordinary)
+                == ":0\r\n:1\r\n:1\r\n:1\r\n")
+        // What cannot be done twice, each master does for its own groups.
+        for node in 0..<3 {
+            let master = try cluster.open(node, isInClusterMode: true)
+            #expect(cluster.ask("FUNCTION DELETE l\r\n", master) == "+OK\r\n")
+        }
+    }
+
+    @Test func `the cluster's state stays ok during a split`() throws {
+        let cluster = try Self.formed()
+        let client = try cluster.open(cluster.follower(), isInClusterMode: true)
+        cluster.send("SKEIN.SPLIT 1\r\n", try cluster.open(0))
+        for _ in 0..<60 {
+            cluster.send("CLUSTER INFO\r\n", client)
+            cluster.step()
+            #expect(!cluster.output(client).contains("cluster_state:fail"))
+        }
+        #expect(cluster.leader(2) != nil)
+    }
+
     @Test func `a node without a redirect port is never named`() throws {
         let cluster = try EngineCluster.formed()
         let (leader, follower) = (cluster.leader()!, cluster.follower())

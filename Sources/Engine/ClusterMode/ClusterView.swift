@@ -66,8 +66,14 @@ struct ClusterView {
         self.own = own
         let groups = node.map!.groups.map { (id: GroupID($0.id), slots: $0.slots) }
         let holders = groups.map { node.holders(of: $0.id) }
+        for group in node.map!.groups {
+            // A new group is served by the old one's nodes within moments.
+            let isLed = [group.id, group.parent ?? group.id].contains {
+                node.leader(of: GroupID($0)) != nil
+            }
+            if isLed { ledSlots += group.slots.count }
+        }
         for group in groups {
-            if node.leader(of: group.id) != nil { ledSlots += group.slots.count }
             lead(group.id, group.slots, node)
         }
         for at in nodes.indices where nodes[at].groups.isEmpty {

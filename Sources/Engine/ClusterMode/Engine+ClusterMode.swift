@@ -250,35 +250,3 @@ extension Engine {
         "MEET <ip> <port> [<bus-port>]", "MYID", "NODES", "REPLICAS <node-id>", "SHARDS", "SLOTS",
     ]
 }
-
-extension Engine {
-    /// SCAN of a client that asks every master: visits the groups of this one (`groupsAsked`). A cursor within a
-    /// group goes on there, even if another node leads it by now.
-    mutating func scanOwnGroups(
-        _ index: Int, _ request: NodeRequest, _ spec: CommandSpec, now: ClockReading
-    ) -> NodeCommandStep? {
-        var arguments = request.arguments
-        var group = groupOfCursor(request)
-        let cursor = arguments[1]
-        let own = node.groupsAsked(by: sessions[index])
-        if let raw = CommandTable.scanCursor(cursor.span), !own.contains(group),
-            let map = node.map,
-            let at = map.groups.firstIndex(where: {
-                ScanCursor(slot: Int($0.slots.first.raw)).raw == raw
-            })
-        {
-            // The cursor is at the beginning of another master's group.
-            guard let next = map.groups[at...].first(where: { own.contains(GroupID($0.id)) }) else {
-                return reply(index) {
-                    $0.array(2)
-                    $0.bulk("0")
-                    $0.emptyArray()
-                }
-            }
-            group = GroupID(next.id)
-            arguments[1] = Array("\(ScanCursor(slot: Int(next.slots.first.raw)).raw)".utf8)
-        }
-        beginSingle(index, UInt16(spec.id), group: group, request: arguments, now: now)
-        return .started
-    }
-}

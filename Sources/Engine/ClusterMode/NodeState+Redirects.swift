@@ -151,14 +151,18 @@ extension NodeState {
         return id
     }
 
-    /// The groups that a command on all keys concerns. Clients of `redirect-port` ask every master, so each
-    /// answers for its own groups, and a replica for those of its master.
-    func groupsAsked(by session: borrowing Session) -> [GroupID] {
-        let all = Array(routes.ids.data)
-        guard session.isInClusterMode, all.count > 1 else { return all }
+    /// The groups whose keys a client expects here. Clients of `redirect-port` ask every master, so each
+    /// answers for its own groups, which may be none, and a replica for those of its master.
+    func groupsShown(to session: borrowing Session) -> [GroupID] {
+        guard session.isInClusterMode else { return Array(routes.ids.data) }
         let view = ClusterView(self)
-        let groups = view.nodes[view.nodes[view.own].master ?? view.own].groups
-        return groups.isEmpty ? all : groups
+        return view.nodes[view.nodes[view.own].master ?? view.own].groups
+    }
+
+    /// The groups that a command on all keys, or on scripts, goes to: all of them if the node stands for none.
+    func groupsAsked(by session: borrowing Session) -> [GroupID] {
+        let shown = groupsShown(to: session)
+        return shown.isEmpty ? Array(routes.ids.data) : shown
     }
 }
 

@@ -124,7 +124,13 @@ extension Engine {
         guard bytes + 8 * request.count <= most else {
             return refuse(command, index, "ERR the command is too large to be asked of every group")
         }
+        var showsNoKeys: Bool {
+            sessions[index].isInClusterMode && node.groupsShown(to: sessions[index]).isEmpty
+        }
         switch command {
+        case .size where showsNoKeys: return reply(index) { $0.integer(0) }
+        case .keys where showsNoKeys: return reply(index) { $0.emptyArray() }
+        case .randomKey where showsNoKeys: return reply(index) { $0.null() }
         case .size:
             beginGather(
                 index, spec, merge: .sum, request: request.arguments, isWrite: false, now: now)

@@ -121,11 +121,26 @@ extension Engine {
         _ index: Int, _ spec: CommandSpec, merge: Gather.Merge, request: [[UInt8]],
         flags: LoggedCommand.Flags = [], isWrite: Bool, now: ClockReading
     ) {
-        let groups = node.groupsAsked(by: sessions[index])
+        // A cluster client may not know all masters yet. So each one does everywhere what can be done twice.
+        let groups =
+            sessions[index].isInClusterMode && Self.isRepeatable(spec, request)
+            ? Array(node.routes.ids.data) : node.groupsAsked(by: sessions[index])
         sessions[index].startedAt = now.boot
         ask(
             index, groups, request, flags, isWrite: isWrite,
             Gather(merge: merge, tableID: UInt16(spec.id), groups: groups), now: now)
+    }
+
+    /// Whether a write to all groups succeeds a second time, too.
+    private static func isRepeatable(_ spec: CommandSpec, _ request: [[UInt8]]) -> Bool {
+        let packed = PackedRequest(request)
+        let words = packed.request
+        return switch spec.name.description {
+        case "flushall", "flushdb", "script|load", "script|flush", "function|flush": true
+        case "function|load": words.matches(2, "replace")
+        case "function|restore": words.count == 4 && !words.matches(3, "append")
+        default: false
+        }
     }
 
     mutating func ask(
