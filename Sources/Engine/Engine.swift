@@ -31,6 +31,9 @@ public struct Engine: ~Copyable {
     var pushed: [Int] = []
     /// When the host last called much too late: the process or the machine may have been suspended.
     private(set) var resumedAt = Instant(nanoseconds: .min)
+    /// See `dismissClients`.
+    var hasDismissedClients = false
+    var firstGrowth = FirstGrowth.notAsked
     private let addressOnly = AddressOnly()
 
     /// Continues from a recovered log, or starts on an empty directory.
@@ -261,6 +264,7 @@ public struct Engine: ~Copyable {
         settle(now: now, mayRead: false)
         // Not before the lease check, which the reads of this turn need.
         removeRetiredGroups(now: now)
+        dismissClients()
         node.applyAllowance.renew(groups: node.replicas.awake.count)
         invariant(node.waiting.leaseReaders.isEmpty, "a lease read after the end of the turn")
         flush(now: now)

@@ -6,13 +6,18 @@ internal import UV
 /// only.
 final class ClusterListener {
     private unowned let host: NodeHost
-    private let listeners: [TCPListener]
+    private var listeners: [TCPListener] = []
     /// Connections whose greeting has not arrived, oldest first.
     private var unidentified: [GreetingReader] = []
 
     init(_ host: NodeHost, _ listeners: [TCPListener]) {
         self.host = host
-        self.listeners = listeners
+        add(listeners)
+    }
+
+    /// Accepts connections from these, too. A node that runs alone has none at first.
+    func add(_ listeners: [TCPListener]) {
+        self.listeners += listeners
         for listener in listeners {
             listener.onConnection = { [unowned self] in accept($0) }
             listener.onFailure = { [unowned self] error in

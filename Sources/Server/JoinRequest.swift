@@ -15,8 +15,8 @@ internal import UV
 final class JoinRequest: TCPStreamOwner {
     private static let interval = Interval.seconds(2)
     private static let dialTime = Interval.seconds(2)
-    /// What is kept of a reply; errors are shorter.
-    private static let replyBytesMax = 4096
+    /// What is kept of the replies: enough for the list of the largest cluster's nodes.
+    private static let replyBytesMax = 64 << 10
 
     private unowned let host: NodeHost
     private let bind: BindAddresses
@@ -85,7 +85,10 @@ final class JoinRequest: TCPStreamOwner {
             Self.append(["AUTH", configuration.requirepass], to: &request)
         }
         let meet = ["SKEIN.MEET", own.host, "\(configuration.port)", "\(configuration.peerPort)"]
-        Self.append(wasMember ? ["INFO", "replication"] : meet, to: &request)
+        // The list says why the last attempt has failed.
+        for words in wasMember ? [["INFO", "replication"]] : [["SKEIN.NODES"], meet] {
+            Self.append(words, to: &request)
+        }
         // It fits the socket's buffer. If the connection is broken, the next attempt follows soon.
         _ = try? stream.tryWrite(request.readable)
         stream.startReading()
@@ -113,6 +116,30 @@ final class JoinRequest: TCPStreamOwner {
         )
     }
 
+    /// Why the member has refused this node, according to the lines of `SKEIN.NODES`.
+    private func ownObstacle(in lines: [Substring], _ stream: TCPStream) -> Substring? {
+        let own = (
+            host: stream.localAddress?.host ?? "", port: ":\(host.engine.configuration.peerPort)"
+        )
+        for node in lines.filter({ !$0.hasPrefix("$") }).split(separator: "id") {
+            func field(_ name: Substring) -> Substring? {
+                node.drop { $0 != name }.dropFirst().first
+            }
+            guard field("state") == "refused", field("host") == own.host[...],
+                field("cluster-port") == own.port[...]
+            else { continue }
+            return field("obstacle")
+        }
+        return nil
+    }
+
+    /// Only a port for clients answers at all.
+    private func noteEnd() {
+        guard !wasMember, count == 0 || !"*+-".utf8.contains(memory[0]) else { return }
+        let place = places[(next - 1) % places.count]
+        tell("\(place.host):\(place.port) closed the connection: name a member's port for clients")
+    }
+
     func readBuffer(for _: TCPStream) -> UnsafeMutableRawBufferPointer {
         UnsafeMutableRawBufferPointer(rebasing: memory[count...])
     }
@@ -123,14 +150,16 @@ final class JoinRequest: TCPStreamOwner {
         if wasMember {
             // The last line may be incomplete.
             lines.dropLast().forEach(compareCluster)
-        } else if let problem = lines.last, problem.hasPrefix("-") {
+        } else if let problem = lines.last, problem.hasPrefix("-"), problem.count > 1 {
             // AUTH may fail because no password is needed; what counts is the last answer.
             tell(String(problem.dropFirst()))
+        } else if lines.last == "+OK", let obstacle = ownObstacle(in: lines, stream) {
+            tell(String(obstacle))
         }
         if self.count == memory.count { stream.pauseReading() }
     }
 
-    func streamEnded(_: TCPStream) {}
+    func streamEnded(_: TCPStream) { noteEnd() }
     func streamWrote(_: TCPStream) {}
-    func stream(_: TCPStream, failed _: UVError) {}
+    func stream(_: TCPStream, failed _: UVError) { noteEnd() }
 }

@@ -38,6 +38,7 @@ extension NodeHost {
         if let pause = engine.outbox.sleep.take() { SystemClock.sleep(pause) }
         carryOutSessions()
         if engine.outbox.releasesMemory { skein_release_memory() }
+        if engine.wantsToGrow { prepareGrowth() }
         if let reason = engine.outbox.exit { stop(reason) }
     }
 

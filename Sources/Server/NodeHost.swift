@@ -48,6 +48,8 @@ public final class NodeHost {
     private var signalsReceived = 0
     private var lines = LineBudget()
     private var facts: ProcessFacts
+    /// An absolute path; empty if the configuration came from elsewhere.
+    private let configurationFile: String
     private var secondsWithoutReserve = 0
     private var exitReason: ExitReason?
     private var shutdownTimer: Timer?
@@ -62,6 +64,7 @@ public final class NodeHost {
         self.liveness = liveness
         self.engine = engine
         facts = ProcessFacts(configurationFile: file)
+        configurationFile = file
         turn = TurnTimers(loop)
         let segmentBytes = WALLimits.segmentBytes(forLogOf: configuration.walMaxSize)
         directory = places.directory
@@ -107,6 +110,29 @@ public final class NodeHost {
         let places = engine.configuration.joinThrough
         guard !places.isEmpty else { return }
         joining = JoinRequest(self, from: bind, through: places)
+    }
+
+    /// Lets a node that has run alone take others in. This blocks the loop for one sync.
+    func prepareGrowth() {
+        let text = """
+
+            # Added by skein-server when other nodes joined. Without it, this node would found a second cluster if it
+            # lost its data directory.
+            join yes
+
+            """
+        var listeners: [TCPListener] = []
+        do {
+            listeners = try bind.listen(
+                port: UInt16(engine.configuration.peerPort),
+                backlog: engine.configuration.tcpBacklog, on: loop)
+            try TextFile.append(text, to: configurationFile)
+            cluster.add(listeners)
+            engine.growthPrepared(problem: nil)
+        } catch {
+            for listener in listeners { listener.close() }
+            engine.growthPrepared(problem: "\(error)")
+        }
     }
 
     /// Serves until the node stops and its log is closed. Returns the exit code of the process.

@@ -1,7 +1,7 @@
 internal import Bytes
 internal import Glibc
 
-/// Reads whole text files, for the configuration.
+/// Text files, for the configuration.
 enum TextFile {
     /// No configuration is longer; a longer file is the wrong one.
     private static let bytesMax = 16 << 20
@@ -26,6 +26,24 @@ enum TextFile {
             guard text.count <= bytesMax else {
                 throw FileError(operation: "read", path: name, errno: EFBIG)
             }
+        }
+    }
+
+    /// Adds a few lines to an existing file; durable on return.
+    static func append(_ text: String, to path: String) throws(FileError) {
+        // A pipe without a reader must not block the caller.
+        let descriptor = open(path, O_WRONLY | O_APPEND | O_NONBLOCK | O_CLOEXEC)
+        guard descriptor >= 0 else { throw currentError("open", path) }
+        defer { close(descriptor) }
+        let end = lseek(descriptor, 0, SEEK_END)
+        guard end >= 0 else { throw currentError("seek", path) }
+        errno = ENOSPC
+        guard write(descriptor, text, text.utf8.count) == text.utf8.count, fsync(descriptor) == 0
+        else {
+            let error = currentError("write", path)
+            // Half a line would keep the node from starting.
+            _ = ftruncate(descriptor, end)
+            throw error
         }
     }
 

@@ -304,7 +304,9 @@ import WAL
         let new = try cluster.addNode()
         let client = try cluster.open(0)
         let refusal = cluster.ask(Self.meet(new), client, milliseconds: 100)
-        #expect(refusal.hasPrefix("-ERR This node would found another cluster"), "\(refusal)")
+        #expect(
+            refusal.hasPrefix("-ERR The member that was asked would found another cluster"),
+            "\(refusal)")
 
         cluster.stop(0)
         cluster.nodes[0].configuration.join = true
@@ -325,6 +327,29 @@ import WAL
             try cluster.start(node)
         }
         #expect(cluster.run(until: { cluster.isServing() }))
+    }
+
+    @Test func `a node that ran alone notes that it must not found again, and learns its address`()
+        throws
+    {
+        let cluster = try EngineCluster.formed(nodes: 1) { $0.initialCluster = [] }
+        var facts = HostFacts()
+        facts.configurationFile = "/etc/skein.conf"
+        cluster.nodes[0].process?.engine.update(facts, now: cluster.now)
+        let new = try cluster.addNode()
+        let client = try cluster.open(0)
+        func meet(problem: String?) throws -> String {
+            cluster.send(Self.meet(new), client)
+            try #require(cluster.run { cluster.nodes[0].process!.engine.wantsToGrow })
+            #expect(cluster.ask("", client) == "")
+            cluster.nodes[0].process?.engine.growthPrepared(problem: problem)
+            return cluster.ask("", client)
+        }
+        #expect(try meet(problem: "read-only").contains("cannot change that (read-only)"))
+        #expect(try meet(problem: nil) == "+OK\r\n")
+        #expect(cluster.run(until: { Self.consists(cluster, of: [0, new]) }))
+        let nodes = cluster.ask("SKEIN.NODES\r\n", try cluster.open(new))
+        #expect(nodes.contains("10.0.0.1") && !nodes.contains("127.0.0.1"))
     }
 
     /// The directory came from another machine, or the port was changed.

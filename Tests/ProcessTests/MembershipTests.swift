@@ -174,6 +174,25 @@ extension ProcessTests {
                 eventually(within: .seconds(10)) { shares(cluster)?.map(\.groups) == [2, 2, 2] })
         }
 
+        @Test func `a node that cannot join logs why`() throws {
+            let cluster = try TestCluster.running()
+            let (member, new) = (cluster.nodes[0], try cluster.addNode())
+            for (port, name, reason) in [
+                (member.clusterPort, new.name, "name a member's port for clients"),
+                (member.port, member.name, "node-name \(member.name) is"),
+            ] {
+                new.kill()
+                try new.loseData()
+                try new.start("--join", "127.0.0.1:\(port)", "--node-name", name)
+                let isTold = eventually(within: .seconds(15)) {
+                    new.log.split(separator: "\n").contains {
+                        $0.contains("join-refused") && $0.contains(reason)
+                    }
+                }
+                #expect(isTold, "\(new.log.suffix(1000))")
+            }
+        }
+
         @Test func `a founder does not need initial-cluster any more`() throws {
             let cluster = try TestCluster.running()
             let node = cluster.nodes[1]

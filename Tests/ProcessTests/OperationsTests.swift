@@ -90,15 +90,13 @@ extension ProcessTests {
         @Test func `a single node grows to three after it gives up founding a cluster`() throws {
             let cluster = try TestCluster.running(nodes: 1)
             let founder = cluster.nodes[0]
-            #expect(try founder.client().call("SET", "a", "1") == .simple("OK"))
-            let others = [try cluster.addNode(), try cluster.addNode()]
-            let refused = try tool("node add 127.0.0.1:\(others[0].port) --port \(founder.port)")
-            #expect(refused.code == 1 && refused.output.contains("join yes"), "\(refused.output)")
-            founder.stop()
-            try founder.letJoin()
-            try founder.start()
-            #expect(eventually(within: .seconds(10)) { try cluster.acceptsWrites(founder) })
-            for node in others { try founder.add(node) }
+            let client = try founder.client()
+            #expect(try client.call("SET", "a", "1") == .simple("OK"))
+            let others = [try cluster.addNode(through: founder), try cluster.addNode()]
+            try founder.add(others[1])
+            #expect(becomesWell(through: others[0]), "\(founder.log.suffix(1000))")
+            #expect(try client.call("GET", "a") == .text("1"))
+            close(try connectedSocket(port: founder.clusterPort))
             founder.kill()
             try founder.loseData()
             try founder.start()

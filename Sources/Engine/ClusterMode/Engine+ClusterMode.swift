@@ -157,11 +157,9 @@ extension Engine {
                 "ERR This node belongs to no cluster yet: send CLUSTER MEET with its address to a member"
             )
         }
-        return reply(
-            index,
-            node.meet(
-                host: request.text(2), clientPort: UInt16(port), peerPort: UInt16(busPort),
-                now: now))
+        return meet(
+            index, host: request.text(2), clientPort: UInt16(port), peerPort: UInt16(busPort),
+            now: now)
     }
 
     /// `CLUSTER FAILOVER [FORCE|TAKEOVER]`: asks the master that this node stands behind for its groups. As in

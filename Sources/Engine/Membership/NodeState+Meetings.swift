@@ -12,16 +12,6 @@ extension NodeState {
     mutating func meet(
         host: String, clientPort: UInt16, peerPort: UInt16, now: ClockReading
     ) -> String? {
-        guard !configuration.foundsAlone else {
-            return
-                "ERR This node would found another cluster if it lost its data directory: put 'join yes' into its configuration and restart it, then add nodes"
-        }
-        if roster.members.count == 1, BindAddress.isLocal(roster.members[0].host),
-            BindAddress.isOuter(host)
-        {
-            return
-                "ERR Other machines cannot reach this node at \(roster.members[0].host): put 'initial-cluster \(configuration.nodeName)=HOST:\(configuration.peerPort)' into its configuration, beside 'join yes', with an address that they reach, and restart it"
-        }
         let dialed = peers.links.openIndices.compactMap { peers.links[$0].dialed }
         guard
             meetings.begin(

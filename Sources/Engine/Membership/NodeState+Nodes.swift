@@ -65,8 +65,15 @@ extension NodeState {
         guard map.members.count == 1 else { return false }
         let own = map.members[0]
         let named = configuration.initialCluster.first { $0.name == own.name }
+        return proposeOwnPlace(in: map, host: named?.host ?? own.host, now: now)
+    }
+
+    /// Logs the address of a cluster's only node. Returns false if the map has it already.
+    @discardableResult
+    mutating func proposeOwnPlace(in map: ClusterMap, host: String, now: ClockReading) -> Bool {
+        let own = map.members[0]
         let place = NodeChange.Newcomer(
-            name: own.name, host: named?.host ?? own.host,
+            name: own.name, host: host,
             peerPort: UInt16(configuration.peerPort), clientPort: UInt16(configuration.port),
             storeID: own.storeID)
         guard map.applying(.add(place, replacing: nil)) != nil else { return false }

@@ -31,11 +31,8 @@ extension Engine {
         guard Self.isHost(request.arguments[1]) else {
             return reply(index, "ERR Invalid node address specified: \(request.shown(1))")
         }
-        if let reason = node.whyNoMember { return reply(index, "CLUSTERDOWN \(reason)") }
-        return reply(
-            index,
-            node.meet(
-                host: host, clientPort: UInt16(port), peerPort: UInt16(peerPort), now: now))
+        return meet(
+            index, host: host, clientPort: UInt16(port), peerPort: UInt16(peerPort), now: now)
     }
 
     /// Whether an argument may be an address or the name of a host.

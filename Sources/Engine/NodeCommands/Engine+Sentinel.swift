@@ -111,10 +111,10 @@ extension Engine {
         if case .help = command {
             return reply(index) { NodeReplies.help(Self.sentinelHelp, to: &$0) }
         }
-        guard let view = SentinelView(node) else {
-            return reply(index, "CLUSTERDOWN This node belongs to no cluster yet")
-        }
-        if request.count == 3, request.text(2) != view.name {
+        // A node outside the cluster knows no master, so that clients ask the next Sentinel.
+        let view = node.standing.expulsion == nil ? SentinelView(node) : nil
+        guard let view, request.count != 3 || request.text(2) == view.name else {
+            if case .masters = command { return reply(index) { $0.emptyArray() } }
             if case .address = command { return reply(index) { $0.nullArray() } }
             return reply(index, "ERR No such master with that name")
         }

@@ -90,6 +90,24 @@ extension Engine {
         closeIfDone(index)
     }
 
+    /// Closes the connections of a node that has just lost its place in the cluster, and will get no more answers. Otherwise
+    /// clients would wait here for ever, and those of Sentinels would not look for another master. Clients of `redirect-port`
+    /// are sent on instead, and the operator who removes the node sees how that ends.
+    mutating func dismissClients() {
+        guard node.standing.expulsion != nil, !hasDismissedClients else { return }
+        hasDismissedClients = true
+        for index in sessions.openIndices where !sessions[index].isClosing {
+            switch sessions[index].lastCommand.map({ CommandTable.all[$0].scope }) {
+            case .node(.forget), .node(.nodes): continue
+            default: break
+            }
+            let waits = sessions[index].isBlocked || sessions[index].subscriptions != nil
+            guard waits || !sessions[index].isInClusterMode else { continue }
+            sessions[index].isClosing = true
+            sessions.markFlushing(index)
+        }
+    }
+
     mutating func closeIfDone(_ index: Int) {
         guard sessions[index].inputHasEnded, !sessions[index].isClosing, sessions[index].isDone
         else { return }
