@@ -86,6 +86,12 @@ public struct DirectoryCheck {
             guard usable[group.group.raw] ?? 0 < group.firstIndex - 1 else { continue }
             // Of a replica that has moved away only the term and the vote stay.
             if map?.isElsewhere(group.group) == true { continue }
+            let isMadeAgain = map?.isSplitOffAgain(group.group, after: group.firstIndex - 1) {
+                parent in
+                report.groups.first { $0.group == parent }
+                    .map { (usable[parent.raw] ?? 0, $0.lastIndex) }
+            }
+            if isMadeAgain == true { continue }
             problems.append(
                 "\(group.group): the log begins at entry \(group.firstIndex), and no whole snapshot reaches it; a peer must send one"
             )

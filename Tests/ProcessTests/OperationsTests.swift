@@ -87,7 +87,7 @@ extension ProcessTests {
             #expect(becomesWell(4, through: old))
         }
 
-        @Test func `a single node grows to three after it gives up founding a cluster`() throws {
+        @Test func `a single node grows to three while it serves, and never founds again`() throws {
             let cluster = try TestCluster.running(nodes: 1)
             let founder = cluster.nodes[0]
             let client = try founder.client()
@@ -102,6 +102,24 @@ extension ProcessTests {
             try founder.start()
             #expect(becomesWell(through: others[0]), "\(founder.log.suffix(1000))")
             #expect(try founder.client().call("GET", "a") == .text("1"))
+        }
+
+        @Test func `a group that was split off and has no snapshot yet is no damage`() throws {
+            let cluster = try TestCluster.running(nodes: 1)
+            let node = cluster.nodes[0]
+            // The slot of foo is 12182.
+            #expect(try node.client().call("SET", "foo", "1") == .simple("OK"))
+            #expect(try tool("group split 1 --port \(node.port)").code == 0)
+            node.kill()
+            let files = FileManager.default
+            for name in try files.contentsOfDirectory(atPath: node.dataFolder.path)
+            where name.hasSuffix(".snap") {
+                try files.removeItem(at: node.dataFolder.appending(path: name))
+            }
+            let check = try tool("check '\(node.dataFolder.path)'")
+            #expect(check.code == 0 && check.output.contains("g2: "), "\(check.output)")
+            try cluster.start()
+            #expect(try node.client().call("GET", "foo") == .text("1"))
         }
 
         @Test func `'skein check' and 'skein recover' refuse a directory without node data`() throws

@@ -130,22 +130,6 @@ extension ClusterRecovery {
         let records: [NodeRecord]
         let account: [String]
 
-        /// Whether the log of an older group, in front of this one, splits it off again, so that it needs no snapshot.
-        private static func isMadeAgain(
-            _ group: RecoveryGroup, by others: [RecoveryGroup], _ map: ClusterMap
-        ) -> Bool {
-            guard let slots = map.group(group.id.raw)?.slots else {
-                return false
-            }
-            return map.groups.contains { parent in
-                guard parent.id < group.id.raw, parent.slotsAtBirth.contains(slots.first),
-                    let known = others.first(where: { $0.id.raw == parent.id })
-                else { return false }
-                return known.snapshotIndex + 1 < group.firstIndex
-                    && group.firstIndex <= known.logEnd + 1
-            }
-        }
-
         init(
             _ nodeRecords: [[UInt8]], _ recovered: [RecoveredGroup],
             _ tail: RecoveredLog.TornTail?, _ snapshots: [SnapshotSummary], _ nodeName: String?,
@@ -219,9 +203,10 @@ extension ClusterRecovery {
                 let group = RecoveryGroup(
                     id, recovered.first { $0.group == id },
                     newest: usable.map(\.id).max())
-                if let problem = group.problem, !Self.isMadeAgain(group, by: groups, old) {
-                    throw .unusable(problem)
+                let isMadeAgain = old.isSplitOffAgain(id, after: group.firstIndex - 1) { parent in
+                    groups.first { $0.id == parent }.map { ($0.snapshotIndex, $0.logEnd) }
                 }
+                if let problem = group.problem, !isMadeAgain { throw .unusable(problem) }
                 groups.append(group)
             }
             let boots =

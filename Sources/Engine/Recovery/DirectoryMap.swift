@@ -21,4 +21,30 @@ public struct DirectoryMap {
     public func isElsewhere(_ group: GroupID) -> Bool {
         map.placement(of: group.raw)?.voters.contains { $0 == own } == false
     }
+
+    /// Whether a group whose log begins behind `index` needs no snapshot: see `ClusterMap.isSplitOffAgain`.
+    public func isSplitOffAgain(
+        _ group: GroupID, after index: LogIndex,
+        replayed: (GroupID) -> (after: LogIndex, upTo: LogIndex)?
+    ) -> Bool {
+        map.isSplitOffAgain(group, after: index, replayed: replayed)
+    }
+}
+
+extension ClusterMap {
+    /// Whether a start makes a group's state again, by applying the entry at `index` of an older group, which split it off.
+    ///
+    /// - Parameter replayed: the entries of a group that a start applies; nil if the directory does not have it.
+    func isSplitOffAgain(
+        _ group: GroupID, after index: LogIndex,
+        replayed: (GroupID) -> (after: LogIndex, upTo: LogIndex)?
+    ) -> Bool {
+        guard let slots = self.group(group.raw)?.slots else { return false }
+        return groups.contains { parent in
+            guard parent.id < group.raw, parent.slotsAtBirth.contains(slots.first),
+                let entries = replayed(GroupID(parent.id))
+            else { return false }
+            return entries.after < index && index <= entries.upTo
+        }
+    }
 }
