@@ -1,4 +1,5 @@
 public import Bytes
+internal import Cluster
 
 /// How fast healed majorities elected leaders.
 public struct CoreProgress: Equatable, Sendable {
@@ -30,7 +31,8 @@ public struct CoreProgress: Equatable, Sendable {
 ///
 /// The core is a random majority, with the other nodes isolated or down, or it is all nodes. Within
 /// ten election timeouts of simulated time, every group must have a leader in the core, in the
-/// highest term that any node of the core knows, with a committed entry of that term.
+/// highest term that any node of the core knows, with a committed entry of that term. The slots of
+/// these leaders must be all slots.
 ///
 /// The clock starts when every node of the core has started, loaded its state and recovered what it
 /// had lost, because these steps have no bound. Some nodes need others for that: a damaged or wiped
@@ -149,7 +151,7 @@ extension Simulation {
         }
     }
 
-    /// Whether every group has a leader. A node that is joining may lead before the operator has
+    /// Whether every group has a leader, and every slot a home in one of these. A node that is joining may lead before the operator has
     /// noticed that it is a member.
     private func isLed(without others: [Int]) -> Bool {
         let readings = nodeNumbers.compactMap { number -> [ReplicaReading]? in
@@ -157,10 +159,14 @@ extension Simulation {
             guard let process, process.isMember else { return nil }
             return process.readings().filter { hasKeys(number, of: $0.group) }
         }
-        return (0...UInt32(groupCount)).allSatisfy { group in
+        var slots = 0
+        for group in 0...UInt32(groupCount) {
             let here = readings.compactMap { $0.first { $0.group == group } }
             let newest = here.map(\.term).max() ?? 0
-            return here.contains { $0.hasCommittedInTerm && $0.term == newest }
+            guard let leader = here.first(where: { $0.hasCommittedInTerm && $0.term == newest })
+            else { return false }
+            slots += leader.slots?.count ?? 0
         }
+        return slots == HashSlot.count
     }
 }
