@@ -23,11 +23,15 @@ public final class KeyspaceEvents {
         public let kind: Kind
         public let name: StaticString
         public let database: Int
+        /// The log entry that caused it.
+        public let entry: UInt64
         fileprivate let key: Range<Int>
     }
 
     public private(set) var list: [Event] = []
     private var keys: [UInt8] = []
+    /// The log entry that is being applied.
+    public var entry: UInt64 = 0
 
     public init() {}
 
@@ -47,7 +51,9 @@ public final class KeyspaceEvents {
     public func add(_ kind: Kind, _ name: StaticString, _ key: Span<UInt8>, in database: Int) {
         let start = keys.count
         keys += key.copied
-        list.append(Event(kind: kind, name: name, database: database, key: start..<keys.count))
+        list.append(
+            Event(kind: kind, name: name, database: database, entry: entry, key: start..<keys.count)
+        )
     }
 }
 

@@ -76,6 +76,8 @@ struct NodeState: ~Copyable {
     var leadsTooMany = true
     /// Groups that this node holds, and is to hold no longer.
     var leaving: [GroupID] = []
+    /// Groups that this node is to hold, and in which it does not vote yet.
+    var arriving: [GroupID] = []
     /// Leaders of groups that are not in this node's map yet.
     var earlyLeaders: [GroupID: Route.Target] = [:]
     var scratch = ByteBuffer()

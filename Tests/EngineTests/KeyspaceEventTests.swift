@@ -26,6 +26,21 @@ import Testing
         )
     }
 
+    @Test func `a script that takes several turns causes its events once`() throws {
+        let node = try SingleNode()
+        let (listener, client) = (try node.open(), try node.open())
+        _ = node.ask(
+            "CONFIG SET notify-keyspace-events E$\r\nSUBSCRIBE __keyevent@0__:set\r\n", listener)
+        let script =
+            "for i = 1, 3e6 do end redis.call('SET', 'a', 1) for i = 1, 3e6 do end return 1"
+        var reply = node.ask(command("EVAL", script, "0"), client)
+        for _ in 0..<1000 where reply.isEmpty { reply = node.ask("", client) }
+        #expect(reply == ":1\r\n")
+        #expect(
+            node.output(listener)
+                == "*3\r\n$7\r\nmessage\r\n$18\r\n__keyevent@0__:set\r\n$1\r\na\r\n")
+    }
+
     @Test func `every node tells its own subscribers of all changes`() throws {
         let cluster = try EngineCluster.formed()
         let clients = try cluster.nodes.indices.map { node in

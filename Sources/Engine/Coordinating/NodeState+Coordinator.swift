@@ -119,6 +119,9 @@ extension NodeState {
         if largeCommandBytes(of: bytes.count, arguments: 1) > limits.largeCommandBytes {
             return .error(Array("-ERR The command is too large\r\n".utf8))
         }
+        if locks, let refusal = diskRefusal(adds: false, in: group) {
+            return .error(Array("-\(refusal.error)\r\n".utf8))
+        }
         guard locks, leader(of: group) == nil || routes[group].byteCount >= limits.queueBytes else {
             return nil
         }

@@ -216,9 +216,12 @@ enum InfoReport {
 
     /// In Redis's terms, the leader of the first data group is the master.
     private static func replication(_ node: borrowing NodeState, _ now: ClockReading) -> [String] {
-        let group = node.replicas.ids.data.first
-        var leader = group.flatMap { node.replicas[$0].core.leader }
-        if group == nil, let first = node.routes.ids.data.first { leader = node.leader(of: first) }
+        let first = node.routes.ids.data.first
+        let group = first.flatMap { node.replicas.contains($0) ? $0 : nil }
+        let leader =
+            group == nil
+            ? first.flatMap { node.leader(of: $0) }
+            : group.flatMap { node.replicas[$0].core.leader }
         let commit = group.map { node.replicas[$0].core.commit } ?? 0
         var lines: [String] = []
         if let group, node.replicas[group].isLeader {

@@ -78,15 +78,15 @@ extension Engine {
         if let reason = node.standing.muteReason {
             return refuseOnce(index, text: "CLUSTERDOWN \(reason)")
         }
-        if let refusal = node.diskRefusal(adds: false) {
-            return refuseOnce(index, text: refusal.error)
-        }
         guard node.hasDataGroups else {
             node.waiting.block(&sessions[index], now: now.boot)
             return nil
         }
         let groups = node.routes.ids.data
         let group = groups[groups.startIndex + Int(sessions[index].clientID) % groups.count]
+        if let refusal = node.diskRefusal(adds: false, in: group) {
+            return refuseOnce(index, text: refusal.error)
+        }
         guard node.routes[group].byteCount < node.limits.queueBytes else {
             node.waiting.block(&sessions[index], now: now.boot)
             return nil

@@ -180,13 +180,9 @@ struct Peers: ~Copyable {
         return false
     }
 
-    /// The number of linked peers whose room meets the condition.
-    func count(with isCounted: (LogSpace) -> Bool) -> Int {
-        var count = 0
-        for at in all.indices where isCounted(all[at].space) {
-            if isLinked(all[at].id) { count += 1 }
-        }
-        return count
+    /// How much room a peer's disk has; nil if it is not linked.
+    func space(of node: NodeID) -> LogSpace? {
+        isLinked(node) ? index(of: node).map { all[$0].space } : nil
     }
 
     /// A peer could not store a snapshot. If its disk is full, it gets no other one until `retryAt`.

@@ -6,34 +6,60 @@ internal import Raft
 internal import Replication
 
 /// Keyspace notifications. A node applies all commands of the groups that it holds, so it makes their events for its own
-/// subscribers. Nodes that do not hold a group get from its leader the events that their `notify-keyspace-events` names.
+/// subscribers. Other nodes get from the group's leader the events that their `notify-keyspace-events` names.
+///
+/// The voters as of each entry decide which of the two applies. So a replica that is catching up repeats no old events, and
+/// none is lost or doubled when it takes over from the leader.
 extension NodeState {
     /// Has the group's replica note what commands do as long as somebody wants to know.
     mutating func listenToChanges(of group: GroupID) {
+        // What a script writes on trial has not happened yet.
+        guard !replicas[group].isRunningScript else { return }
         let isWanted =
             pubsub.eventListeners > 0 && !configuration.notifiedEvents.isEmpty
-            || !distantListeners(to: group).isEmpty
+            || hasDistantListeners(to: group)
         guard isWanted != (replicas[group].events != nil) else { return }
         replicas[group].events = isWanted ? KeyspaceEvents() : nil
     }
 
+    /// Whether this node may have to send other nodes the events of the next entries.
+    private func hasDistantListeners(to group: GroupID) -> Bool {
+        guard pubsub.hasEventListenersElsewhere, replicas[group].isLeader else { return false }
+        let members = replicas[group].core.members
+        let lasting = eventMakers(of: group, at: replicas[group].state.applied)
+        return !distantListeners(to: group, lasting.filter(members.isVoter)).isEmpty
+    }
+
+    /// The nodes that make the events of an entry themselves.
+    private func eventMakers(of group: GroupID, at entry: LogIndex) -> [NodeID] {
+        let index = max(
+            min(entry, replicas[group].core.commit), replicas[group].core.log.firstIndex - 1)
+        guard let members = replicas[group].core.members(asOf: index) else { return [] }
+        return replicas[group].withKeys(members.voters + members.outgoing)
+    }
+
     /// The nodes to which this one must send the group's events.
-    private func distantListeners(to group: GroupID) -> [NodeID] {
+    private func distantListeners(to group: GroupID, _ makers: [NodeID]) -> [NodeID] {
         guard pubsub.hasEventListenersElsewhere, hasPlacements, replicas[group].isLeader else {
             return []
         }
-        return pubsub.eventListeners(
-            outside: replicas[group].withKeys(replicas[group].core.members.all)
-        )
-        .filter { peers.hello(of: $0)?.events.isEmpty == false }
+        return pubsub.eventListeners(outside: makers)
+            .filter { peers.hello(of: $0)?.events.isEmpty == false }
     }
 
     mutating func publishEvents(of group: GroupID) {
         guard let events = replicas[group].events, !events.list.isEmpty else { return }
         let wanted = configuration.notifiedEvents
-        let distant = distantListeners(to: group)
+        var (entry, isMaker, distant) = (LogIndex?.none, false, [NodeID]())
         for event in events.list {
-            let isOwn = wanted.include(event.kind.rawValue)
+            if event.entry != entry {
+                entry = event.entry
+                let makers = eventMakers(of: group, at: event.entry)
+                // A leader that removes itself gets them from nobody else.
+                isMaker = makers.contains(id) || replicas[group].isLeader
+                distant = distantListeners(to: group, makers)
+            }
+            let isOwn = isMaker && wanted.include(event.kind.rawValue)
             let others = distant.filter { wants(event.kind.rawValue, $0) }
             guard isOwn || !others.isEmpty else { continue }
             let (key, name) = (events.key(of: event), Array(event.name.description.utf8))

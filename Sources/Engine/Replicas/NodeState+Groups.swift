@@ -40,6 +40,9 @@ extension NodeState {
             map.placement(of: $0.raw)?.target.contains(id.raw) == false
         }
         for group in leaving { replicas.wake(group) }
+        arriving = replicas.ids.data.filter {
+            map.placement(of: $0.raw)?.voters.contains(id.raw) == false
+        }
     }
 
     mutating func addRoute(to group: GroupID) {
@@ -140,6 +143,7 @@ extension NodeState {
     func keeps(_ group: GroupID) -> Bool {
         replicas.contains(group) && !replicas[group].isWitness
             && (leaving.isEmpty || !leaving.contains(group))
+            && (arriving.isEmpty || !arriving.contains(group))
     }
 
     /// Drops this node's replica of a group that others hold now.

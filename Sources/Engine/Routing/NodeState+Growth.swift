@@ -33,6 +33,6 @@ extension NodeState {
     mutating func checkGrowth(now: ClockReading) {
         let isOver =
             configuration.maxMemory > 0 && keyBytes - removedBytes > configuration.maxMemory
-        room.refuseGrowth(mustRefuseGrowth(now: now) ? .disk : isOver ? .memory : nil)
+        room.refuseGrowth(room.hasBeenShort(now: now.boot) ? .disk : isOver ? .memory : nil)
     }
 }

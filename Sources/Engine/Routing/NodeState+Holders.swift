@@ -81,6 +81,7 @@ extension NodeState {
         leadsTooMany = true
         if routes.contains(group) {
             routes[group].hear(of: leader)
+            if group == routes.ids.data.first, self.leader(of: group) != nil { announceMaster() }
         } else if earlyLeaders.count < ClusterMap.groupsMax {
             // The map that names the group is still on its way.
             earlyLeaders[group] = leader

@@ -179,7 +179,8 @@ extension NodeState {
         now: ClockReading
     ) -> Bool {
         let isTaken = replicas[group].add(
-            run: run, queuedAt: queuedAt, refusing: room.refusal, entryBytes: limits.batchBytes,
+            run: run, queuedAt: queuedAt, refusing: growthRefusal(in: group),
+            entryBytes: limits.batchBytes,
             hasScripts: hasScripts, moment(now))
         if replicas[group].takeRefusal() { tellRefusal(group, now: now) }
         return isTaken

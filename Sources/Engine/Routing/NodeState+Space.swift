@@ -1,4 +1,5 @@
 internal import Bytes
+internal import Cluster
 internal import Commands
 internal import PeerProtocol
 internal import Raft
@@ -21,7 +22,7 @@ public enum LogSpace: UInt8, Comparable, Sendable {
 /// Handles members whose disks are full.
 ///
 /// Every member says in its hello how much room it has. A leader without room transfers leadership
-/// to a member that has more. While the members with room are a majority, clients notice nothing.
+/// to a member that has more. While those with room are a majority of each group, clients notice nothing.
 /// When they are not, commands that add data are refused on arrival, before they are queued: the
 /// log does not even have room for their refusals. Commands that remove data continue until a
 /// majority cannot write at all.
@@ -50,31 +51,33 @@ extension NodeState {
         }
     }
 
-    /// Whether this node must refuse growth as leader, for lack of room.
-    func mustRefuseGrowth(now: ClockReading) -> Bool {
-        majorityIsShortOfRoom || room.hasBeenShort(now: now.boot)
+    /// Why this node refuses, as the group's leader, commands that add data; nil if it accepts them.
+    func growthRefusal(in group: GroupID) -> GrowthRefusal? {
+        isAnyoneShortOfRoom && lacksRoom(group, from: .low) ? .disk : room.refusal
     }
 
     /// Why a command must not be queued at all; nil if it may be.
-    func diskRefusal(adds: Bool) -> GrowthRefusal? {
+    ///
+    /// - Parameter group: nil for a command over several. Unless all lack room, each of them refuses its own part.
+    func diskRefusal(adds: Bool, in group: GroupID?) -> GrowthRefusal? {
         // The usual case: nobody is short of room.
         guard isAnyoneShortOfRoom else { return nil }
-        if adds, majorityIsShortOfRoom { return .disk }
-        return members(with: { $0 != .full }) <= roster.stayingCount / 2 ? .disk : nil
-    }
-
-    /// Whether members are short of room, and those that are not are no majority.
-    var majorityIsShortOfRoom: Bool {
-        isAnyoneShortOfRoom && members(with: { $0 == .ample }) <= roster.stayingCount / 2
+        let groups = group.map { [$0] } ?? routes.ids.data
+        let isShort =
+            !groups.isEmpty && groups.allSatisfy { lacksRoom($0, from: adds ? .low : .full) }
+        return isShort ? .disk : nil
     }
 
     private var isAnyoneShortOfRoom: Bool {
         room.onDisk != .ample || peers.isAnyShortOfRoom
     }
 
-    /// The number of connected members, this one included, whose room meets the condition.
-    private func members(with isCounted: (LogSpace) -> Bool) -> Int {
-        (isCounted(room.onDisk) ? 1 : 0) + peers.count(with: isCounted)
+    /// Whether some of the group's voters have so little room or less, and the connected ones with more are no majority.
+    private func lacksRoom(_ group: GroupID, from short: LogSpace) -> Bool {
+        guard let map else { return false }
+        let voters = map.placement(of: group.raw)?.voters ?? map.staying.map(\.id)
+        let spaces = voters.compactMap { $0 == id.raw ? room.onDisk : peers.space(of: NodeID($0)) }
+        return spaces.contains { $0 >= short } && spaces.count { $0 < short } <= voters.count / 2
     }
 }
 

@@ -57,7 +57,8 @@ extension NodeState {
         while routes[group].takeNews(limit: limits.batchBytes, now: now.boot, into: &news) {
             do throws(DecodeError) {
                 try replicas[group].receive(
-                    news: news.readable, from: origin, refusing: room.refusal, now: now.boot)
+                    news: news.readable, from: origin, refusing: growthRefusal(in: group),
+                    now: now.boot)
             } catch {
                 invariantFailed("own news cannot be read: \(error)")
             }
@@ -88,7 +89,7 @@ extension NodeState {
         let rest = reader.remaining
         try replicas[group].receive(
             news: try reader.readBytes(rest), from: Origin(node: hello.node, boot: hello.boot),
-            refusing: room.refusal, now: now.boot)
+            refusing: growthRefusal(in: group), now: now.boot)
     }
 
     /// The client's reply when its wait has ended without an element; nil if that is not certain.

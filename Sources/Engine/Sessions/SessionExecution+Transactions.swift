@@ -196,7 +196,7 @@ extension Engine {
                     text: "EXECABORT Transaction discarded because of: \(script.busyError)")
             }
         }
-        if node.diskRefusal(adds: transaction.addsData) != nil {
+        if node.diskRefusal(adds: transaction.addsData, in: group) != nil {
             sessions[index].endTransaction()
             return reply(index) { $0.error(text: GrowthRefusal.transactionDisk.error) }
         }

@@ -199,7 +199,7 @@ extension NodeState {
                 &session, request, spec, keysOf: request, spec, now: now, mayRead: mayRead)
         case .everyGroup:
             guard session.wait == .nothing, session.leaseMark == nil else { return .wait }
-            if let refused = refuseForRoom(&session, spec, isWrite: spec.isWrite) {
+            if let refused = refuseForRoom(&session, spec, isWrite: spec.isWrite, in: nil) {
                 return refused
             }
             return .node
@@ -248,7 +248,9 @@ extension NodeState {
         guard owner != nil || maySpanGroups(session) else {
             return answerInPlace(&session, spec) { $0.error(Self.crossSlot) }
         }
-        if let refused = refuseForRoom(&session, carried, isWrite: spec.isWrite) { return refused }
+        if let refused = refuseForRoom(&session, carried, isWrite: spec.isWrite, in: owner) {
+            return refused
+        }
         guard let group = owner else { return beginCoordinated(&session, request, spec, now: now) }
         if let script = busyScript(in: group, now: now) {
             return answerInPlace(&session, spec, isRejection: true) { $0.error(script.busyError) }
@@ -264,9 +266,10 @@ extension NodeState {
 
     /// Refuses a write when the disk has no room for it. Returns nil if the command may proceed.
     private mutating func refuseForRoom(
-        _ session: inout Session, _ spec: CommandSpec, isWrite: Bool
+        _ session: inout Session, _ spec: CommandSpec, isWrite: Bool, in group: GroupID?
     ) -> Step? {
-        guard isWrite, let refusal = diskRefusal(adds: spec.flags.contains(.denyoom)) else {
+        guard isWrite, let refusal = diskRefusal(adds: spec.flags.contains(.denyoom), in: group)
+        else {
             return nil
         }
         return answerInPlace(&session, spec, isRejection: true) { $0.error(text: refusal.error) }

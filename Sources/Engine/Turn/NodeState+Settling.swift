@@ -82,10 +82,10 @@ extension NodeState {
             settle(offspring, of: group, now: now)
         }
         if replicas[group].takeMark() { freeze(group, now: now) }
+        publishEvents(of: group)
         if hasApplied {
             clusterClock.noteLogTime(
                 replicas[group].state.context.keyspace.logTime, at: now.boot)
-            publishEvents(of: group)
             if replicas[group].isLeader {
                 if replicas[group].hasTransactions { watchTransactions(now: now) }
                 if replicas[group].isClosedForSplit { roster.check(at: now.boot) }

@@ -64,7 +64,7 @@ extension NodeState {
         if replicas[group].hasTransactions {
             watchTransactions(now: now)
             replicas[group].retryQueued(
-                refusing: room.refusal, entryBytes: limits.batchBytes, moment(now))
+                refusing: growthRefusal(in: group), entryBytes: limits.batchBytes, moment(now))
         }
         let holdsBack = mayHoldBack(bytes: replicas[group].proposedRunBytes, now: now)
         let runsScripts = replicas[group].isHeldByScripts

@@ -15,6 +15,7 @@ extension ReplicatedState {
     ) {
         invariant(index == applied + 1, "entry \(index) applied behind \(applied)")
         applied = index
+        context.events?.entry = index
         guard version == EntryRecord.formatVersion, let kind = EntryKind(rawValue: kind) else {
             failure =
                 "entry \(index) of \(group) has kind \(kind), format \(version): newer than this program"
