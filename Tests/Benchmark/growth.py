@@ -1,6 +1,7 @@
 """A cluster that grows and shrinks under load: two nodes join three, one of the old ones is drained and removed, another
 is killed for good and replaced. Clients of a node that stays count up, one command at a time, and check every count.
-A RedisCluster client writes and reads back through all nodes, and redis-benchmark --cluster runs again and again.
+A client of each node, and a RedisCluster client, read these counters; the latter also writes some of its own. The history
+of all of them must be linearizable. redis-benchmark --cluster runs again and again.
 Prints what they noticed in each phase, and how groups, leaders and data are spread."""
 
 import argparse
@@ -18,9 +19,13 @@ import time
 import redis
 
 from failover import wait
+from history import History, self_test
 from loading import call, encode, info, load, table
-from resp import Connection
+from resp import Connection, ConnectionLost
 import servers
+
+# The numbers of the nodes that go.
+DRAINED, KILLED = 2, 3
 
 
 def arguments():
@@ -39,20 +44,21 @@ def arguments():
 class Counter(threading.Thread):
     """Counts up in keys of many groups, every 4 ms, and notes how long each command took."""
 
-    def __init__(self, port, number):
+    def __init__(self, port, number, history):
         super().__init__(daemon=True)
-        self.port, self.number, self.stopping = port, number, False
+        self.port, self.number, self.history, self.stopping = port, number, history, False
         self.times, self.errors = [], []
 
     def run(self):
         connection, draw = Connection("127.0.0.1", self.port), random.Random(self.number)
         counts, due = {}, time.monotonic()
         while not self.stopping:
-            key = b"count:%d:%d" % (self.number, draw.randrange(200))
+            key = self.history.latest = b"count:%d:%d" % (self.number, draw.randrange(200))
             begun = time.monotonic()
             reply = connection.call([b"INCR", key])
             self.times.append((begun, time.monotonic() - begun))
             counts[key] = counts.get(key, 0) + 1
+            self.history.wrote(key, counts[key], begun, time.monotonic())
             if reply != b":%d" % counts[key]:
                 self.errors.append("%s: %s instead of %d" % (key.decode(), reply.decode(), counts[key]))
                 counts[key] = int(reply[1:]) if reply[:1] == b":" else counts[key] - 1
@@ -61,18 +67,44 @@ class Counter(threading.Thread):
         connection.close()
 
 
+class Reader(Counter):
+    """Reads the counter that was written last, as long as its node is there. Its times do not count."""
+
+    def run(self):
+        connection = Connection("127.0.0.1", self.port)
+        while not self.stopping:
+            key, begun = self.history.latest, time.monotonic()
+            try:
+                reply = connection.call([b"GET", key])
+            except ConnectionLost as error:
+                if self.number not in (DRAINED, KILLED):
+                    self.errors.append("node %d: %s" % (self.number, error))
+                return
+            if b"was removed from the cluster" in reply and self.number == DRAINED:
+                return
+            if reply[:1] == b"-":
+                self.errors.append("node %d: %s" % (self.number, reply.decode()))
+            else:
+                self.history.read(key, int(reply[1:]) if reply[1:].isdigit() else 0, begun, time.monotonic())
+            time.sleep(0.01)
+
+
 class ClusterClient(Counter):
     """Uses SET, since RedisCluster repeats a command whose node has died. Its times do not count."""
 
     def run(self):
         cluster, written = redis.RedisCluster("127.0.0.1", self.port), {}
         while not self.stopping:
-            key = "routed:%d" % random.randrange(200)
+            own = b"routed:%d" % random.randrange(200)
             try:
-                if int(cluster.get(key) or 0) != written.get(key, 0):
-                    self.errors.append("%s has lost a write" % key)
-                cluster.set(key, written.get(key, 0) + 1)
-                written[key] = written.get(key, 0) + 1
+                for key in (self.history.latest, own):
+                    begun = time.monotonic()
+                    value = int(cluster.get(key) or 0)
+                    self.history.read(key, value, begun, time.monotonic())
+                self.history.latest, begun = own, time.monotonic()
+                cluster.set(own, written.get(own, 0) + 1)
+                written[own] = written.get(own, 0) + 1
+                self.history.wrote(own, written[own], begun, time.monotonic())
             except (redis.RedisError, redis.exceptions.RedisClusterException) as error:
                 self.errors.append("RedisCluster: %r %s" % (error, error))
             time.sleep(0.01)
@@ -110,6 +142,13 @@ class Node:
                                             stdout=log, stderr=log)
 
 
+def serves(port):
+    try:
+        return call(port, "EXISTS", "none") == b":0"
+    except (OSError, ConnectionLost):
+        return False
+
+
 def moves_data(port):
     return any(step["what"] != "leader" for step in table(port, "SKEIN.BALANCE"))
 
@@ -145,8 +184,10 @@ class Play:
         self.skein = servers.Skein(3, "--initial-groups", str(options.groups), "--node-replace-after", "5",
                                    "--redirect-port", str(redirect), parent=options.dir)
         self.base, self.joined = self.skein.base, []
-        self.counters = [Counter(self.base, number) for number in range(options.clients)]
-        self.counters += [ClusterClient(redirect, 0), ClusterBenchmark(redirect, 0)]
+        self.history = history = History()
+        self.counters = [Counter(self.base, number, history) for number in range(options.clients)]
+        self.counters += [Reader(self.base + at, at + 1, history) for at in range(3)]
+        self.counters += [ClusterClient(redirect, 0, history), ClusterBenchmark(redirect, 0, history)]
 
     def ports(self):
         return {int(node["number"]): int(node["port"]) for node in table(self.base, "SKEIN.NODES")
@@ -200,24 +241,29 @@ class Play:
 
         def join():
             self.joined = [Node(number, self.skein.dir, base) for number in (4, 5)]
+            for number, node in enumerate(self.joined, 4):
+                wait(lambda: serves(node.port), "node %d does not join" % number)
+                self.counters.append(Reader(node.port, number, self.history))
+                self.counters[-1].start()
             wait(lambda: is_settled(base, 5), "the new nodes do not get their share", 300)
         self.phase("two nodes join", join)
         self.phase("they take their share of the leaders", even)
+        self.phase("the old ones return memory", lambda: time.sleep(self.options.seconds))
         self.report()
 
         def drain():
-            call(base, "SKEIN.DRAIN", "2")
+            call(base, "SKEIN.DRAIN", str(DRAINED))
             wait(lambda: any(node["state"] == "drained" for node in table(base, "SKEIN.NODES")), "node 2 keeps data", 300)
-            call(base, "SKEIN.FORGET", "2")
+            call(base, "SKEIN.FORGET", str(DRAINED))
             wait(lambda: is_settled(base, 4), "node 2 is not removed", 300)
         self.phase("one is drained and removed", drain)
         self.phase("the leaders are spread again", even)
         self.report()
 
         def lose():
-            os.kill(self.skein.pids()[2], signal.SIGKILL)
+            os.kill(self.skein.pids()[KILLED - 1], signal.SIGKILL)
             time.sleep(6)
-            wait(lambda: "3" not in ",".join(group["nodes"] for group in table(base, "SKEIN.GROUPS")).split(",")
+            wait(lambda: str(KILLED) not in ",".join(group["nodes"] for group in table(base, "SKEIN.GROUPS")).split(",")
                  and not moves_data(base), "node 3 is not replaced", 300)
         self.phase("one is killed, and replaced", lose)
         self.phase("the leaders are spread again", even)
@@ -228,6 +274,8 @@ class Play:
         for counter in self.counters:
             counter.join(30)
         errors = [error for counter in self.counters for error in counter.errors]
+        errors += self.history.violations()
+        print("%d operations checked for linearizability" % len(self.history.operations))
         draw = random.Random(1)
         with redis.Redis(port=base).pipeline(transaction=False) as reads:
             for first in range(0, self.options.keys, 1000):
@@ -241,6 +289,7 @@ class Play:
 
 
 def main():
+    self_test()
     play = Play(arguments())
     try:
         result = play.run()
