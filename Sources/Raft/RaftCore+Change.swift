@@ -92,7 +92,8 @@ extension RaftCore {
             append(members: members.settled(), now: now, effects: &effects)
         } else if let wish = members.wish {
             advance(to: wish, now: now, liveness: liveness, effects: &effects)
-        } else if mustLeave {
+        } else if !members.isVoter(configuration.id) {
+            // It is removed, or a learner now. As such it could never begin another change.
             let successor = transferLeadership(
                 to: nil, now: now, liveness: liveness, effects: &effects)
             if !successor { stepDown(now: now, effects: &effects) }
