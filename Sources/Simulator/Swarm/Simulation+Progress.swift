@@ -136,6 +136,8 @@ extension Simulation {
         guard node.damage == nil, node.gap == nil, let process = node.process else { return false }
         return process.isMember && !process.isUnderRepair && !process.lacksState
             && !process.mayLackEntries && !process.isChanging && hasAllGroups(process)
+            // A move that is due may begin before anybody misses the nodes that it needs.
+            && process.isPlacementSettled
     }
 
     /// Whether the process knows the cluster, and so all of its groups.
