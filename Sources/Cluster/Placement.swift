@@ -59,12 +59,15 @@ extension ClusterMap {
     }
 
     /// The nodes that vote in the system group, unless they are on their way out: the first ones by id that can hold
-    /// groups.
+    /// groups, from each zone in turn.
     public var systemVoters: [UInt16] {
         let staying = staying
         guard clusterVersion >= Self.placementVersion else { return staying.map(\.id) }
-        let present = holders
-        return (present.isEmpty ? staying : present).prefix(Self.systemVotersMax).map(\.id)
+        let present = holders.isEmpty ? staying : holders
+        let turns = present.map { node in
+            (turn: present.count { $0.zone == node.zone && $0.id < node.id }, id: node.id)
+        }
+        return turns.sorted(by: <).prefix(Self.systemVotersMax).map(\.id).sorted()
     }
 
     /// The groups after a change of one placement; nil if it changes nothing.

@@ -315,7 +315,9 @@ public struct PlacementPlanner {
             return newcomer(beside: target).map { (target + [$0.id]).sorted() }
         case .tooManyReplicas:
             let spare = target.filter { node in outnumberWitnesses(target.filter { $0 != node }) }
-            let last = spare.max { rank($0, beside: target) < rank($1, beside: target) }
+            let last =
+                spare.last(where: conditions.stalled.contains)
+                ?? spare.max { rank($0, beside: target) < rank($1, beside: target) }
             return target.filter { $0 != last }
         case .sharedZone:
             for node in target where isCrowded(node, beside: target) {

@@ -77,6 +77,11 @@ import Testing
         for group in crowded.groups { #expect(group.placement!.voters.count == 3) }
     }
 
+    @Test func `the system group's voters are spread over the zones`() throws {
+        let members = "aaabbcc".enumerated().map { member(UInt16($0 + 1), zone: "\($1)") }
+        #expect(try map(members, groups: 1).systemVoters == [1, 2, 4, 5, 6])
+    }
+
     @Test func `a node that leaves or is given up is replaced, and left alone otherwise`() throws {
         var map = try map((1...5).map { member($0) }, groups: 10)
         map = try settle(try #require(map.applying(.away(2, true)))).0
@@ -147,6 +152,15 @@ import Testing
         #expect(PlacementPlanner.next(drained, conditions)?.target == [1, 2, 5])
         (conditions.unavailable, conditions.stalled) = ([4, 5], [4, 5])
         #expect(PlacementPlanner.next(drained, conditions) == nil)
+    }
+
+    @Test func `a group with too many replicas gives up that of a dead node`() throws {
+        let full = try map((1...4).map { member($0) }, groups: 1, factor: 4)
+        var conditions = Conditions()
+        (conditions.unavailable, conditions.stalled) = ([2], [2])
+        let fewer = try #require(full.applying(.replicate(factor: 3)))
+        #expect(PlacementPlanner.next(fewer)?.target == [1, 2, 3])
+        #expect(PlacementPlanner.next(fewer, conditions)?.target == [1, 3, 4])
     }
 
     @Test func `a drained node holds nothing until it is taken back`() throws {

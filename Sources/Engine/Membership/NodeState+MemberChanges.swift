@@ -70,12 +70,12 @@ extension NodeState {
         guard replicas[group].isLeader else { return false }
         let members = replicas[group].core.members
         let (wanted, learners) = wantedMembers(of: group, map)
-        if !members.isChanging, members.voters == wanted, members.learners == learners {
-            return false
-        }
         if memberChanges[group].wanted != wanted {
             memberChanges[group].wanted = wanted
             memberChanges[group].wantedSince = now.boot
+        }
+        if !members.isChanging, members.voters == wanted, members.learners == learners {
+            return false
         }
         if let wish = members.wish {
             let isVain = wish.voters.contains {

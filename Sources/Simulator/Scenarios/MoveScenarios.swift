@@ -71,13 +71,14 @@ extension Scenario {
     }
 
     private static func undoMove(_ stage: Stage) throws(ScenarioError) {
-        // After this move the map knows the group's last entry.
-        try drain(stage, 3)
-        try awaitHolders(stage, [1, 2, 4], within: .seconds(10))
-        try drain(stage, 3, "OFF")
-        stage.pass(.seconds(1))
-        try loseReceiver(stage, of: 4, 3)
-        try drain(stage, 4, "OFF")
-        try awaitHolders(stage, [1, 2, 4], within: .seconds(10))
+        // The first report names the group's last entry, once the audits are over. The second one has no newer to name.
+        stage.pass(.seconds(40))
+        for _ in 0..<2 {
+            try loseReceiver(stage, of: 3, 4)
+            try drain(stage, 3, "OFF")
+            try awaitHolders(stage, [1, 2, 3], within: .seconds(10))
+            stage.start(4)
+            stage.pass(.seconds(1))
+        }
     }
 }
