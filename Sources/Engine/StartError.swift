@@ -29,7 +29,7 @@ public enum StartError: Error, Equatable, Sendable, CustomStringConvertible {
         case .unreadable(let what):
             "the data directory cannot be used: \(what)"
         case .wouldFoundAnother(let members):
-            "the node's cluster has \(members) members, but this configuration would found another one if the data directory were lost: put 'join yes' in place of initial-cluster"
+            "the node's cluster has \(members) members, but this configuration would found another one if the data directory were lost: add 'join yes', or the --join that it was started with"
         case .foundingUnderWay:
             "the founding of the node's cluster is not over: start it with 'join no' and the initial-cluster that it had"
         case .members(let what):

@@ -152,6 +152,16 @@ import Testing
                 == "*0\r\n*-1\r\n")
     }
 
+    @Test func `a removed node does not tell who waits for several groups that time is up`() throws
+    {
+        let cluster = try EngineCluster.formed(nodes: 4, groups: 4)
+        let client = try cluster.open(3)
+        #expect(cluster.ask("BLPOP a b 0\r\n", client) == "")
+        #expect(cluster.expect("+OK\r\n", to: "SKEIN.FORGET 4\r\n", try cluster.open(0)) == nil)
+        #expect(cluster.run { cluster.isClosed(client) })
+        #expect(cluster.output(client) == "")
+    }
+
     /// Clients of Redis Cluster add up what all masters say.
     @Test func `a master without slots has no keys`() throws {
         let cluster = try formed { $0.redirectPort = 7101 }

@@ -352,6 +352,12 @@ import WAL
         #expect(nodes.contains("10.0.0.1") && !nodes.contains("127.0.0.1"))
     }
 
+    @Test func `a node at a loopback address is not added to nodes on other machines`() throws {
+        let cluster = try EngineCluster.formed()
+        let refusal = cluster.ask("SKEIN.MEET 127.0.0.1 7004\r\n", try cluster.open(0))
+        #expect(refusal.hasPrefix("-ERR The member at 10.0.0.1 cannot reach a node at 127.0.0.1"))
+    }
+
     /// The directory came from another machine, or the port was changed.
     @Test func `a single node has the address in its configuration`() throws {
         let cluster = try EngineCluster.formed(nodes: 1)

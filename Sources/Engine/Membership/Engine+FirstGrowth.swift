@@ -20,6 +20,14 @@ extension Engine {
     ) -> NodeCommandStep? {
         if let refusal = refusal(index) { return reply(index, refusal) }
         let members = node.roster.members
+        if BindAddress.isLocal(host),
+            let far = members.first(where: { BindAddress.isOuter($0.host) })
+        {
+            return reply(
+                index,
+                "ERR The member at \(far.host) cannot reach a node at \(host): join through an address that other machines can use"
+            )
+        }
         let needsAddress =
             members.count == 1 && BindAddress.isLocal(members[0].host) && BindAddress.isOuter(host)
         let address = Self.host(in: sessions[index].localAddress)
@@ -27,7 +35,7 @@ extension Engine {
         {
             return reply(
                 index,
-                "ERR Other machines cannot reach this node at \(members[0].host): put 'initial-cluster \(node.configuration.nodeName)=HOST:\(node.configuration.peerPort)' into its configuration, beside 'join yes', with an address that they reach, and restart it"
+                "ERR Other machines cannot reach this node at \(members[0].host): ask it at an address that they reach, or put 'initial-cluster \(node.configuration.nodeName)=HOST:\(node.configuration.peerPort)' into its configuration, beside 'join yes', and restart it"
             )
         }
         if node.configuration.foundsAlone {
