@@ -42,6 +42,8 @@ public struct Conditions: Sendable {
     public var unavailable: Set<UInt16> = []
     /// Those of them that will not be able to very soon, either. Replicas on their way to them go elsewhere.
     public var stalled: Set<UInt16> = []
+    /// Nodes whose disk a copy has filled a short time ago. They get a replica only if its group lacks one.
+    public var filled: Set<UInt16> = []
     /// Groups that have moved a short time ago, and do not move again for their bytes or their load.
     public var resting: Set<UInt32> = []
     /// Some figures are still to come. Until then replicas move only if they must.

@@ -264,6 +264,7 @@ public struct PlacementPlanner {
         for node in target where isWitness(node) {
             let others = target.filter { $0 != node }
             guard let next = newcomer(beside: others), !next.isWitness,
+                !conditions.filled.contains(next.id),
                 !isCrowded(next.id, beside: others) || isCrowded(node, beside: others)
             else { continue }
             return (others + [next.id]).sorted()
@@ -322,7 +323,9 @@ public struct PlacementPlanner {
         case .sharedZone:
             for node in target where isCrowded(node, beside: target) {
                 let others = target.filter { $0 != node }
-                if let next = newcomer(beside: others), !isCrowded(next.id, beside: others) {
+                if let next = newcomer(beside: others), !isCrowded(next.id, beside: others),
+                    !conditions.filled.contains(next.id)
+                {
                     return (others + [next.id]).sorted()
                 }
             }
@@ -357,7 +360,7 @@ public struct PlacementPlanner {
     /// A move of the most burdened node that has any.
     private func balance() -> Decision? {
         let nodes = candidates.map { (burden(of: $0.id).weight, $0.id) }.sorted(by: <).map(\.1)
-        let receivers = nodes.filter(canReceive)
+        let receivers = nodes.filter { canReceive($0) && !conditions.filled.contains($0) }
         for source in nodes.reversed() {
             let moves = (held[source] ?? []).compactMap { move($0, from: source, to: receivers) }
             let first = moves.min {

@@ -54,10 +54,13 @@ extension Engine {
         guard let map = node.map, hasItsGroups,
             map.groups.allSatisfy({ $0.placement?.isMoving != true })
         else { return false }
-        // Moves for bytes or load may have to wait for a minute.
+        // Moves for bytes or load, and those to a disk that was full, may have to wait for minutes.
         var conditions = node.conditions
         conditions.resting = Set(map.groups.map(\.id))
-        return PlacementPlanner.next(map, conditions) == nil
+        conditions.filled = Set(node.loads.filledAt.keys)
+        // Only the system group's leader knows all that.
+        let plans = node.leader(of: .system).map { $0 == node.id } ?? true
+        return (!plans || PlacementPlanner.next(map, conditions) == nil)
             && node.replicas.ids.data.allSatisfy {
                 let voters = map.placement(of: $0.raw)?.voters ?? map.staying.map(\.id)
                 return node.replicas[$0].core.members.voters.map(\.raw) == voters

@@ -18,12 +18,12 @@ struct LoadBoard {
     /// When each group was last seen moving.
     private var movedAt: [UInt32: Instant] = [:]
     /// When each node's disk last ran short while it was getting a replica.
-    private var filledAt: [UInt16: Instant] = [:]
+    private(set) var filledAt: [UInt16: Instant] = [:]
 
     private static let measureInterval = Interval.seconds(1)
     /// How long a group stays where it is before its bytes or its load move it again. Its figures have settled by then.
     private static let coolDown = Interval.seconds(60)
-    /// How long such a node gets no other one. It has room again as soon as it drops the copy.
+    /// How long such a node gets no needless one. It has room again as soon as it drops the copy.
     private static let filledCoolDown = Interval.seconds(300)
 
     /// Whether it is time to read the meters.

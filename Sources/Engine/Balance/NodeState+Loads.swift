@@ -98,7 +98,7 @@ extension NodeState {
     func conditions(for map: ClusterMap, now: Instant) -> Conditions {
         var conditions = conditions
         conditions.resting = loads.resting(at: now)
-        conditions.unavailable = loads.filled(at: now)
+        conditions.filled = loads.filled(at: now)
         for peer in peers.all where !peers.isLinked(peer.id) || peer.space != .ample {
             conditions.unavailable.insert(peer.id.raw)
             if peers.isLinked(peer.id) || peer.unlinkedSince + Self.receiverPatience <= now {
