@@ -64,16 +64,14 @@ struct ClusterView {
             return
         }
         self.own = own
-        let groups = node.map!.groups.map { (id: GroupID($0.id), slots: $0.slots) }
-        let holders = groups.map { node.holders(of: $0.id) }
-        for group in node.map!.groups {
-            // A new group is served by the old one's nodes within moments.
-            let isLed = [group.id, group.parent ?? group.id].contains {
-                node.leader(of: GroupID($0)) != nil
-            }
-            if isLed { ledSlots += group.slots.count }
+        let groups = node.map!.groups.map {
+            (id: GroupID($0.id), slots: $0.slots, parent: $0.parent.map { GroupID($0) })
         }
+        let holders = groups.map { node.holders(of: $0.id) }
         for group in groups {
+            // A new group is served by the old one's nodes within moments.
+            let leader = node.leader(of: group.id) ?? group.parent.flatMap { node.leader(of: $0) }
+            if leader != nil { ledSlots += group.slots.count }
             lead(group.id, group.slots, node)
         }
         for at in nodes.indices where nodes[at].groups.isEmpty {

@@ -218,10 +218,9 @@ enum InfoReport {
     private static func replication(_ node: borrowing NodeState, _ now: ClockReading) -> [String] {
         let first = node.routes.ids.data.first
         let group = first.flatMap { node.replicas.contains($0) ? $0 : nil }
-        let leader =
-            group == nil
-            ? first.flatMap { node.leader(of: $0) }
-            : group.flatMap { node.replicas[$0].core.leader }
+        let leader = first.flatMap {
+            group == nil ? node.leader(of: $0) : node.replicas[$0].core.leader
+        }
         let commit = group.map { node.replicas[$0].core.commit } ?? 0
         var lines: [String] = []
         if let group, node.replicas[group].isLeader {
