@@ -2,11 +2,19 @@
 
 #if defined(__GLIBC__)
 #include <malloc.h>
+#include <sys/resource.h>
 #endif
 
 void skein_bound_free(void) {
 #if defined(__GLIBC__)
     mallopt(M_MXFAST, 0);
+#endif
+}
+
+void skein_spare_addresses(void) {
+#if defined(__GLIBC__)
+    struct rlimit limit;
+    if (getrlimit(RLIMIT_AS, &limit) == 0 && limit.rlim_cur != RLIM_INFINITY) mallopt(M_ARENA_MAX, 1);
 #endif
 }
 

@@ -40,7 +40,7 @@ struct ProcessFacts {
         least = min(least, Self.limit(__rlimit_resource_t(RLIMIT_DATA.rawValue)))
         let addresses = Self.limit(__rlimit_resource_t(RLIMIT_AS.rawValue))
         guard addresses < .max else { return least }
-        // The allocator reserves 64 MiB of addresses for each thread and uses little of them.
+        // Stacks and libraries take addresses, and use little of them.
         let (virtual, resident) = memory()
         return min(least, max(0, addresses - (virtual - resident)))
     }

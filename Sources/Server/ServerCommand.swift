@@ -23,6 +23,7 @@ public enum ServerCommand {
         default: break
         }
         skein_bound_free()
+        skein_spare_addresses()
         let onlyChecks = arguments.contains("--check-config")
         arguments.removeAll { $0 == "--check-config" }
         guard !arguments.isEmpty else {

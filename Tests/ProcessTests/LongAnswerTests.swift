@@ -5,9 +5,11 @@ extension ProcessTests {
     /// Small requests with answers that no node could hold
     /// in memory: 400 MB each, where a process may use 700.
     @Suite struct LongAnswers {
+        private static let limited = ["/usr/bin/prlimit", "--as=700000000"]
+
         private func clusterWithList() throws -> TestCluster {
             let cluster = try TestCluster()
-            for node in cluster.nodes { node.launcher = ["/usr/bin/prlimit", "--as=700000000"] }
+            for node in cluster.nodes { node.launcher = Self.limited }
             try cluster.start()
             let client = try #require(cluster.leader()).client()
             let element = [UInt8](repeating: 0x65, count: 1000)
@@ -53,6 +55,30 @@ extension ProcessTests {
             let client = try #require(cluster.nodes.last).client()
             #expect(try client.call("GET", "n") == .text("6"))
             #expect(try client.call("LLEN", "jobs") == .integer(20_000))
+        }
+
+        /// Regression test: threads reserved addresses after the node had counted them, so that
+        /// an answer could take more than there was until the next count, a second later.
+        @Test func `under an address limit, clients get no more at the start than later`() throws {
+            let cluster = try TestCluster(nodes: 1)
+            let node = cluster.nodes[0]
+            node.launcher = Self.limited
+            func share() throws -> Int? {
+                let lines = try node.client().call("INFO", "memory").string?.split(
+                    separator: "\r\n")
+                return lines?.first { $0.hasPrefix("maxmemory_clients:") }
+                    .flatMap { Int($0.split(separator: ":")[1]) }
+            }
+            try node.start()
+            var first: Int?
+            #expect(
+                eventually(within: .seconds(10)) {
+                    first = try share()
+                    return true
+                })
+            usleep(1_500_000)
+            let (early, late) = (try #require(first), try #require(try share()))
+            #expect(early <= late + late / 20)
         }
     }
 }

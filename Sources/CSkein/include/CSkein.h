@@ -21,6 +21,10 @@ static inline void skein_prefetch(const void *address) { __builtin_prefetch(addr
 /// (50 ms at once with 300,000 dropped keys, against 0.75 ms).
 void skein_bound_free(void);
 
+/// Under an address limit (`ulimit -v`), makes all threads share one heap. Otherwise glibc reserves 64 MiB
+/// of addresses at each thread's first allocation, whenever that comes. Call it before any thread starts.
+void skein_spare_addresses(void);
+
 /// Gives free memory back to the system, also what lies between blocks in use. Takes about half a
 /// millisecond for each megabyte of small blocks.
 void skein_release_memory(void);

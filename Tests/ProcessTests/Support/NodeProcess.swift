@@ -112,5 +112,12 @@ final class NodeProcess {
         return (Int(statm.split(separator: " ").dropFirst().first ?? "0") ?? 0) * 4096
     }
 
-    deinit { kill() }
+    /// A crash fails the test and is named there; otherwise it would show only as a lost connection.
+    deinit {
+        kill()
+        let crash = log.split(separator: "\n").first {
+            $0.contains("Fatal error: ") || $0.contains("*** Program crashed")
+        }
+        if let crash { Issue.record("\(name) crashed: \(crash)") }
+    }
 }
