@@ -20,6 +20,22 @@ import Testing
         #expect(cluster.run(until: cluster.isConverged))
     }
 
+    /// Regression test: the node admitted its peers at once, and sent them frames before its hello.
+    @Test func `a node whose start is slow to reach the disk keeps its first links`() throws {
+        let cluster = try EngineCluster.formed()
+        let slow = cluster.follower()
+        cluster.stop(slow)
+        cluster.nodes[slow].isDiskFast = false
+        try cluster.start(slow)
+        cluster.run(milliseconds: 2000)
+        let links = cluster.wires.map(\.link)
+        #expect(links.count == 3)
+        cluster.nodes[slow].isDiskFast = true
+        #expect(cluster.expect("+OK\r\n", to: "SET k v\r\n", try cluster.open(slow)) == nil)
+        #expect(cluster.wires.map(\.link) == links)
+        #expect(!cluster.lines.contains { $0.contains("peer-protocol-error") })
+    }
+
     @Test(arguments: [true, false]) func `a pipeline of reads and writes takes effect in order`(
         lease: Bool
     ) throws {

@@ -96,11 +96,7 @@ extension NodeState {
         for group in replicas.ids {
             for peer in peers.all { replicas[group].linkDown(peer.id) }
         }
-        for index in peers.links.openIndices where !peers.links[index].isClosing {
-            sendHello(index)
-            guard let hello = peers.links[index].takeApplicant() else { continue }
-            if admit(hello, link: index, now: now) { linkAdmitted(index, now: now) }
-        }
+        greetLinks(now: now)
     }
 
     // MARK: On existing members

@@ -105,6 +105,8 @@ extension NodeState {
                     try renew(hello, of: peer)
                     return
                 }
+                // An admitted peer is sent frames, and those must follow this node's own hello.
+                guard identity.isStarted else { return peers.links[index].hold(hello) }
                 if admit(hello, link: index, now: now) { linkAdmitted(index, now: now) }
                 return
             case .refused:

@@ -54,6 +54,17 @@ extension NodeState {
         peers.links.send(.hello, over: index) { hello.encode(into: &$0) }
     }
 
+    /// Sends this node's hello over all links, and judges the hellos that were held back.
+    mutating func greetLinks(now: ClockReading) {
+        let open = peers.links.openIndices
+        // All hellos go first: admitting one peer may send frames to the others.
+        for index in open where !peers.links[index].isClosing { sendHello(index) }
+        for index in open where !peers.links[index].isClosing {
+            guard let hello = peers.links[index].takeApplicant() else { continue }
+            if admit(hello, link: index, now: now) { linkAdmitted(index, now: now) }
+        }
+    }
+
     /// Tells the admitted peers that something in this node's hello has changed.
     mutating func sendHelloAgain() {
         // Peers that have not heard of this start yet get the current hello once its record is

@@ -17,8 +17,8 @@ struct PeerLink: ~Copyable {
     let openedAt: Instant
     /// The peer, once its hello was admitted.
     private(set) var peer: NodeID?
-    /// The hello of a node that is no peer yet, but may become one: it wants to join, or it is a
-    /// member of the cluster that this node waits to join.
+    /// The hello of a node that is no peer yet, but may become one: it wants to join, it is a
+    /// member of the cluster that this node waits to join, or this node's start is not durable yet.
     private(set) var applicant: Hello?
     /// The applicant was sent the map.
     private(set) var isWelcomed = false

@@ -16,7 +16,7 @@ extension NodeState {
                 liveness.takePart(true)
             }
             roster.check(at: now.boot)
-            for index in peers.links.openIndices { sendHello(index) }
+            greetLinks(now: now)
             considerBootstrap(now: now)
         }
         let moment = moment(now)

@@ -71,8 +71,10 @@ extension Scenario {
     }
 
     /// Splits a group at an eighth of the slots, and waits until the new one serves.
+    ///
+    /// - Parameter isRepeated: an earlier request may have reached the map, although no replica shows it yet.
     static func split(
-        _ stage: Stage, _ group: UInt32, at eighth: Int, through node: Int
+        _ stage: Stage, _ group: UInt32, at eighth: Int, through node: Int, isRepeated: Bool = false
     ) throws(ScenarioError) {
         let slot = HashSlot.count / 8 * eighth
         let command = ClientCommand("SKEIN.SPLIT", "\(group)", "\(slot)")
@@ -82,6 +84,7 @@ extension Scenario {
             stage.pass(.milliseconds(100))
             reply = try stage.call(5, to: node, command)
         }
+        if isRepeated, reply.summary.contains("to \(slot - 1),") { return }
         try stage.expect(reply == .integer(Int64(slot)), "SKEIN.SPLIT: \(reply.summary)")
     }
 
@@ -314,7 +317,9 @@ extension Scenario {
                 stage.pass(.milliseconds(500))
             }
             if newest(stage) < UInt32(round + 2) {
-                try split(stage, group, at: eighth, through: stage.others(than: leader)[1])
+                try split(
+                    stage, group, at: eighth, through: stage.others(than: leader)[1],
+                    isRepeated: true)
             }
             try awaitGroup(stage, UInt32(round + 2))
             stage.compareStates()
@@ -333,7 +338,9 @@ extension Scenario {
             stage.leader(of: group) != nil
         }
         stage.pass(.seconds(1))
-        if newest(stage) < child { try split(stage, group, at: eighth, through: 1) }
+        if newest(stage) < child {
+            try split(stage, group, at: eighth, through: 1, isRepeated: true)
+        }
         try awaitGroup(stage, child)
     }
 
