@@ -7,6 +7,8 @@ public struct GroupLoad: Equatable, Sendable {
 
     /// The highest value of each figure. Sums over all groups cannot overflow then.
     public static let figureMax = 1 << 46
+    /// What a group with keys takes besides `bytes`, whatever its size: a database has 16 bytes for each slot.
+    static let tableBytes = 16 * HashSlot.count
     /// Groups that are much smaller and quieter than this are merely counted.
     public static let slight = GroupLoad(bytes: 4 << 20, rate: 1000)
 
@@ -38,6 +40,8 @@ public struct Conditions: Sendable {
     public var leaders: [UInt32: UInt16] = [:]
     /// `leader-priority` of the nodes that are well enough to be handed a leadership.
     public var priorities: [UInt16: Int] = [:]
+    /// `maxmemory` of the nodes that have one, in bytes.
+    public var memoryLimits: [UInt16: Int] = [:]
     /// Nodes that cannot receive a replica now.
     public var unavailable: Set<UInt16> = []
     /// Those of them that will not be able to very soon, either. Replicas on their way to them go elsewhere.

@@ -1,7 +1,7 @@
 internal import Bytes
 
 /// Decides which nodes hold which group: as many as `replicationFactor` says, in different zones if possible, and
-/// every node about as much to carry as the others (`Burden`).
+/// every node about as much to carry as the others (`Burden`), as far as its `maxmemory` allows.
 ///
 /// It makes one decision at a time, from the map and the present conditions, and counts moves under way as done. So it
 /// needs no memory of its own, and another node can take its place at any time.
@@ -28,6 +28,8 @@ public struct PlacementPlanner {
         case bytes
         /// One node is busier than another.
         case load
+        /// A node's keys are close to its `maxmemory`.
+        case memory
     }
 
     /// A group shall be on these nodes.
@@ -63,6 +65,7 @@ public struct PlacementPlanner {
     /// For each node: the positions in `groups` of what it is to hold, and the sum of their weights.
     private var held: [UInt16: [Int]] = [:]
     private var burdens: [UInt16: Burden] = [:]
+    private var bytesHeld: [UInt16: Int] = [:]
     private var arrivals: [UInt16: Int] = [:]
     private var departures: [UInt16: Int] = [:]
 
@@ -129,8 +132,9 @@ public struct PlacementPlanner {
 
     func next() -> Decision? {
         for group in groups where !splitting.contains(group.id) {
-            guard let placement = group.placement, let reason = flaw(of: placement),
-                let target = mended(placement, reason),
+            guard let placement = group.placement,
+                let reason = flaw(of: placement, size(of: group)),
+                let target = mended(placement, size(of: group), reason),
                 placement.isMoving || canSend(group, to: target)
             else { continue }
             return Decision(group: group.id, target: target, reason: reason)
@@ -169,7 +173,7 @@ public struct PlacementPlanner {
             replicationFactor: replicationFactor, Conditions())
         for at in groups.indices {
             var nodes: [UInt16] = []
-            while nodes.count < replicationFactor, let next = planner.newcomer(beside: nodes) {
+            while nodes.count < replicationFactor, let next = planner.newcomer(beside: nodes, 0) {
                 nodes.append(next.id)
                 planner.give(at, to: next.id)
             }
@@ -185,11 +189,13 @@ public struct PlacementPlanner {
     private mutating func give(_ at: Int, to node: UInt16) {
         held[node, default: []].append(at)
         burdens[node, default: Burden()].add(weights[at])
+        bytesHeld[node, default: 0] += size(of: groups[at])
     }
 
     private mutating func take(_ at: Int, from node: UInt16) {
         held[node]?.removeAll { $0 == at }
         burdens[node]?.add(weights[at], times: -1)
+        bytesHeld[node, default: 0] -= size(of: groups[at])
     }
 
     /// The node that sends a group to its new replicas: the leader, which first hands over if it is to leave.
@@ -208,6 +214,37 @@ public struct PlacementPlanner {
         else { return true }
         let names = (group.placement?.target ?? []).map { members[$0]?.name }
         return target.allSatisfy { names.contains(members[$0]?.name) }
+    }
+
+    // MARK: Memory
+
+    /// A node gets replicas up to this share of its limit, in thousandths.
+    private static let fillWelcome = 750
+    /// It gives some away beyond this share. The gap keeps a replica from going back and forth, and the rest leaves room for
+    /// writes until it has moved.
+    private static let fillMax = 875
+
+    /// What a replica adds to the bytes that `maxmemory` limits.
+    private func size(of group: ClusterMap.Group) -> Int {
+        let bytes = conditions.loads[group.id]?.bytes ?? 0
+        return bytes == 0 ? 0 : bytes + GroupLoad.tableBytes
+    }
+
+    /// How much of its limit a node would use with so many more bytes, in thousandths; 0 if it has no limit, or no keys.
+    private func fill(of node: UInt16, adding size: Int = 0) -> Int {
+        guard let limit = conditions.memoryLimits[node], !isWitness(node) else { return 0 }
+        return (bytesHeld[node, default: 0] + size) / max(1, limit / 1000)
+    }
+
+    private func hasRoom(_ node: UInt16, for size: Int) -> Bool {
+        fill(of: node, adding: size) <= Self.fillWelcome
+    }
+
+    private func isShortOfMemory(_ node: UInt16) -> Bool { fill(of: node) > Self.fillMax }
+
+    /// Whether a node takes a replica that its group could do without.
+    private func welcomes(_ node: UInt16, _ size: Int) -> Bool {
+        !conditions.filled.contains(node) && hasRoom(node, for: size)
     }
 
     // MARK: Where a replica fits best
@@ -235,15 +272,21 @@ public struct PlacementPlanner {
         arrivals[node] ?? 0 < Self.arrivalsMax && !conditions.unavailable.contains(node)
     }
 
-    /// The best node for one more replica.
-    private func newcomer(beside others: [UInt16]) -> ClusterMap.Member? {
-        func best(_ nodes: [ClusterMap.Member]) -> ClusterMap.Member? {
-            nodes.min { rank($0.id, beside: others) < rank($1.id, beside: others) }
+    /// The best node for one more replica of `size` bytes. One that it would leave short of memory is chosen only if that is
+    /// true of all, and then the one that it fills least.
+    private func newcomer(beside others: [UInt16], _ size: Int) -> ClusterMap.Member? {
+        func overfill(_ node: ClusterMap.Member) -> Int {
+            max(0, fill(of: node.id, adding: size) - Self.fillMax)
         }
-        let free = free(beside: others)
-        let next = best(free.filter { canReceive($0.id) })
-        // A witness does not stand in for a node that is only busy.
-        return next?.isWitness == true && best(free)?.isWitness == false ? nil : next
+        func order(_ node: ClusterMap.Member) -> (Int, Int, Int, Int, Int, UInt16) {
+            let (zone, witness, weight, id) = rank(node.id, beside: others)
+            return (overfill(node), zone, witness, hasRoom(node.id, for: size) ? 0 : 1, weight, id)
+        }
+        let free = free(beside: others).sorted { order($0) < order($1) }
+        guard let next = free.first(where: { canReceive($0.id) }) else { return nil }
+        // Neither a witness nor a fuller node stands in for a node that is only busy.
+        let standsIn = next.isWitness && !free[0].isWitness || overfill(next) > overfill(free[0])
+        return standsIn ? nil : next
     }
 
     // MARK: Witnesses
@@ -260,11 +303,11 @@ public struct PlacementPlanner {
     }
 
     /// The target with a node that has keys in the place of a witness, unless that costs a zone.
-    private func replacingWitness(in target: [UInt16]) -> [UInt16]? {
+    private func replacingWitness(in target: [UInt16], _ size: Int) -> [UInt16]? {
         for node in target where isWitness(node) {
             let others = target.filter { $0 != node }
-            guard let next = newcomer(beside: others), !next.isWitness,
-                !conditions.filled.contains(next.id),
+            guard let next = newcomer(beside: others, size), !next.isWitness,
+                welcomes(next.id, size),
                 !isCrowded(next.id, beside: others) || isCrowded(node, beside: others)
             else { continue }
             return (others + [next.id]).sorted()
@@ -275,7 +318,7 @@ public struct PlacementPlanner {
     // MARK: Repair
 
     /// Why a group is not well where it is; nil if it is, or if its last move must end first.
-    private func flaw(of placement: Placement) -> Reason? {
+    private func flaw(of placement: Placement, _ size: Int) -> Reason? {
         let target = placement.target
         if !target.allSatisfy(candidateIDs.contains) { return .nodeGoes }
         guard !placement.isMoving else {
@@ -283,7 +326,7 @@ public struct PlacementPlanner {
         }
         if target.count < replicationFactor { return .tooFewReplicas }
         if target.count > replicationFactor { return .tooManyReplicas }
-        if replacingWitness(in: target) != nil { return .needlessWitness }
+        if replacingWitness(in: target, size) != nil { return .needlessWitness }
         return target.contains { isCrowded($0, beside: target) } ? .sharedZone : nil
     }
 
@@ -292,17 +335,17 @@ public struct PlacementPlanner {
     }
 
     /// A better target; nil if there is none now.
-    private func mended(_ placement: Placement, _ reason: Reason) -> [UInt16]? {
+    private func mended(_ placement: Placement, _ size: Int, _ reason: Reason) -> [UInt16]? {
         let target = placement.target
         switch reason {
         case .nodeGoes:
             // The map takes no target with a node that is leaving, so all of these go first, and together.
             guard target.contains(where: isLeaving) else {
-                return replacing(target.filter { !candidateIDs.contains($0) }, in: target)
+                return replacing(target.filter { !candidateIDs.contains($0) }, in: target, size)
             }
             var next = target
             while let node = next.first(where: isLeaving) {
-                guard let replaced = replacing([node], in: next) else { return nil }
+                guard let replaced = replacing([node], in: next, size) else { return nil }
                 next = replaced
             }
             return next
@@ -311,9 +354,9 @@ public struct PlacementPlanner {
             let others = target.filter { $0 != stalled }
             // Staying costs no copy.
             let former = free(beside: others).first { placement.voters.contains($0.id) }
-            return (former ?? newcomer(beside: others)).map { (others + [$0.id]).sorted() }
+            return (former ?? newcomer(beside: others, size)).map { (others + [$0.id]).sorted() }
         case .tooFewReplicas:
-            return newcomer(beside: target).map { (target + [$0.id]).sorted() }
+            return newcomer(beside: target, size).map { (target + [$0.id]).sorted() }
         case .tooManyReplicas:
             let spare = target.filter { node in outnumberWitnesses(target.filter { $0 != node }) }
             let last =
@@ -323,28 +366,30 @@ public struct PlacementPlanner {
         case .sharedZone:
             for node in target where isCrowded(node, beside: target) {
                 let others = target.filter { $0 != node }
-                if let next = newcomer(beside: others), !isCrowded(next.id, beside: others),
-                    !conditions.filled.contains(next.id)
+                if let next = newcomer(beside: others, size), !isCrowded(next.id, beside: others),
+                    welcomes(next.id, size)
                 {
                     return (others + [next.id]).sorted()
                 }
             }
             return nil
-        case .needlessWitness: return replacingWitness(in: target)
-        case .balance, .bytes, .load: return nil
+        case .needlessWitness: return replacingWitness(in: target, size)
+        case .balance, .bytes, .load, .memory: return nil
         }
     }
 
     private func isLeaving(_ node: UInt16) -> Bool { members[node]?.isLeaving ?? true }
 
     /// The target without one of the nodes that go, and with another one in its place.
-    private func replacing(_ gone: [UInt16], in target: [UInt16]) -> [UInt16]? {
+    private func replacing(_ gone: [UInt16], in target: [UInt16], _ size: Int) -> [UInt16]? {
         for node in gone {
             let others = target.filter { $0 != node }
             // A node that comes back with an empty directory has another id, and takes its own place.
             let name = members[node]?.name
             let heir = candidates.first { $0.name == name && fits($0, beside: others) }
-            if let next = heir ?? newcomer(beside: others) { return (others + [next.id]).sorted() }
+            if let next = heir ?? newcomer(beside: others, size) {
+                return (others + [next.id]).sorted()
+            }
             // Somebody who is away may come back, but nobody waits for a node that leaves. If the others are only busy,
             // one of them takes its place later.
             if isLeaving(node), !others.isEmpty, free(beside: others).isEmpty {
@@ -357,11 +402,11 @@ public struct PlacementPlanner {
 
     // MARK: Balance
 
-    /// A move of the most burdened node that has any.
+    /// A move of a node that is short of memory, or else of the most burdened node that has any.
     private func balance() -> Decision? {
         let nodes = candidates.map { (burden(of: $0.id).weight, $0.id) }.sorted(by: <).map(\.1)
-        let receivers = nodes.filter { canReceive($0) && !conditions.filled.contains($0) }
-        for source in nodes.reversed() {
+        let receivers = nodes.filter(canReceive)
+        for source in nodes.filter(isShortOfMemory) + nodes.reversed() {
             let moves = (held[source] ?? []).compactMap { move($0, from: source, to: receivers) }
             let first = moves.min {
                 Self.lot(of: $0.group, on: source) < Self.lot(of: $1.group, on: source)
@@ -386,14 +431,21 @@ public struct PlacementPlanner {
         guard let placement = group.placement, !placement.isMoving, !splitting.contains(group.id),
             placement.target.allSatisfy(candidateIDs.contains)
         else { return nil }
+        let size = size(of: group)
+        let makesRoom = size > 0 && isShortOfMemory(source)
         for node in receivers where !placement.target.contains(node) {
-            guard isWitness(node) == isWitness(source) else { continue }
-            guard weights[at].gain(from: own, to: burden(of: node)) != nil else { break }
+            guard makesRoom || weights[at].gain(from: own, to: burden(of: node)) != nil else {
+                break
+            }
+            guard isWitness(node) == isWitness(source), welcomes(node, size) else { continue }
             let others = placement.target.filter { $0 != source }
             let target = (others + [node]).sorted()
-            let reason = own.excess(over: burden(of: node))
+            let reason = makesRoom ? .memory : own.excess(over: burden(of: node))
+            // Data that comes and goes in waves must not move a group in and out with each of them.
+            let mayHurry =
+                makesRoom || reason == .balance && fill(of: node, adding: size) <= Self.fillMax / 2
             guard !isCrowded(node, beside: others) || isCrowded(source, beside: others),
-                reason == .balance || !conditions.resting.contains(group.id),
+                mayHurry || !conditions.resting.contains(group.id),
                 canSend(group, to: target)
             else { continue }
             return Decision(group: group.id, target: target, reason: reason)

@@ -62,7 +62,7 @@ public struct RedirectAddress: Equatable, Sendable {
 }
 
 /// The first frame on a link, in both directions. Sent again when `mayLackEntries`, `knownGaps`,
-/// `logSpace` or `redirects` has changed.
+/// `logSpace`, `redirects`, `events` or `maxMemory` has changed.
 public struct Hello: Equatable, Sendable {
     /// The versions of the peer protocol and of log entries that this program speaks. The cluster's
     /// version (`ClusterMap.clusterVersion`) is the newest one that all members speak, and
@@ -124,6 +124,8 @@ public struct Hello: Equatable, Sendable {
     public var events: [UInt8] = []
     /// Without a port from a program that does not send it.
     public var redirects: RedirectAddress
+    /// `maxmemory` in bytes; 0 for no limit, and from a program that does not send it.
+    public var maxMemory = 0
 
     public init(
         name: String, node: UInt16, storeID: StoreID, boot: UInt64, membership: Membership,
@@ -205,6 +207,7 @@ public struct Hello: Equatable, Sendable {
         bytes.append(littleEndian: redirects.busPort)
         bytes.append(lengthPrefixed: Array(redirects.ip.utf8).span)
         bytes.append(lengthPrefixed: Array(redirects.hostname.utf8).span)
+        bytes.append(varint: UInt64(maxMemory))
     }
 
     /// Reads the body of a hello frame. Ignores fields that a newer version has appended.
@@ -259,6 +262,8 @@ public struct Hello: Equatable, Sendable {
         redirects.busPort = try reader.read()
         redirects.ip = try Hello.text(reader.readLengthPrefixed())
         redirects.hostname = try Hello.text(reader.readLengthPrefixed())
+        guard reader.remaining > 0 else { return }
+        maxMemory = Int(clamping: try reader.readVarint())
     }
 
     private static func text(_ bytes: Span<UInt8>) throws(DecodeError) -> String {

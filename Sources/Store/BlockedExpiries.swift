@@ -50,6 +50,9 @@ struct BlockedExpiries: ~Copyable {
         return unsafe heads[Int(winners[1])].item
     }
 
+    /// Heap bytes of one block's index.
+    func bytes(inBlock block: Int) -> Int { unsafe blocks.map { unsafe $0[block].bytes } ?? 0 }
+
     // MARK: Changes
 
     /// Adds an item whose block has an expiry field.

@@ -93,11 +93,12 @@ struct Database: ~Copyable {
         unsafe blocks[slot / Self.slotsPerBlock].bytes += bytes
     }
 
-    /// Heap bytes of the tables and items of a block of slots.
+    /// Heap bytes of the tables, items and expiries of a block of slots, and its keys' share of the ordered names.
     func bytes(inBlock block: Int) -> Int {
         invariant(block >= 0 && block < Self.blockCount, "no such block")
-        guard let blocks = unsafe blocks else { return 0 }
-        return unsafe blocks[block].bytes
+        guard let own = unsafe blocks.map({ unsafe $0[block] }) else { return 0 }
+        return own.bytes + expiries.bytes(inBlock: block) + fieldExpiries.bytes(inBlock: block)
+            + names.bytes / max(1, count) * own.count
     }
 
     /// The number of keys in a slot.

@@ -133,6 +133,49 @@ import Testing
         for held in [resting, waiting, full] { #expect(PlacementPlanner.next(map, held) == nil) }
     }
 
+    private func bytesHeld(_ groups: [ClusterMap.Group], _ conditions: Conditions) -> [UInt16: Int]
+    {
+        var bytes: [UInt16: Int] = [:]
+        for group in groups {
+            for node in group.placement!.voters {
+                bytes[node, default: 0] += conditions.loads[group.id]!.bytes
+            }
+        }
+        return bytes
+    }
+
+    @Test(arguments: 1...10) func `a small node gets what fits, and gives away what outgrows it`(
+        seed: Int
+    ) {
+        var random = SeededGenerator(seed: UInt64(seed))
+        var groups = groups(64, on: 3)
+        var conditions = conditions(nodes: 5, groups) { _ in randomLoad(&random) }
+        let limit = 4 << 30
+        conditions.memoryLimits[5] = limit
+        _ = settle(nodes: 5, &groups, &conditions)
+        #expect(limit / 2...limit / 4 * 3 ~= bytesHeld(groups, conditions)[5]!)
+        for group in groups { conditions.loads[group.id]?.bytes *= 2 }
+        _ = settle(nodes: 5, &groups, &conditions)
+        #expect(limit / 2...limit / 8 * 7 ~= bytesHeld(groups, conditions)[5]!)
+        #expect(settle(nodes: 5, &groups, &conditions) == 0)
+    }
+
+    @Test
+    func `a missing replica goes to a node with room, or else to the one that it fills least`()
+        throws
+    {
+        var groups = groups(1, on: 3)
+        groups[0].placement = Placement(founders: [1, 2])
+        let map = try map(nodes: 4, groups)
+        var conditions = conditions(nodes: 4, groups) { _ in GroupLoad(bytes: 1 << 30) }
+        conditions.memoryLimits[3] = 1 << 30
+        #expect(PlacementPlanner.next(map, conditions)?.target == [1, 2, 4])
+        conditions.memoryLimits[4] = 1 << 29
+        #expect(PlacementPlanner.next(map, conditions)?.target == [1, 2, 3])
+        conditions.memoryLimits[3] = 1 << 28
+        #expect(PlacementPlanner.next(map, conditions)?.target == [1, 2, 4])
+    }
+
     @Test func `two hot groups get different leaders, unless theirs is preferred`() {
         let groups = groups(6, on: 3)
         var conditions = conditions(nodes: 3, groups) { GroupLoad(rate: $0 <= 2 ? 50_000 : 0) }

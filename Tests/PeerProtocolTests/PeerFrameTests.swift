@@ -42,22 +42,26 @@ import Testing
     }
 
     @Test func `a hello comes back as it was sent`() throws {
-        let hello = Hello(
+        var hello = Hello(
             name: "n1", node: 1, storeID: StoreID(77), boot: 3, membership: .bootstrapping,
             cluster0: 5, cluster1: 6, clientHost: "127.0.0.1", clientPort: 7001,
             admitted: [Admitted(node: 2, storeID: StoreID(78))], process: 79,
             earlierProcesses: [80, .max],
             redirects: RedirectAddress(port: 7101, ip: "10.0.0.1", hostname: "n1.x", busPort: 9))
+        hello.maxMemory = 1000
         var bytes = ByteBuffer()
         hello.encode(into: &bytes)
         #expect(try Hello(decoding: bytes.readable) == hello)
         let whole = bytes.copyBytes()
-        // Older programs end before the zone and the events, empty here, and the redirects: two ports, and two texts with
+        // Older programs end before the memory limit.
+        let unlimited = whole.count - 2
+        #expect(try Hello(decoding: whole.span.extracting(0..<unlimited)).maxMemory == 0)
+        // Still older ones end before the zone and the events, empty here, and the redirects: two ports, and two texts with
         // their lengths.
-        let older = whole.count - (2 + 4 + 9 + 5)
+        let older = unlimited - (2 + 4 + 9 + 5)
         let fromOlder = try Hello(decoding: whole.span.extracting(0..<older))
         #expect(fromOlder.redirects == RedirectAddress() && fromOlder.process == 79)
-        for length in whole.indices where length != older {
+        for length in whole.indices where length != older && length != unlimited {
             #expect(throws: DecodeError.self) {
                 try Hello(decoding: whole.span.extracting(0..<length))
             }

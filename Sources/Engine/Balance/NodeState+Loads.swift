@@ -90,6 +90,12 @@ extension NodeState {
         conditions.slight = slightLoad
         conditions.loads = loads.reports.mapValues(\.load)
         conditions.priorities = prioritiesOfHealthyNodes
+        if configuration.maxMemory > 0 { conditions.memoryLimits[id.raw] = configuration.maxMemory }
+        for peer in peers.all {
+            if let limit = peer.hello?.maxMemory, limit > 0 {
+                conditions.memoryLimits[peer.id.raw] = limit
+            }
+        }
         for group in routes.ids.data { conditions.leaders[group.raw] = leader(of: group)?.raw }
         return conditions
     }

@@ -157,11 +157,12 @@ enum ClusterReport {
         var lines: [Line] = []
         func add(_ what: String, _ group: UInt32, from: [UInt16], to: [UInt16], _ reason: String) {
             let load = conditions.loads[group] ?? GroupLoad()
+            let isDown = to.contains { $0 != node.id.raw && !node.peers.isLinked(NodeID($0)) }
             lines.append(
                 Line(
                     texts: [
                         ("what", what), ("from", names(from)), ("to", names(to)),
-                        ("reason", reason),
+                        ("reason", isDown ? "receiver-down" : reason),
                     ],
                     numbers: [("group", Int(group)), ("bytes", load.bytes), ("rate", load.rate)]))
         }

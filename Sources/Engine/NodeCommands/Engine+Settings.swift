@@ -157,12 +157,10 @@ extension Engine {
             try changed.set((2..<request.count).map { request.text($0) })
             try checkRoom(for: changed)
             try checkFactor(of: changed)
-            let (redirects, events) = (node.ownRedirects, node.configuration.notifiedEvents)
+            let hello = node.hello
             node.configuration = changed
-            if node.ownRedirects != redirects || changed.notifiedEvents != events {
-                node.sendHelloAgain()
-            }
-            // `node-replace-after` may be shorter.
+            if node.hello != hello { node.sendHelloAgain() }
+            // `node-replace-after` or `maxmemory` may be lower.
             node.roster.check(at: Instant(nanoseconds: .min))
         } catch {
             guard case .unknown(let name) = error,

@@ -43,6 +43,7 @@ extension NodeState {
             floatBits: identity.floatBits, earlierProcesses: identity.earlierProcesses,
             redirects: ownRedirects, versions: roster.versions)
         hello.zone = me.zone
+        hello.maxMemory = me.maxMemory
         // Older nodes would count on it for keys. This way they refuse it, and so does a cluster that may still have some.
         if me.witness { hello.oldestVersion = ClusterMap.witnessVersion }
         hello.events = me.notifiedEvents.allLetters
@@ -76,13 +77,14 @@ extension NodeState {
     }
 
     /// Updates what an admitted peer says of itself. Only `mayLackEntries`, the gaps that belong to
-    /// it, the room on its disk and its announced address may have changed.
+    /// it, the room on its disk and some of its settings may have changed.
     mutating func renew(_ hello: Hello, of peer: NodeID) throws(DecodeError) {
         guard let at = peers.index(of: peer), let known = peers[at].hello, known.boot == hello.boot,
             known.storeID == hello.storeID, known.node == hello.node
         else { throw .invalid("another hello") }
         let before = knownGaps
         peers.renewed(at, by: hello)
+        if hello.maxMemory != known.maxMemory { loads.mustPlan = true }
         if knownGaps != before { sendHelloAgain() }
     }
 

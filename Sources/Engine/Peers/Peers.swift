@@ -138,6 +138,7 @@ struct Peers: ~Copyable {
         all[at].hello?.logSpace = hello.logSpace
         all[at].hello?.redirects = hello.redirects
         all[at].hello?.events = hello.events
+        all[at].hello?.maxMemory = hello.maxMemory
     }
 
     /// A link has closed. Returns whether it was the peer's current one.

@@ -76,8 +76,14 @@ extension NodeState {
     private func lacksRoom(_ group: GroupID, from short: LogSpace) -> Bool {
         guard let map else { return false }
         let voters = map.placement(of: group.raw)?.voters ?? map.staying.map(\.id)
-        let spaces = voters.compactMap { $0 == id.raw ? room.onDisk : peers.space(of: NodeID($0)) }
-        return spaces.contains { $0 >= short } && spaces.count { $0 < short } <= voters.count / 2
+        var (isAnyShort, withRoom) = (false, 0)
+        for voter in voters {
+            guard let space = voter == id.raw ? room.onDisk : peers.space(of: NodeID(voter)) else {
+                continue
+            }
+            if space >= short { isAnyShort = true } else { withRoom += 1 }
+        }
+        return isAnyShort && withRoom <= voters.count / 2
     }
 }
 

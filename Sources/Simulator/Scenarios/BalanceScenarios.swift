@@ -19,6 +19,10 @@ extension Scenario {
             "balance-cool-down", "a group that has just moved does not move for its bytes",
             options: { weighing(nodes: 2, groups: 3, factor: 1) }, play: balanceCoolDown),
         Scenario(
+            "balance-memory",
+            "a node holds no more than its maxmemory allows, and gets its share when that is raised",
+            options: { weighing(nodes: 4, groups: 8) }, play: balanceByMemory),
+        Scenario(
             "balance-throttle", "a node that is drained sends two replicas at a time",
             options: { weighing(nodes: 4, groups: 16, factor: 1) }, play: balanceThrottle),
         Scenario(
@@ -129,6 +133,26 @@ extension Scenario {
         try stage.awaitBalance()
         try stage.expect(stage.leader(of: 3) == 1, "group 3 rests for ever: \(stage.placements)")
         stage.met("moves put off")
+    }
+
+    private static func balanceByMemory(_ stage: Stage) throws(ScenarioError) {
+        // Only its hello tells the planner the limit of another node.
+        let small = stage.leader(of: 0) == 4 ? 3 : 4
+        func held() -> Int { (1...8).count { stage.reading(small, $0) != nil } }
+        func limit(to bytes: Int) throws(ScenarioError) {
+            try stage.call(2, to: small, ClientCommand("CONFIG", "SET", "maxmemory", "\(bytes)"))
+            try stage.awaitBalance()
+            stage.pass(.seconds(1))
+        }
+        try stage.connect(1, to: 1)
+        try stage.fill(stage.keys(inParts: 8), bytes: 30_000)
+        try stage.awaitBalance()
+        try limit(to: 1_300_000)
+        try stage.expect(held() == 3, "it holds \(held()) groups, and three fit")
+        stage.met("replicas moved for memory", times: 3)
+        try stage.fill(stage.keys(inParts: 8), bytes: 30_000)
+        try limit(to: 0)
+        try stage.expect(held() == 6, "it holds \(held()) groups, and its share is six")
     }
 
     private static func balanceThrottle(_ stage: Stage) throws(ScenarioError) {
