@@ -455,6 +455,7 @@ extension Configuration {
                 ("read-lease", options.readLease ? "yes" : "no"),
                 ("appendfsync", options.disk.mode.rawValue),
             ])
+        configuration.zone = options.zone(of: node)
         // These may be smaller than an operator could choose, so that their limits are reached.
         configuration.nodeReplaceAfterSeconds = options.replaceAfterSeconds
         configuration.raftLogCache = options.logCacheBytes

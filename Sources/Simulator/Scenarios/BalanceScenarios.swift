@@ -23,7 +23,8 @@ extension Scenario {
             "a node holds no more than its maxmemory allows, and gets its share when that is raised",
             options: { weighing(nodes: 4, groups: 8) }, play: balanceByMemory),
         Scenario(
-            "balance-throttle", "a node that is drained sends two replicas at a time",
+            "balance-throttle",
+            "a node that is drained sends two replicas at a time, and gets two at a time back",
             options: { weighing(nodes: 4, groups: 16, factor: 1) }, play: balanceThrottle),
         Scenario(
             "catch-up-by-snapshot",
@@ -166,6 +167,13 @@ extension Scenario {
                 moving == 0 || listed != .array([]) || !stage.placements.joined().contains(" to "),
                 "SKEIN.BALANCE hides moves under way")
             stage.met("moments with two moves", times: moving / 2)
+        }
+        try stage.awaitBalance()
+        try stage.drain(4, "OFF")
+        for _ in 0..<100 {
+            stage.pass(.milliseconds(20))
+            let moving = stage.placements.count { $0.contains(" to ") }
+            try stage.expect(moving <= 2, "\(moving) replicas come to one node at once")
         }
         try stage.awaitBalance()
     }

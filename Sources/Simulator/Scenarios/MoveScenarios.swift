@@ -20,53 +20,34 @@ extension Scenario {
             options: { weighing(nodes: 4, groups: 1) }, play: undoMove),
     ]
 
-    private static func holders(_ stage: Stage) -> [Int] {
-        stage.nodes.filter { stage.reading($0) != nil }
-    }
-
-    private static func drain(_ stage: Stage, _ node: Int, _ mode: String = "ON")
-        throws(ScenarioError)
-    {
-        let reply = try stage.call(1, to: 2, ClientCommand("SKEIN.DRAIN", "\(node)", mode))
-        try stage.expect(!reply.isError, "SKEIN.DRAIN: \(reply.summary)")
-    }
-
     /// Drains a node, and kills the one that is chosen instead before it gets anything.
     private static func loseReceiver(_ stage: Stage, of node: Int, _ receiver: Int)
         throws(ScenarioError)
     {
-        try drain(stage, node)
+        try stage.drain(node)
         try stage.wait("node \(receiver) to be chosen") { stage.reading(receiver) != nil }
         stage.kill(receiver)
         stage.met("receivers that died", times: stage.reading(node) == nil ? 0 : 1)
     }
 
-    private static func awaitHolders(_ stage: Stage, _ wanted: [Int], within: Interval)
-        throws(ScenarioError)
-    {
-        try stage.wait("the group to be on the nodes \(wanted)", within: within) {
-            holders(stage) == wanted && stage.placements.allSatisfy { !$0.contains(" to ") }
-        }
-    }
-
     private static func keepReplica(_ stage: Stage) throws(ScenarioError) {
         try loseReceiver(stage, of: 3, 4)
         stage.pass(.seconds(20))
-        try stage.expect(holders(stage) == [1, 2, 3], "only \(holders(stage)) have the group")
+        try stage.expect(stage.holders() == [1, 2, 3], "only \(stage.holders()) have the group")
         stage.start(4)
-        try awaitHolders(stage, [1, 2, 4], within: .seconds(10))
+        try stage.awaitHolders([1, 2, 4], within: .seconds(10))
     }
 
     private static func chooseAgain(_ stage: Stage) throws(ScenarioError) {
         try loseReceiver(stage, of: 3, 4)
-        try awaitHolders(stage, [1, 2, 5], within: .seconds(10))
+        try stage.awaitHolders([1, 2, 5], within: .seconds(10))
     }
 
     private static func passDeadNode(_ stage: Stage) throws(ScenarioError) {
         stage.kill(4)
         stage.pass(.seconds(1))
-        try drain(stage, 3)
-        try awaitHolders(stage, [1, 2, 5], within: .seconds(2))
+        try stage.drain(3)
+        try stage.awaitHolders([1, 2, 5], within: .seconds(2))
         stage.met("dead nodes that were passed over")
     }
 
@@ -75,8 +56,8 @@ extension Scenario {
         stage.pass(.seconds(40))
         for _ in 0..<2 {
             try loseReceiver(stage, of: 3, 4)
-            try drain(stage, 3, "OFF")
-            try awaitHolders(stage, [1, 2, 3], within: .seconds(10))
+            try stage.drain(3, "OFF")
+            try stage.awaitHolders([1, 2, 3], within: .seconds(10))
             stage.start(4)
             stage.pass(.seconds(1))
         }

@@ -28,7 +28,7 @@ public struct Scenario: Sendable {
         + livenessScenarios + electionScenarios + logScenarios + relaxedScenarios
         + overtakingScenarios + turnScenarios + clockScenarios + dateScenarios + graphScenarios
         + blockingScenarios + messageScenarios + splitScenarios + balanceScenarios
-        + moveScenarios + automaticSplitScenarios + witnessScenarios
+        + moveScenarios + placementScenarios + automaticSplitScenarios + witnessScenarios
         + transactionScenarios + sleepScenarios
 
     /// Runs the scenario. A failed check, or a precondition

@@ -42,4 +42,20 @@ extension Stage {
         }
         throw .broken("the moves do not end: \(placements)")
     }
+
+    /// The running nodes that have a replica of a group.
+    func holders(of group: UInt32 = 1) -> [Int] { nodes.filter { reading($0, group) != nil } }
+
+    /// Waits until group 1 is on these nodes, and nothing moves.
+    func awaitHolders(_ wanted: [Int], within: Interval) throws(ScenarioError) {
+        try wait("the group to be on the nodes \(wanted)", within: within) {
+            holders() == wanted && placements.allSatisfy { !$0.contains(" to ") }
+        }
+    }
+
+    /// SKEIN.DRAIN, by client 1 through node 2.
+    func drain(_ node: Int, _ mode: String = "ON") throws(ScenarioError) {
+        let reply = try call(1, to: 2, ClientCommand("SKEIN.DRAIN", "\(node)", mode))
+        try expect(!reply.isError, "SKEIN.DRAIN: \(reply.summary)")
+    }
 }

@@ -30,5 +30,8 @@ extension SwarmOptions {
         segmentBytes = max(segmentBytes, 64 << 10)
         walMaxSize = max(walMaxSize, 1 << 20)
         healing = .seconds(180)
+        zones =
+            random.happens(0.5)
+            ? (0..<self.nodes + spares).map { _ in random.pick(["a", "b", "c", "d"]) } : []
     }
 }

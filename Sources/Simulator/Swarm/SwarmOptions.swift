@@ -62,6 +62,8 @@ public struct SwarmOptions: Sendable {
     public var clockRatePPM = 0
     /// `leader-priority` of each node, from node 1 on; empty: the default for all.
     public var priorities: [Int] = []
+    /// `zone` of each node, from node 1 on; further nodes have none.
+    public var zones: [String] = []
     /// Wall clocks differ by up to this many milliseconds.
     public var wallOffset = 0
 
@@ -168,7 +170,12 @@ public struct SwarmOptions: Sendable {
         if later.happens(0.5) {
             (limits.defragmentBytes, limits.defragmentSteps) = (1, later.pick([10, 1000]))
         }
+        if replicationFactor == 3, later.happens(0.4) {
+            zones = (0..<nodes + spares).map { _ in later.pick(["a", "b", "c"]) }
+        }
     }
+
+    func zone(of node: Int) -> String { node <= zones.count ? zones[node - 1] : "" }
 
     /// A minority of the founders, and perhaps a spare, hold no keys.
     private mutating func drawWitnesses(seed: UInt64) {
@@ -322,8 +329,10 @@ public struct SwarmOptions: Sendable {
         }
     }
 
-    private var witnessSummary: String {
-        witnesses.isEmpty ? "" : "witnesses=\(witnesses.map { "\($0)" }.joined(separator: ",")) "
+    private var placeSummary: String {
+        let list = witnesses.map { "\($0)" }.joined(separator: ",")
+        return (list.isEmpty ? "" : "witnesses=\(list) ")
+            + (zones.isEmpty ? "" : "zones=\(zones.joined()) ")
     }
 
     /// A one-line summary that identifies the run's options.
@@ -333,7 +342,7 @@ public struct SwarmOptions: Sendable {
             + (priorities.isEmpty
                 ? "" : "priorities=\(priorities.map { "\($0)" }.joined(separator: ",")) ")
             + (mixesVersions ? "versions=\(oldVersion)-\(oldVersion + 1) " : "")
-            + witnessSummary
+            + placeSummary
             + (maxMemory > 0 ? "maxmemory=\(maxMemory) " : "")
             + (clientMemory > 0 ? "clientmemory=\(clientMemory) " : "")
             + (limits == NodeLimits() ? "" : "limits=\(limits.summary) ")
