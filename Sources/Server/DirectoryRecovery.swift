@@ -2,7 +2,6 @@ internal import Bytes
 internal import Engine
 internal import Glibc
 internal import Snapshot
-internal import UV
 internal import WAL
 
 /// Makes a one-node cluster from a stopped node's data directory: for `skein recover`.
@@ -23,40 +22,34 @@ public final class DirectoryRecovery {
     }
 
     /// What the directory holds and what may be lost, for display.
-    public private(set) var lines: [String] = []
+    public let lines: [String]
     public let finding: Finding
 
-    private let directory: DataDirectory
-    private var recovery: Held?
-    /// Set if the log is damaged; carried out first.
-    private var repair: WALRepair?
+    /// Nil unless the finding is `ready`, and once it is done. It keeps the directories locked.
+    private var work: (() throws -> Void)?
 
-    /// A class, because a noncopyable value is hard to take out of an optional property.
+    /// A class, because closures capture no noncopyable variables.
     private final class Held {
         var recovery: ClusterRecovery
         init(_ recovery: consuming ClusterRecovery) { self.recovery = recovery }
     }
 
-    /// Small, because little is written, and the node opens a new segment at its start.
-    static let segmentBytes = 1 << 20
+    init(_ lines: [String], _ finding: Finding, work: (() throws -> Void)? = nil) {
+        (self.lines, self.finding, self.work) = (lines, finding, work)
+    }
 
     /// Reads the whole log and all snapshots; changes only the lock file.
     ///
     /// - Throws: `DataDirectoryError` or `FileError` if the directory does not exist, is in use, or
     ///   cannot be read.
-    public init(_ path: String, nodeName: String?) throws {
-        directory = try DataDirectory(existing: path)
-        lines.append("directory \(path)")
-        var random = SystemRandomNumberGenerator()
-        var parameters = WALParameters(saltSeed: random.next())
-        parameters.segmentBytes = Self.segmentBytes
-        parameters.tailBytesMax = 0
+    public convenience init(_ path: String, nodeName: String?) throws {
+        let directory = try DataDirectory(existing: path)
         let source = try LogFileSource(directory)
-        let snapshots = try Self.wholeSnapshots(in: directory, &lines)
-        lines += Self.times(of: directory, source.segments, snapshots)
+        var lines: [String] = []
+        let snapshots = try Self.examine(directory, source, &lines)
+        var random = SystemRandomNumberGenerator()
         do {
-            var log = try directory.readLog(source, parameters, mayRepair: true)
-            repair = log.repair
+            var log = try directory.readLog(source, Self.logParameters(), mayRepair: true)
             if let damage = log.damage { lines.append("  log: \(damage)") }
             if let repair = log.repair {
                 lines.append(
@@ -65,21 +58,26 @@ public final class DirectoryRecovery {
                 let lost = WALCheck.check(source).entriesLost(in: log)
                 lines += lost.map { "  lost with it: \($0)" }
             }
-            let recovery = try ClusterRecovery(
-                &log, snapshots: snapshots, nodeName: nodeName, random: random.next())
-            lines += recovery.account
-            finding = .ready(recovery.name)
-            self.recovery = Held(recovery)
+            let held = Held(
+                try ClusterRecovery(
+                    &log, snapshots: snapshots, nodeName: nodeName, random: random.next()))
+            self.init(lines + held.recovery.account, .ready(held.recovery.name)) {
+                [repair = log.repair] in
+                if let repair { try directory.carryOut(repair) }
+                try directory.appendToLog(held.recovery.batch())
+            }
         } catch let error as ClusterRecoveryError {
             if case .alone = error {
-                finding = .alone(error.description)
+                self.init(lines, .alone(error.description))
             } else {
-                finding = .unusable(error.description)
+                self.init(lines, .unusable(error.description))
             }
         } catch let error as WALError {
-            finding = .unusable(
-                "\(error) The rest of the log does not show what this node has: use another member's directory, or a backup"
-            )
+            self.init(
+                lines,
+                .unusable(
+                    "\(error) The rest of the log does not show what this node has: use another member's directory, or a backup"
+                ))
         }
     }
 
@@ -88,14 +86,23 @@ public final class DirectoryRecovery {
     /// - Throws: `FileError` if writing fails. The directory is then unchanged, except that a
     ///   damaged log may be cut.
     public func carryOut() throws {
-        guard let recovery = recovery.take() else { invariantFailed("nothing to recover") }
-        if let repair { try directory.carryOut(repair) }
-        try directory.appendToLog(recovery.recovery.batch())
+        guard let work = work.take() else { invariantFailed("nothing to recover") }
+        try work()
     }
 
-    private static func wholeSnapshots(
-        in directory: DataDirectory, _ lines: inout [String]
+    /// For reading a log without keeping its entries, and appending to it.
+    static func logParameters() -> WALParameters {
+        var parameters = WALParameters(saltSeed: .random(in: .min ... .max))
+        parameters.segmentBytes = LogAppender.segmentBytes
+        parameters.tailBytesMax = 0
+        return parameters
+    }
+
+    /// Describes a directory's files, and returns its intact snapshots.
+    static func examine(
+        _ directory: DataDirectory, _ source: LogFileSource, _ lines: inout [String]
     ) throws -> [SnapshotSummary] {
+        lines.append("directory \(directory.path)")
         var whole: [SnapshotSummary] = []
         for (id, found) in try directory.examineSnapshots() {
             switch found {
@@ -104,6 +111,7 @@ public final class DirectoryRecovery {
                 lines.append("  snapshot \(id) is given up: \(reason)")
             }
         }
+        lines += times(of: directory, source.segments, whole)
         return whole
     }
 
@@ -133,31 +141,5 @@ public final class DirectoryRecovery {
         var bytes = [CChar](repeating: 0, count: 64)
         let count = strftime(&bytes, bytes.count, "%Y-%m-%d %H:%M:%S UTC", &parts)
         return String(decoding: bytes[..<count].map { UInt8(bitPattern: $0) }, as: UTF8.self)
-    }
-}
-
-extension DataDirectory {
-    private enum Outcome {
-        case durable
-        case failed(FileError)
-    }
-
-    /// Appends one batch to a stopped node's log; durable on return.
-    func appendToLog(_ batch: consuming WALBatch) throws {
-        var options = LogThread.Options()
-        options.segmentBytes = DirectoryRecovery.segmentBytes
-        let outcome = Monitor<Outcome?>(nil)
-        let thread = try LogThread(self, options) { event in
-            switch event {
-            case .progress: outcome.update { $0 = $0 ?? .durable }
-            case .full(let error), .failed(let error): outcome.update { $0 = .failed(error) }
-            case .low, .room, .goesOn, .leftover: break
-            }
-        }
-        thread.submit(batch)
-        let end = outcome.wait { $0 } ?? .durable
-        thread.stop()
-        if case .failed(let error) = end { throw error }
-        try sync()
     }
 }

@@ -35,7 +35,8 @@ struct NodePlaces {
         } catch { throw NodeStartError(error) }
         guard !directory.contains(DirectoryRestoration.marker) else {
             throw NodeStartError(
-                "a restore was interrupted here: run 'skein restore' again", in: configuration.dir)
+                "a restore was interrupted here: run 'skein restore' again, or 'skein recover --into'",
+                in: configuration.dir)
         }
         do throws(UVError) {
             bind = try BindAddresses(configuration.bind)

@@ -1,10 +1,10 @@
 import ArgumentParser
 import Server
 
-/// `skein recover DIR`
+/// `skein recover DIR` and `skein recover DIR... --into NEW`
 struct Recover: ParsableCommand {
     static let configuration = CommandConfiguration(
-        abstract: "Makes a cluster of one from the directory of a node whose cluster is lost.",
+        abstract: "Makes a cluster of one from the directories that are left of a cluster.",
         discussion: """
             For a cluster that has lost the majority of its directories for good. Without --force it \
             only prints what the directory holds, and what may be lost by going on from it: run it on \
@@ -15,12 +15,19 @@ struct Recover: ParsableCommand {
             nodes can be added. The old members, should they come back, are refused, and refuse it; they \
             must not serve clients any more.
 
+            With more nodes than replication-factor, no directory has all groups. Then name all that are \
+            left, and a new one with --into. It gets the newest copy of each group; the others stay as \
+            they are.
+
             Exits with 0 when it is done, or could be; with 1 when the directory is of no use for it; \
             with 2 when it cannot be looked at or written.
             """)
 
-    @Argument(help: "The directory: what 'dir' says in the node's configuration.")
-    var directory: String
+    @Argument(help: "The directories: what 'dir' says in the nodes' configurations.")
+    var directories: [String]
+
+    @Option(help: "An empty or new directory for the new cluster's node.")
+    var into: String?
 
     @Flag(help: "Do it.")
     var force = false
@@ -28,9 +35,21 @@ struct Recover: ParsableCommand {
     @Option(help: "The node's name in the new cluster; as before if it is not given.")
     var nodeName: String?
 
+    func validate() throws {
+        guard directories.count == 1 || into != nil else {
+            throw ValidationError("Several directories need a new one to go into: --into DIR")
+        }
+    }
+
     func run() throws {
         let recovery: DirectoryRecovery
-        do { recovery = try DirectoryRecovery(directory, nodeName: nodeName) } catch {
+        do {
+            recovery =
+                try into.map {
+                    try DirectoryRecovery(merging: directories, into: $0, nodeName: nodeName)
+                }
+                ?? DirectoryRecovery(directories[0], nodeName: nodeName)
+        } catch {
             complain("skein: \(error)")
             throw ExitCode(2)
         }
@@ -56,6 +75,7 @@ struct Recover: ParsableCommand {
                     node-name \(name)
                     join yes
                 """)
+            if let into { print("'dir' must name \(into)") }
         }
     }
 }

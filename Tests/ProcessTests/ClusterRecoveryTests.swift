@@ -180,6 +180,54 @@ extension ProcessTests {
             #expect(try missing(keys, through: last) == [])
         }
 
+        @Test func `three directories of five become one cluster, and stay as they are`() throws {
+            let cluster = try TestCluster.running(
+                nodes: 5, directives: ["initial-groups 5", "replication-factor 3"])
+            let client = try cluster.nodes[2].client()
+            let keys = (0..<400).map { "k:\($0)" }
+            for (number, key) in keys.enumerated() {
+                #expect(try client.call("SET", key, key) == .simple("OK"))
+                if number == 100 { #expect(try !client.call("SKEIN.SPLIT", "1").isError) }
+                // From now on, one of the last three nodes has whatever is acknowledged.
+                if number == 200 { cluster.nodes[0].kill() }
+                if number == 300 { #expect(try !cluster.nodes[3].client().call("BGSAVE").isError) }
+            }
+            // Its entries are copied in several batches.
+            let large = String(repeating: "x", count: 10 << 20)
+            #expect(try client.call("SET", "large", large) == .simple("OK"))
+            for node in cluster.nodes { node.signal(SIGKILL) }
+            for node in cluster.nodes { node.kill() }
+            let (new, left) = (cluster.nodes[0], cluster.nodes[2...].map(\.dataFolder))
+            let before = try left.map(contents)
+            func merge(_ options: String = "") throws -> (code: Int32, output: String) {
+                let others = left.dropLast().map(\.path).joined(separator: " ")
+                return try recover(
+                    left[2], "\(options) --node-name n1 --into \(new.dataFolder.path) \(others)")
+            }
+
+            let alone = try recover(left[0])
+            #expect(alone.code == 1 && alone.output.contains("--into"), "\(alone.output)")
+            #expect(try merge("--force").code == 2, "the new directory is not empty")
+            try new.loseData()
+            let account = try merge()
+            #expect(
+                account.code == 0 && account.output.contains("missing: n1, n2"), "\(account.output)"
+            )
+            #expect(try contents(new.dataFolder).isEmpty)
+            record("skein recover --into says", "\n\(account.output)")
+            let done = try merge("--force")
+            #expect(done.code == 0 && done.output.contains("done: start"), "\(done.output)")
+            #expect(try left.map(contents) == before)
+            let check = try shell("\(Binary.tool) check \(new.dataFolder.path)")
+            #expect(check.code == 0, "\(check.output)")
+
+            try new.letJoin()
+            try new.start()
+            #expect(serves(new, keys), "\(new.log.suffix(2000))")
+            #expect(try new.client().call("STRLEN", "large") == .integer(10 << 20))
+            #expect(try new.client().call("DBSIZE") == .integer(keys.count + 1))
+        }
+
         @Test func `an interrupted recovery can be repeated, and the node can take another name`()
             throws
         {

@@ -1,4 +1,3 @@
-internal import Bytes
 internal import Cluster
 internal import PeerProtocol
 internal import Raft
@@ -17,6 +16,13 @@ public struct FirstNode: Sendable {
         self.host = host
         self.peerPort = peerPort
         self.clientPort = clientPort
+    }
+
+    /// A node at the address of an old member, with its name unless another one is given.
+    init(_ member: ClusterMap.Member, name: String?) {
+        self.init(
+            name: name ?? member.name, host: member.host, peerPort: member.peerPort,
+            clientPort: member.clientPort)
     }
 }
 
@@ -48,11 +54,7 @@ extension ClusterRecovery {
         restoring backup: BackupMap, _ snapshots: [SnapshotSummary], as node: FirstNode,
         in empty: inout RecoveredLog, random seed: UInt64
     ) throws(ClusterRecoveryError) {
-        let plan = try Plan(backup.map, snapshots, node, seed)
-        self.plan = plan
-        account = plan.account
-        name = node.name
-        wal = empty.takeWriter()
+        self.init(try Plan(backup.map, snapshots, node, seed), in: &empty)
     }
 
     /// The header of a snapshot file in the new cluster.
@@ -74,23 +76,9 @@ extension ClusterRecovery.Plan {
                 "the backup is of a cluster of version \(old.clusterVersion), and this program knows \(Hello.versions.lowerBound) to \(Hello.versions.upperBound)"
             )
         }
-        var random = SeededGenerator(seed: seed)
-        let storeID = StoreID(random.next() | 1)
-        let id = old.lastNode + 1
-        guard id < ClusterMap.reservedNodes else {
-            throw .unusable("the cluster has used up the numbers of its nodes")
-        }
-        do throws(DecodeError) {
-            map = try ClusterMap(
-                clusterID: (random.next(), random.next()), hashSeed: old.hashSeed,
-                clusterVersion: old.clusterVersion,
-                members: [
-                    ClusterMap.Member(
-                        id: id, name: node.name, host: node.host, peerPort: node.peerPort,
-                        clientPort: node.clientPort, storeID: storeID.raw)
-                ], groups: old.groupsAlone(on: id), epoch: 1,
-                replicationFactor: old.replicationFactor)
-        } catch { throw .unusable("\(node.name) cannot be the name of a node: \(error)") }
+        let founding = try ClusterRecovery.Founding(
+            after: old, by: node, boots: 0, epoch: 1, seed: seed)
+        (map, records) = (founding.map, founding.records)
         let groupIDs = [GroupID.system] + old.groups.map { GroupID($0.id) }
         groups = groupIDs.map { id in
             RecoveryGroup(id, nil, newest: snapshots.map(\.id).filter { $0.group == id }.max())
@@ -100,14 +88,6 @@ extension ClusterRecovery.Plan {
         }
         // Every group starts with an entry that makes the new node its only member.
         changed = groupIDs
-        var encoded = ByteBuffer()
-        map.encode(into: &encoded)
-        records = [
-            .identity(name: node.name, storeID: storeID),
-            .stopped(1 << ClusterRecovery.bootBits, processes: []),
-            .bootstrap([Admitted(node: id, storeID: storeID)]),
-            .bound(encoded.copyBytes()),
-        ]
         account = []
     }
 }

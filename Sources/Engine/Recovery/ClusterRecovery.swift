@@ -44,9 +44,9 @@ public enum ClusterRecoveryError: Error, Equatable, CustomStringConvertible, Sen
 /// - Groups whose members had changed: an entry that makes the new node the only member.
 public struct ClusterRecovery: ~Copyable {
     /// A report for the operator, line by line: what is kept and what may be lost.
-    public let account: [String]
+    public var account: [String] { plan.account }
     /// The new cluster's only member.
-    public let name: String
+    public var name: String { plan.map.members[0].name }
 
     let plan: Plan
     var wal: WALWriter
@@ -64,13 +64,12 @@ public struct ClusterRecovery: ~Copyable {
         _ recovered: inout RecoveredLog, snapshots: [SnapshotSummary], nodeName: String?,
         random seed: UInt64
     ) throws(ClusterRecoveryError) {
-        let plan = try Plan(
-            recovered.nodeRecords, recovered.groups, recovered.tornTail, snapshots, nodeName, seed,
-            wasCut: recovered.wasCut)
+        self.init(try Plan(recovered, snapshots, nodeName, seed), in: &recovered)
+    }
+
+    init(_ plan: Plan, in log: inout RecoveredLog) {
         self.plan = plan
-        account = plan.account
-        name = plan.map.members[0].name
-        wal = recovered.takeWriter()
+        wal = log.takeWriter()
     }
 
     /// The batch with all changes. The caller writes it to the position that it names, and syncs
@@ -129,48 +128,20 @@ extension ClusterRecovery {
         let map: ClusterMap
         let records: [NodeRecord]
         let account: [String]
+    }
 
+    /// The new cluster's map, and the records that make a directory that of its only member.
+    struct Founding {
+        let map: ClusterMap
+        let records: [NodeRecord]
+
+        /// - Parameter boots: the highest start number of the old directories.
         init(
-            _ nodeRecords: [[UInt8]], _ recovered: [RecoveredGroup],
-            _ tail: RecoveredLog.TornTail?, _ snapshots: [SnapshotSummary], _ nodeName: String?,
-            _ seed: UInt64, wasCut: Bool
+            after old: ClusterMap, by node: FirstNode, boots: UInt64, epoch: UInt64 = 0,
+            seed: UInt64
         ) throws(ClusterRecoveryError) {
-            let history: NodeHistory
-            let old: ClusterMap
-            do {
-                history = try NodeHistory(nodeRecords)
-                guard let bytes = history.map else { throw ClusterRecoveryError.unbound }
-                old = try ClusterMap(decoding: bytes.span)
-            } catch let error as ClusterRecoveryError {
-                throw error
-            } catch {
-                throw .unusable("the node's own records cannot be read: \(error)")
-            }
-            guard let oldName = history.name,
-                let member = history.storeID.flatMap({ old.member(storeID: $0.raw) })
-            else {
-                throw .unusable("the directory's node is no member of its cluster")
-            }
-            guard !member.isWitness else {
-                throw .unusable(
-                    "\(oldName) is a witness and has no keys: use another node's directory, or restore a backup"
-                )
-            }
-            guard old.staying.count > 1 || wasCut || !history.distrusted.isEmpty else {
-                throw .alone(oldName)
-            }
-
-            let elsewhere = old.groups.filter { $0.placement?.voters.contains(member.id) == false }
-            guard elsewhere.isEmpty else {
-                let missing = elsewhere.map { "\(GroupID($0.id))" }.joined(separator: ", ")
-                throw .unusable(
-                    "this node does not hold \(missing): a cluster can be made from one directory only if that has all groups. Restore a backup instead"
-                )
-            }
-
             var random = SeededGenerator(seed: seed)
             let storeID = StoreID(random.next() | 1)
-            let name = nodeName ?? oldName
             // The data remembers the old nodes' commands by their ids: no new node may have one of them.
             let id = old.lastNode + 1
             guard id < ClusterMap.reservedNodes else {
@@ -182,52 +153,72 @@ extension ClusterRecovery {
                     clusterVersion: old.clusterVersion,
                     members: [
                         ClusterMap.Member(
-                            id: id, name: name, host: member.host, peerPort: member.peerPort,
-                            clientPort: member.clientPort, storeID: storeID.raw)
-                    ], groups: old.groupsAlone(on: id), replicationFactor: old.replicationFactor)
-            } catch {
-                throw .unusable("\(name) cannot be the name of a node: \(error)")
-            }
-            let lineage =
-                history.lineage + [old.clusterID].map { Lineage(high: $0.high, low: $0.low) }
-            let groupIDs = [GroupID.system] + old.groups.map { GroupID($0.id) }
-            var groups: [RecoveryGroup] = []
-            for id in groupIDs {
-                let usable = snapshots.filter { summary in
-                    summary.id.group == id
-                        && lineage.contains {
-                            $0.high == summary.header.clusterHigh
-                                && $0.low == summary.header.clusterLow
-                        }
-                }
-                let group = RecoveryGroup(
-                    id, recovered.first { $0.group == id },
-                    newest: usable.map(\.id).max())
-                let isMadeAgain = old.isSplitOffAgain(id, after: group.firstIndex - 1) { parent in
-                    groups.first { $0.id == parent }.map { ($0.snapshotIndex, $0.logEnd) }
-                }
-                if let problem = group.problem, !isMadeAgain { throw .unusable(problem) }
-                groups.append(group)
-            }
-            let boots =
-                ((history.boots >> ClusterRecovery.bootBits) + 1) << ClusterRecovery.bootBits
+                            id: id, name: node.name, host: node.host, peerPort: node.peerPort,
+                            clientPort: node.clientPort, storeID: storeID.raw)
+                    ], groups: old.groupsAlone(on: id), epoch: epoch,
+                    replicationFactor: old.replicationFactor)
+            } catch { throw .unusable("\(node.name) cannot be the name of a node: \(error)") }
             var encoded = ByteBuffer()
             map.encode(into: &encoded)
             records = [
-                .identity(name: name, storeID: storeID),
-                .stopped(boots, processes: []),
+                .identity(name: node.name, storeID: storeID),
+                .stopped(((boots >> bootBits) + 1) << bootBits, processes: []),
                 .bootstrap([Admitted(node: id, storeID: storeID)]),
                 .bound(encoded.copyBytes()),
-                .lineage(lineage), .distrusted([]), .seen([]),
             ]
-            self.groups = groups
-            changed = groupIDs.filter { id in
-                recovered.first { $0.group == id }?.memberEntries.isEmpty == false
-                    || history.members.contains { $0.group == id }
-                    || snapshots.contains { $0.id.group == id && !$0.header.members.isEmpty }
-            }
-            account = ClusterRecovery.account(
-                of: oldName, becoming: name, history, old, groups, tail: tail, wasCut: wasCut)
         }
+    }
+}
+
+extension ClusterRecovery.Plan {
+    /// For a directory that holds all groups.
+    fileprivate init(
+        _ log: borrowing RecoveredLog, _ snapshots: [SnapshotSummary], _ nodeName: String?,
+        _ seed: UInt64
+    ) throws(ClusterRecoveryError) {
+        let owner = try DirectoryOwner(log.nodeRecords)
+        let (history, old, member, recovered) = (owner.history, owner.map, owner.member, log.groups)
+        guard !member.isWitness else {
+            throw .unusable(
+                "\(member.name) is a witness and has no keys: use another node's directory, or restore a backup"
+            )
+        }
+        guard old.staying.count > 1 || log.wasCut || !history.distrusted.isEmpty else {
+            throw .alone(member.name)
+        }
+        let elsewhere = old.groups.filter { $0.placement?.voters.contains(member.id) == false }
+        guard elsewhere.isEmpty else {
+            let missing = elsewhere.map { "\(GroupID($0.id))" }.joined(separator: ", ")
+            throw .unusable(
+                "this node does not hold \(missing): name all directories that are left, and a new one with --into"
+            )
+        }
+        let node = FirstNode(member, name: nodeName)
+        let founding = try ClusterRecovery.Founding(
+            after: old, by: node, boots: history.boots, seed: seed)
+        let groupIDs = [GroupID.system] + old.groups.map { GroupID($0.id) }
+        let usable = snapshots.filter(owner.isOwn).map(\.id)
+        var groups: [RecoveryGroup] = []
+        for id in groupIDs {
+            let group = RecoveryGroup(
+                id, recovered.first { $0.group == id },
+                newest: usable.filter { $0.group == id }.max())
+            let isMadeAgain = old.isSplitOffAgain(id, after: group.firstIndex - 1) { parent in
+                groups.first { $0.id == parent }.map { ($0.snapshotIndex, $0.logEnd) }
+            }
+            if let problem = group.problem, !isMadeAgain { throw .unusable(problem) }
+            groups.append(group)
+        }
+        self.groups = groups
+        map = founding.map
+        records = founding.records + [.lineage(owner.lineage), .distrusted([]), .seen([])]
+        changed = groupIDs.filter { id in
+            recovered.first { $0.group == id }?.memberEntries.isEmpty == false
+                || history.members.contains { $0.group == id }
+                || snapshots.contains { $0.id.group == id && !$0.header.members.isEmpty }
+        }
+        account = ClusterRecovery.account(
+            of: member.name, becoming: node.name, history, old, groups, tail: log.tornTail,
+            wasCut: log.wasCut)
     }
 }

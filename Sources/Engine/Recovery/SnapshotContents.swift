@@ -22,6 +22,8 @@ public struct SnapshotContents: ~Copyable {
 
     /// Keys read so far, in all databases.
     public var keys: Int { loader.keysLoaded }
+    /// The last of the group's slots, once all is read; nil for the system group.
+    public var lastSlot: UInt16? { state.slots?.last.raw }
     /// The log time of the state, in milliseconds since 1970; 0 if no entry had a time yet.
     public var logTime: Int64 { state.context.keyspace.logTime }
 

@@ -1,6 +1,6 @@
-internal import Bytes
-internal import Cluster
-internal import Raft
+public import Bytes
+public import Cluster
+public import Raft
 
 /// Payload of an entry of kind `time`: `u8 version | log time`. The leader proposes one when a read
 /// finds a key that has expired by the clock but not yet by log time.
@@ -83,10 +83,12 @@ struct FragmentPayload: ~Escapable {
 }
 
 /// Payload of an entry of kind `split`: `u8 version | log time | varint new group | u16 its first slot`.
-struct SplitPayload {
+public struct SplitPayload {
     var time: LogTime
-    var group: GroupID
-    var slot: HashSlot
+    /// The new group.
+    public let group: GroupID
+    /// Its first slot.
+    public let slot: HashSlot
 
     func encode(into bytes: inout ByteBuffer) {
         bytes.append(CommandPayload.version)
@@ -99,7 +101,8 @@ struct SplitPayload {
         (self.time, self.group, self.slot) = (time, group, slot)
     }
 
-    init(decoding payload: Span<UInt8>) throws(DecodeError) {
+    /// Reads the payload of an entry of kind `split` or `closing`.
+    public init(decoding payload: Span<UInt8>) throws(DecodeError) {
         var reader = ByteReader(payload)
         try reader.expectVersion()
         time = try LogTime(from: &reader)

@@ -25,6 +25,7 @@ struct BackupFile {
     let summary: SnapshotSummary
     let keys: Int
     let logTime: Int64
+    let lastSlot: UInt16?
     /// The cluster's map; only the system group's file has it.
     let map: BackupMap?
 
@@ -42,6 +43,7 @@ struct BackupFile {
         }
         keys = contents.contents.keys
         logTime = contents.contents.logTime
+        lastSlot = contents.contents.lastSlot
     }
 
     /// A class, because closures capture no noncopyable variables.

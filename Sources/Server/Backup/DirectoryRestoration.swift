@@ -45,15 +45,22 @@ public struct DirectoryRestoration {
         (host, port) = (me.host, configuration.port)
         others = members.dropFirst().map { ($0.name, $0.host, $0.port) }
 
-        let directory = try DataDirectory(path: configuration.dir)
-        try Self.clear(directory)
-        try directory.write([], to: Self.marker)
         let node = FirstNode(
             name: me.name, host: me.host, peerPort: UInt16(me.port),
             clientPort: UInt16(configuration.port))
-        try Self.found(map, check.snapshots, from: backup, node, in: directory)
-        try Self.giveToOwner(directory)
-        try directory.remove(Self.marker)
+        try Self.fill(configuration.dir) {
+            try Self.found(map, check.snapshots, from: backup, node, in: $0)
+        }
+    }
+
+    /// Lets `write` fill an empty directory, which is marked as unfinished until then.
+    static func fill(_ path: String, _ write: (DataDirectory) throws -> Void) throws {
+        let directory = try DataDirectory(path: path)
+        try clear(directory)
+        try directory.write([], to: marker)
+        try write(directory)
+        try giveToOwner(directory)
+        try directory.remove(marker)
         try directory.sync()
     }
 
@@ -65,7 +72,7 @@ public struct DirectoryRestoration {
         guard directory.contains(marker) else {
             guard names.isEmpty else {
                 throw BackupProblem.failed(
-                    "\(directory.path) is not empty: it holds \(names.sorted()[0]). Move its contents away, or restore to another 'dir'"
+                    "\(directory.path) is not empty: it holds \(names.sorted()[0]). Move its contents away, or choose another directory"
                 )
             }
             return
@@ -79,10 +86,8 @@ public struct DirectoryRestoration {
         in directory: DataDirectory
     ) throws {
         var random = SystemRandomNumberGenerator()
-        var parameters = WALParameters(saltSeed: random.next())
-        parameters.segmentBytes = DirectoryRecovery.segmentBytes
         var log = try directory.readLog(
-            try LogFileSource(directory), parameters, mayRepair: false)
+            try LogFileSource(directory), DirectoryRecovery.logParameters(), mayRepair: false)
         var recovery = try ClusterRecovery(
             restoring: map, snapshots, as: node, in: &log, random: random.next())
         for snapshot in snapshots {
@@ -94,7 +99,7 @@ public struct DirectoryRestoration {
     }
 
     /// Copies a snapshot under a new header, and verifies again what it reads.
-    private static func copy(
+    static func copy(
         _ snapshot: SnapshotSummary, from path: String, as header: SnapshotHeader,
         to directory: DataDirectory
     ) throws {
