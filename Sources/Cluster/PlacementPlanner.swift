@@ -275,18 +275,18 @@ public struct PlacementPlanner {
     /// The best node for one more replica of `size` bytes. One that it would leave short of memory is chosen only if that is
     /// true of all, and then the one that it fills least.
     private func newcomer(beside others: [UInt16], _ size: Int) -> ClusterMap.Member? {
-        func overfill(_ node: ClusterMap.Member) -> Int {
-            max(0, fill(of: node.id, adding: size) - Self.fillMax)
-        }
-        func order(_ node: ClusterMap.Member) -> (Int, Int, Int, Int, Int, UInt16) {
+        let ranked = free(beside: others).map { node in
             let (zone, witness, weight, id) = rank(node.id, beside: others)
-            return (overfill(node), zone, witness, hasRoom(node.id, for: size) ? 0 : 1, weight, id)
+            let overfill = max(0, fill(of: id, adding: size) - Self.fillMax)
+            return (
+                node: node, fit: (overfill, zone, witness),
+                load: (hasRoom(id, for: size) ? 0 : 1, weight, id)
+            )
         }
-        let free = free(beside: others).sorted { order($0) < order($1) }
-        guard let next = free.first(where: { canReceive($0.id) }) else { return nil }
-        // Neither a witness nor a fuller node stands in for a node that is only busy.
-        let standsIn = next.isWitness && !free[0].isWitness || overfill(next) > overfill(free[0])
-        return standsIn ? nil : next
+        guard let best = ranked.map(\.fit).min(by: <) else { return nil }
+        // A node that fits worse does not stand in for one that is only busy: the replica would have to move again.
+        return ranked.filter { $0.fit == best && canReceive($0.node.id) }.min { $0.load < $1.load }?
+            .node
     }
 
     // MARK: Witnesses
@@ -429,6 +429,7 @@ public struct PlacementPlanner {
     ) -> Decision? {
         let (group, own) = (groups[at], burden(of: source))
         guard let placement = group.placement, !placement.isMoving, !splitting.contains(group.id),
+            placement.target.count >= replicationFactor,
             placement.target.allSatisfy(candidateIDs.contains)
         else { return nil }
         let size = size(of: group)

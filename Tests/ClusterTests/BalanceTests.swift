@@ -176,6 +176,21 @@ import Testing
         #expect(PlacementPlanner.next(map, conditions)?.target == [1, 2, 4])
     }
 
+    /// Regression test: while a cluster grew from one node to three, a replica was dropped and then copied back.
+    @Test func `a group that waits for another replica does not move for balance`() throws {
+        var groups = groups(8, on: 3)
+        for at in groups.indices {
+            groups[at].placement = Placement(founders: at < 2 ? [1] : [1, 2])
+        }
+        var map = try map(nodes: 3, groups)
+        // These keep node 1 busy, which leads all groups.
+        for group: UInt32 in [1, 2] {
+            map = try #require(map.applying(.place(group: group, target: [1, 2])))
+        }
+        #expect(
+            PlacementPlanner.next(map, conditions(nodes: 3, groups) { _ in GroupLoad() }) == nil)
+    }
+
     @Test func `two hot groups get different leaders, unless theirs is preferred`() {
         let groups = groups(6, on: 3)
         var conditions = conditions(nodes: 3, groups) { GroupLoad(rate: $0 <= 2 ? 50_000 : 0) }

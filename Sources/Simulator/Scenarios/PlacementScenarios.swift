@@ -47,6 +47,13 @@ extension Scenario {
         try stage.connect(1, to: 2)
         try expectZones(3, "at first")
         try stage.drain(5)
+        for _ in 0..<100 {
+            stage.pass(.milliseconds(100))
+            // Each line ends with the nodes that the group is to be on, ascending.
+            try stage.expect(
+                stage.placements.allSatisfy { $0.hasSuffix("5]") || $0.hasSuffix("6]") },
+                "a group leaves a zone for a while: \(stage.placements)")
+        }
         try expectZones(3, "with one node in a zone")
         try stage.drain(6)
         try expectZones(2, "with two zones")
@@ -59,8 +66,8 @@ extension Scenario {
         stage.pass(.seconds(5))
         for node in 2...5 { stage.kill(node) }
         stage.pass(.seconds(3))
-        let reply = try stage.call(1, to: 1, ClientCommand("SKEIN.SPLIT", "1"))
-        try stage.expect(!reply.isError, "the map cannot be changed: \(reply.summary)")
+        try split(stage, 1, at: 4, through: 1)
+        try awaitGroup(stage, 2)
         stage.met("changes by a minority of the nodes")
         for node in 2...5 { stage.start(node) }
     }
