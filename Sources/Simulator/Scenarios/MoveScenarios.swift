@@ -34,6 +34,8 @@ extension Scenario {
         try loseReceiver(stage, of: 3, 4)
         stage.pass(.seconds(20))
         try stage.expect(stage.holders() == [1, 2, 3], "only \(stage.holders()) have the group")
+        let moves = try stage.call(1, ClientCommand("SKEIN.BALANCE")).summary
+        try stage.expect(moves.contains("receiver-down"), "SKEIN.BALANCE says \(moves)")
         stage.start(4)
         try stage.awaitHolders([1, 2, 4], within: .seconds(10))
     }
