@@ -8,8 +8,8 @@ public import WAL
 /// Makes a single-node cluster in a new directory from the directories that are left of a larger one.
 ///
 /// With more nodes than `replication-factor`, no node holds all groups. So each group is taken from the directory with its
-/// newest log: the snapshot as it is, the entries after it, and those that a witness has beyond them. `ClusterRecovery` then ends these logs as it ends those of
-/// one directory.
+/// newest log: the snapshot as it is, the entries after it, and those that a witness has beyond them. `ClusterRecovery` then
+/// ends these logs as it ends those of one directory.
 ///
 /// Groups from different nodes must agree about their splits. After the chosen entries, each group must have the slots that
 /// the newest map gives it. Otherwise a key would have two homes or none, and the merge is refused.
