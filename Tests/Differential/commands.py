@@ -213,6 +213,11 @@ REQUIRED = {
         1 COMMAND GETKEYS <command> <member>{0,3}
         1 COMMAND LIST
         1 COMMAND <option>
+        1 COMMAND HELP
+        1 CONFIG HELP
+        1 CLIENT HELP
+        1 MEMORY HELP
+        1 OBJECT HELP
         1 INFO (server|clients|memory|stats|replication|keyspace|nosuchsection){0,1}
         1 DEBUG SLEEP 0
         1 TIME

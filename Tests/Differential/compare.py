@@ -21,7 +21,8 @@ class Mismatch(Exception):
         return (name[:40], kind(self.expected), kind(self.got))
 
 
-CONTAINERS = {b"XGROUP", b"XINFO", b"OBJECT", b"CLIENT", b"CONFIG", b"COMMAND", b"DEBUG"}
+CONTAINERS = {b"XGROUP", b"XINFO", b"OBJECT", b"CLIENT", b"CONFIG", b"COMMAND", b"DEBUG",
+              b"MEMORY", b"PUBSUB", b"SCRIPT", b"FUNCTION"}
 
 
 def kind(reply):
@@ -38,6 +39,10 @@ def is_error(reply):
     return isinstance(reply, bytes) and reply[:1] == b"-"
 
 
+def is_help(argv):
+    return len(argv) == 2 and argv[0].upper() in CONTAINERS and argv[1].upper() == b"HELP"
+
+
 def mismatch(argv, expected, got):
     """None if the replies agree, otherwise the Mismatch."""
     if expected == got:
@@ -45,7 +50,7 @@ def mismatch(argv, expected, got):
     # XAUTOCLAIM: Redis allocates what COUNT says, as far as the machine has it.
     if is_error(expected) and b"failed allocating transient memory" in expected:
         return None
-    rule = RULES.get(argv[0].upper())
+    rule = help_shape if is_help(argv) else RULES.get(argv[0].upper())
     if rule is not None and not is_error(expected) and not is_error(got) and rule(argv, expected, got):
         return None
     return Mismatch(argv, expected, got)
@@ -111,9 +116,17 @@ def same_names(argv, expected, got):
             and set(expected[1][::2]) == set(got[1][::2]))
 
 
+def help_shape(argv, expected, got):
+    """Each server has its own help text: an array of status lines, the first of which names the command."""
+    if not (isinstance(got, tuple) and same_shape(argv, expected, got) and len(got[1]) > 1):
+        return False
+    return (all(isinstance(line, bytes) and line[:1] == b"+" for line in got[1])
+            and got[1][0].startswith(b"+" + argv[0].upper() + b" "))
+
+
 def command_info(argv, expected, got):
     """Compares name, arity, flags, key positions and categories.
-    Tips, key specs and subcommands may be missing."""
+    Tips, key specs (whose notes are Skein's own) and subcommands are ignored."""
     if not (isinstance(expected, tuple) and isinstance(got, tuple) and len(expected[1]) == len(got[1])):
         return False
     for one, other in zip(expected[1], got[1]):

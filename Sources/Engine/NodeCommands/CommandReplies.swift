@@ -35,7 +35,7 @@ struct CommandReplies {
         case .help:
             NodeReplies.help(
                 [
-                    "(no subcommand)", "COUNT", "GETKEYS <full-command>",
+                    "COMMAND [<subcommand>]:", "COUNT", "GETKEYS <full-command>",
                     "GETKEYSANDFLAGS <full-command>", "INFO [<command-name> ...]",
                     "LIST [FILTERBY (MODULE <name>|ACLCAT <category>|PATTERN <pattern>)]",
                 ], to: &reply)
