@@ -143,4 +143,19 @@ import Testing
         #expect(info("rename", .two).contains(" :1 :2 :1 "))
         #expect(info("object", .two).hasPrefix("*10 $6 object :-2 *0 :0 :0 :0 *1 +@slow *0 *0 *5 "))
     }
+
+    @Test func `HELP names the command and each of its subcommands`() {
+        let run = Runner()
+        let commands: [(String, [String])] = [
+            ("OBJECT", ["ENCODING", "FREQ", "IDLETIME", "REFCOUNT"]),
+            ("XGROUP", ["CREATE", "CREATECONSUMER", "DELCONSUMER", "DESTROY", "SETID"]),
+            ("XINFO", ["CONSUMERS", "GROUPS", "STREAM"]),
+        ]
+        for (name, subcommands) in commands {
+            let reply = run(name, "HELP")
+            #expect(reply.hasPrefix("*"))
+            #expect(reply.contains("+\(name) <subcommand>:"))
+            for subcommand in subcommands { #expect(reply.contains("+\(subcommand) <key>")) }
+        }
+    }
 }

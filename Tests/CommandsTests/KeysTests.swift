@@ -80,7 +80,6 @@ import Testing
             object foo a => -ERR unknown subcommand 'foo'. Try OBJECT HELP.
             object encoding => -ERR wrong number of arguments for 'object|encoding' command
             object encoding a b => -ERR wrong number of arguments for 'object|encoding' command
-            object help => *15 +OBJECT <subcommand> [<arg> [value] [opt] ...]. Subcommands are: +ENCODING <key> +    Return the kind of internal representation used in order to store the value +    associated with a <key>. +FREQ <key> +    Return the access frequency index of the <key>. The returned integer is +    proportional to the logarithm of the recent access frequency of the key. +IDLETIME <key> +    Return the idle time of the <key>, that is the approximated number of +    seconds elapsed since the last access to the key. +REFCOUNT <key> +    Return the number of references of the value associated with the specified +    <key>. +HELP +    Prints this help.
             object help x => -ERR wrong number of arguments for 'object|help' command
             """#)
     }

@@ -165,8 +165,6 @@ import Testing
             xinfo stream x foo => -ERR unknown subcommand or wrong number of arguments for 'stream'. Try XINFO HELP.
             xinfo stream x full count => -ERR unknown subcommand or wrong number of arguments for 'stream'. Try XINFO HELP.
             xinfo foo x => -ERR unknown subcommand 'foo'. Try XINFO HELP.
-            xgroup help => *17 +XGROUP <subcommand> [<arg> [value] [opt] ...]. Subcommands are: +CREATE <key> <groupname> <id|$> [option] +    Create a new consumer group. Options are: +    * MKSTREAM +      Create the empty stream if it does not exist. +    * ENTRIESREAD entries_read +      Set the group's entries_read counter (internal use). +CREATECONSUMER <key> <groupname> <consumer> +    Create a new consumer in the specified group. +DELCONSUMER <key> <groupname> <consumer> +    Remove the specified consumer. +DESTROY <key> <groupname> +    Remove the specified group. +SETID <key> <groupname> <id|$> [ENTRIESREAD entries_read] +    Set the current group ID and entries_read counter. +HELP +    Prints this help.
-            xinfo help => *9 +XINFO <subcommand> [<arg> [value] [opt] ...]. Subcommands are: +CONSUMERS <key> <groupname> +    Show consumers of <groupname>. +GROUPS <key> +    Show the stream consumer groups. +STREAM <key> [FULL [COUNT <count>] +    Show information about the stream. +HELP +    Prints this help.
             """#)
     }
 

@@ -134,21 +134,17 @@ enum Keys {
     }
 
     private static let objectHelpLines: [StaticString] = [
-        "OBJECT <subcommand> [<arg> [value] [opt] ...]. Subcommands are:",
+        "OBJECT <subcommand>:",
         "ENCODING <key>",
-        "    Return the kind of internal representation used in order to store the value",
-        "    associated with a <key>.",
+        "    Name the encoding of the value, such as int, listpack or hashtable.",
         "FREQ <key>",
-        "    Return the access frequency index of the <key>. The returned integer is",
-        "    proportional to the logarithm of the recent access frequency of the key.",
+        "    Fails for any existing key: Skein never evicts, so it does not count accesses.",
         "IDLETIME <key>",
-        "    Return the idle time of the <key>, that is the approximated number of",
-        "    seconds elapsed since the last access to the key.",
+        "    Seconds since the key was last written, or last read on the replying node.",
         "REFCOUNT <key>",
-        "    Return the number of references of the value associated with the specified",
-        "    <key>.",
+        "    For compatibility only: 2147483647 for the integers 0 to 9999, otherwise 1.",
         "HELP",
-        "    Prints this help.",
+        "    Show this text.",
     ]
 }
 

@@ -137,23 +137,21 @@ extension Streams {
     static func groupHelp(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome
     {
         context.reply.help([
-            "XGROUP <subcommand> [<arg> [value] [opt] ...]. Subcommands are:",
-            "CREATE <key> <groupname> <id|$> [option]",
-            "    Create a new consumer group. Options are:",
-            "    * MKSTREAM",
-            "      Create the empty stream if it does not exist.",
-            "    * ENTRIESREAD entries_read",
-            "      Set the group's entries_read counter (internal use).",
-            "CREATECONSUMER <key> <groupname> <consumer>",
-            "    Create a new consumer in the specified group.",
-            "DELCONSUMER <key> <groupname> <consumer>",
-            "    Remove the specified consumer.",
-            "DESTROY <key> <groupname>",
-            "    Remove the specified group.",
-            "SETID <key> <groupname> <id|$> [ENTRIESREAD entries_read]",
-            "    Set the current group ID and entries_read counter.",
+            "XGROUP <subcommand>:",
+            "CREATE <key> <group> (<id>|$) [MKSTREAM] [ENTRIESREAD <count>]",
+            "    Add a consumer group that reads the entries after <id>; $ means only future",
+            "    entries. With MKSTREAM, a missing key becomes an empty stream. ENTRIESREAD",
+            "    says how many entries count as already read when the lag is computed.",
+            "CREATECONSUMER <key> <group> <consumer>",
+            "    Add a consumer ahead of its first read. Replies with 0 if it already exists.",
+            "DELCONSUMER <key> <group> <consumer>",
+            "    Drop a consumer and its pending entries, and reply with how many it had.",
+            "DESTROY <key> <group>",
+            "    Drop a group with its consumers and pending entries. The stream is kept.",
+            "SETID <key> <group> (<id>|$) [ENTRIESREAD <count>]",
+            "    Move a group so that it continues after <id>. The arguments are as for CREATE.",
             "HELP",
-            "    Prints this help.",
+            "    Show this text.",
         ])
         return .done
     }

@@ -65,15 +65,16 @@ extension Streams {
     @Sendable
     static func infoHelp(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
         context.reply.help([
-            "XINFO <subcommand> [<arg> [value] [opt] ...]. Subcommands are:",
-            "CONSUMERS <key> <groupname>",
-            "    Show consumers of <groupname>.",
+            "XINFO <subcommand>:",
+            "CONSUMERS <key> <group>",
+            "    List a group's consumers with their pending counts and idle times.",
             "GROUPS <key>",
-            "    Show the stream consumer groups.",
-            "STREAM <key> [FULL [COUNT <count>]",
-            "    Show information about the stream.",
+            "    List the consumer groups with their positions, pending counts and lag.",
+            "STREAM <key> [FULL [COUNT <count>]]",
+            "    Summarize the stream. FULL adds its entries, groups, consumers and pending",
+            "    entries. COUNT limits the lists of entries (10 by default, 0 for no limit).",
             "HELP",
-            "    Prints this help.",
+            "    Show this text.",
         ])
         return .done
     }

@@ -242,7 +242,7 @@ extension Engine {
     }
 
     private static let clusterHelp = [
-        "CLUSTER <subcommand> [<arg> [value] [opt] ...]. Subcommands are:",
+        "CLUSTER <subcommand>:",
         "COUNT-FAILURE-REPORTS <node-id>", "COUNTKEYSINSLOT <slot>", "FAILOVER [FORCE|TAKEOVER]",
         "FORGET <node-id>", "GETKEYSINSLOT <slot> <count>", "INFO", "KEYSLOT <key>", "LINKS",
         "MEET <ip> <port> [<bus-port>]", "MYID", "NODES", "REPLICAS <node-id>", "SHARDS", "SLOTS",

@@ -45,7 +45,7 @@ extension Engine {
             return reply(index) {
                 NodeReplies.help(
                     [
-                        "CLIENT <subcommand> [<arg> [value] [opt] ...]. Subcommands are:",
+                        "CLIENT <subcommand>:",
                         "GETNAME",
                         "ID", "INFO", "KILL <ip:port>", "KILL <option> <value> [...]",
                         "LIST [TYPE (NORMAL|MASTER|REPLICA|PUBSUB)] [ID <id> ...]",

@@ -25,17 +25,19 @@ extension Engine {
             return reply(index) {
                 NodeReplies.help(
                     [
-                        "MEMORY <subcommand> [<arg> [value] [opt] ...]. Subcommands are:",
-                        "DOCTOR", "    Return memory problems reports.",
+                        "MEMORY <subcommand>:",
+                        "DOCTOR",
+                        "    Check whether this node holds much more RAM than its data needs.",
                         "MALLOC-STATS",
-                        "    Return internal statistics report from the memory allocator.",
+                        "    Accepted for compatibility. Skein has no allocator statistics.",
                         "PURGE",
-                        "    Attempt to purge dirty pages for reclamation by the allocator.",
-                        "STATS", "    Return information about the memory usage of the server.",
+                        "    Release this node's free memory to the operating system.",
+                        "STATS",
+                        "    Break down this node's memory use.",
                         "USAGE <key> [SAMPLES <count>]",
-                        "    Return memory in bytes used by <key> and its value. Nested values are",
-                        "    sampled up to <count> times (default: 5, 0 means sample all).",
-                        "HELP", "    Prints this help.",
+                        "    The size of a key and its value in bytes. It is exact, so SAMPLES is ignored.",
+                        "HELP",
+                        "    Show this text.",
                     ], to: &$0)
             }
         }

@@ -53,20 +53,20 @@ extension Engine {
         }
     }
 
-    /// The text of redis-server 7.0.
     private static let pubsubHelp = [
-        "PUBSUB <subcommand> [<arg> [value] [opt] ...]. Subcommands are:",
+        "PUBSUB <subcommand>:",
         "CHANNELS [<pattern>]",
-        "    Return the currently active channels matching a <pattern> (default: '*').",
+        "    List the channels that have a subscriber on any node, optionally filtered by",
+        "    a glob pattern.",
         "NUMPAT",
-        "    Return number of subscriptions to patterns.",
+        "    Count the distinct PSUBSCRIBE patterns across the cluster.",
         "NUMSUB [<channel> ...]",
-        "    Return the number of subscribers for the specified channels, excluding",
-        "    pattern subscriptions(default: no channels).",
+        "    Count each channel's SUBSCRIBE clients across the cluster.",
         "SHARDCHANNELS [<pattern>]",
-        "    Return the currently active shard level channels matching a <pattern> (default: '*').",
-        "SHARDNUMSUB [<shardchannel> ...]",
-        "    Return the number of subscribers for the specified shard level channel(s)",
-        "HELP", "    Prints this help.",
+        "    Like CHANNELS, for SSUBSCRIBE.",
+        "SHARDNUMSUB [<channel> ...]",
+        "    Like NUMSUB, for SSUBSCRIBE.",
+        "HELP",
+        "    Show this text.",
     ]
 }
