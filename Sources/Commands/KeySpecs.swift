@@ -62,15 +62,15 @@ public struct KeySpec: Sendable {
     private let notesNumber: UInt8
 
     private static let notesTexts: [StaticString] = [
-        "RW and ACCESS due to the optional `GET` argument",
-        "RW and UPDATE because it changes the TTL",
-        "This command allows both access and modification of the key",
-        "RW because it may change the internal representation of the key, and propagate to replicas",
-        "We cannot tell how the keys will be used so we assume the worst, RW and UPDATE",
-        "We cannot tell how the keys will be used so we assume the worst, RO and ACCESS",
-        "For the optional BY/GET keyword. It is marked 'unknown' because the key names derive from the content of the key we sort",
-        "For the optional STORE keyword. It is marked 'unknown' because the keyword can appear anywhere in the argument array",
-        "UPDATE instead of INSERT because of the optional trimming feature",
+        "SET also reads the old value when it is given GET",
+        "The expiry options modify the key",
+        "GET only reads; SET and INCRBY also write",
+        "Flagged RW for compatibility; Skein does not modify the key",
+        "A script may read and write any key that it is given",
+        "A read-only script may read any key that it is given",
+        "BY and GET patterns name keys that are known only once the elements are read",
+        "The destination follows STORE, which has no fixed position",
+        "MAXLEN and MINID can remove existing entries",
     ]
 
     /// The notes about the flags for COMMAND INFO.

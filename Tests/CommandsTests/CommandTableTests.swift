@@ -137,7 +137,7 @@ import Testing
         )
         #expect(
             info("set", .three)
-                == "*10 $3 set :-3 ~2 +write +denyoom :1 :1 :1 ~3 +@write +@string +@slow ~0 ~1 %4 $5 notes $48 RW and ACCESS due to the optional `GET` argument $5 flags ~4 +RW +access +update +variable_flags $12 begin_search %2 $4 type $5 index $4 spec %1 $5 index :1 $9 find_keys %2 $4 type $5 range $4 spec %3 $7 lastkey :0 $7 keystep :1 $5 limit :0 ~0 "
+                == "*10 $3 set :-3 ~2 +write +denyoom :1 :1 :1 ~3 +@write +@string +@slow ~0 ~1 %4 $5 notes $49 SET also reads the old value when it is given GET $5 flags ~4 +RW +access +update +variable_flags $12 begin_search %2 $4 type $5 index $4 spec %1 $5 index :1 $9 find_keys %2 $4 type $5 range $4 spec %3 $7 lastkey :0 $7 keystep :1 $5 limit :0 ~0 "
         )
         #expect(info("mset", .two).contains(" :1 :-1 :2 "))
         #expect(info("rename", .two).contains(" :1 :2 :1 "))
