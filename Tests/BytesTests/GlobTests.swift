@@ -8,9 +8,9 @@ import Testing
     /// Results of redis-server 7.0 for `SCAN MATCH` with one such key.
     static let cases: [(pattern: String, text: String, matches: Bool)] = [
         ("*", "anything", true), ("a*", "a", true), ("a*c", "abbbc", true), ("a*c", "abbb", false),
-        ("h?llo", "hello", true), ("h?llo", "hllo", false), ("h[ae]llo", "hallo", true),
-        ("h[ae]llo", "hillo", false), ("h[^e]llo", "hallo", true), ("h[^e]llo", "hello", false),
-        ("h[a-c]llo", "hbllo", true), ("h[c-a]llo", "hbllo", true), ("h[a-c]llo", "hdllo", false),
+        ("n?de", "node", true), ("n?de", "nde", false), ("lo[gt]s", "logs", true),
+        ("lo[gt]s", "lobs", false), ("v[^0]x", "v1x", true), ("v[^0]x", "v0x", false),
+        ("db[3-7]:", "db5:", true), ("db[7-3]:", "db5:", true), ("db[3-7]:", "db8:", false),
         ("a\\*b", "a*b", true), ("a\\*b", "axb", false), ("[\\]]", "]", true), ("[a", "a", true),
         ("[a-", "-", true), ("[]a", "a", false), ("a\\", "a\\", true), ("**a**", "bab", true),
         ("*a*b*c*", "xxaxxbxxcxx", true), ("*a*b*c*", "xxcxxbxxaxx", false), ("ab", "abc", false),

@@ -43,9 +43,9 @@ import Testing
 
     @Test func `a distance counts as four elements`() {
         let run = Runner()
-        _ = run("GEOADD", "a", "13.36", "38.11", "Palermo", "15.08", "37.5", "Catania")
+        _ = run("GEOADD", "a", "4.48", "51.92", "Rotterdam", "4.36", "52.01", "Delft")
         let search = [
-            "GEOSEARCHSTORE", "b", "a", "FROMMEMBER", "Palermo", "BYRADIUS", "200", "km",
+            "GEOSEARCHSTORE", "b", "a", "FROMMEMBER", "Delft", "BYRADIUS", "50", "km",
         ].map { Array($0.utf8) }
         run.context.lookedAt = CommandContext.lookedAtMax - 7
         #expect(run.run(search).hasPrefix("-ERR The command or its"))

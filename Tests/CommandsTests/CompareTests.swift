@@ -56,16 +56,16 @@ import Testing
     @Test func `DELEX knows four conditions`() {
         replay(
             #"""
-            set a "Hello world" => +OK
-            digest a => $16 b6acb9d84a38ff74
+            set a "Woven cloth" => +OK
+            digest a => $16 891524bcb634e468
             delex a ifeq hello => :0
-            delex a ifne "Hello world" => :0
+            delex a ifne "Woven cloth" => :0
             delex a ifdeq 0000000000000000 => :0
-            delex a ifdne b6acb9d84a38ff74 => :0
-            delex a ifdeq b6acb9d84a38ff7 => -ERR must be exactly 16 hexadecimal characters
+            delex a ifdne 891524bcb634e468 => :0
+            delex a ifdeq 891524bcb634e46 => -ERR must be exactly 16 hexadecimal characters
             delex a other x => -ERR Invalid condition. Use IFEQ, IFNE, IFDEQ, or IFDNE
             delex a ifeq => -ERR wrong number of arguments for 'delex' command
-            delex a IFDEQ B6ACB9D84A38FF74 => :1
+            delex a IFDEQ 891524BCB634E468 => :1
             delex a ifne x => :0
             set a 1 => +OK
             delex a ifne 2 => :1

@@ -56,9 +56,9 @@ import Testing
             hincrby h s 1 => -ERR hash value is not an integer
             hincrby h big 1 => -ERR increment or decrement would overflow
             hincrby h big -1 => :9223372036854775806
-            hincrbyfloat h f 10.5 => $4 10.5
-            hincrbyfloat h f 0.1 => $4 10.6
-            hincrbyfloat h f 5.0e3 => $22 5010.60000000000000009
+            hincrbyfloat h f 2.25 => $4 2.25
+            hincrbyfloat h f 0.45 => $3 2.7
+            hincrbyfloat h f 7.0e3 => $22 7002.70000000000000018
             hincrbyfloat h n 1.5 => $4 -0.5
             hincrbyfloat h s 1 => -ERR hash value is not a float
             hincrbyfloat h f x => -ERR value is not a valid float
@@ -68,7 +68,7 @@ import Testing
             hset h sp " 1" => :1
             hincrby h sp 1 => -ERR hash value is not an integer
             hincrbyfloat h sp 1 => -ERR hash value is not a float
-            hgetall h => *10 $1 n $4 -0.5 $1 s $4 text $3 big $19 9223372036854775806 $1 f $22 5010.60000000000000009 $2 sp $2  1
+            hgetall h => *10 $1 n $4 -0.5 $1 s $4 text $3 big $19 9223372036854775806 $1 f $22 7002.70000000000000018 $2 sp $2  1
             """#)
     }
 

@@ -167,21 +167,21 @@ import Testing
     @Test func `read ranges`() {
         replay(
             #"""
-            set a "Hello World" => +OK
-            getrange a 0 4 => $5 Hello
-            getrange a -5 -1 => $5 World
-            getrange a 0 -1 => $11 Hello World
-            getrange a 0 -100 => $1 H
-            getrange a -100 2 => $3 Hel
+            set a "Woven cloth" => +OK
+            getrange a 0 4 => $5 Woven
+            getrange a -5 -1 => $5 cloth
+            getrange a 0 -1 => $11 Woven cloth
+            getrange a 0 -100 => $1 W
+            getrange a -100 2 => $3 Wov
             getrange a 5 2 => $0 \#("")
             getrange a -1 -5 => $0 \#("")
             getrange a 100 200 => $0 \#("")
-            getrange a 0 9223372036854775807 => $11 Hello World
-            getrange a -9223372036854775808 0 => $1 H
+            getrange a 0 9223372036854775807 => $11 Woven cloth
+            getrange a -9223372036854775808 0 => $1 W
             getrange a x 1 => -ERR value is not an integer or out of range
             getrange none 0 1 => $0 \#("")
             getrange none x 1 => -ERR value is not an integer or out of range
-            substr a 1 3 => $3 ell
+            substr a 1 3 => $3 ove
             substr a 1 => -ERR wrong number of arguments for 'substr' command
             set n -1234 => +OK
             getrange n 0 1 => $2 -1
@@ -243,13 +243,13 @@ import Testing
             incrbyfloat a nan => -ERR value is not a valid float
             incrbyfloat a inf => -ERR increment would produce NaN or Infinity
             get a => $4 1000
-            set a 3.0e3 => +OK
-            incrbyfloat a 200 => $4 3200
+            set a 4.5e2 => +OK
+            incrbyfloat a 31 => $3 481
             set a abc => +OK
             incrbyfloat a 1 => -ERR value is not a valid float
-            set a 10.50 => +OK
-            incrbyfloat a 0.1 => $4 10.6
-            incrbyfloat a -5 => $3 5.6
+            set a 7.250 => +OK
+            incrbyfloat a 0.3 => $4 7.55
+            incrbyfloat a -4 => $4 3.55
             set a 1 => +OK
             incrbyfloat a 1 => $1 2
             object encoding a => $6 embstr
