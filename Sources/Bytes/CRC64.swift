@@ -1,4 +1,6 @@
 /// The CRC-64 with which Redis ends its payloads: Jones's polynomial, reflected, beginning with 0.
+/// It is CRC-64/REDIS in the CRC RevEng catalogue, computed by slicing-by-8 (Kounavis and Berry,
+/// 2005).
 ///
 /// Here and not in a library, because zlib and the like have only other polynomials.
 public enum CRC64 {

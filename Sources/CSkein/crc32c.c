@@ -1,3 +1,5 @@
+// CRC-32C (Castagnoli), as specified in RFC 3720, section 12.1.
+
 #include "CSkein.h"
 
 #include <string.h>

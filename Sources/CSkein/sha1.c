@@ -1,3 +1,5 @@
+// SHA-1, as specified in FIPS 180-4, section 6.1, and RFC 3174.
+
 #include "CSkein.h"
 
 #include <string.h>

@@ -1,6 +1,6 @@
 internal import Bytes
 
-/// Expands strings that Redis has compressed with LZF.
+/// Expands strings that Redis has compressed with LZF, the format of Marc Lehmann's LibLZF.
 ///
 /// The format is a sequence of runs. A first byte below 32 announces that many bytes and one more.
 /// Any other is three bits of length and, with the byte behind it, 13 bits of distance: the run

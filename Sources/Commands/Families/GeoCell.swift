@@ -1,3 +1,9 @@
+// Geohash (Gustavo Niemeyer, 2008): the bits of the longitude and the latitude, interleaved into a
+// Morton code. The interleaving is "Interleave bits by Binary Magic Numbers" from Sean Anderson's
+// Bit Twiddling Hacks. Distances use the haversine formula (Sinnott, "Virtues of the Haversine",
+// 1984). Clients see scores and distances, so the 52 bits, the latitude limit, the earth's radius
+// and the order of the floating-point operations must match Redis's.
+
 /// A position in degrees.
 struct GeoPoint {
     static let longitudeMax = 180.0

@@ -1,3 +1,8 @@
+// Proximity search on a geohash grid: choose a cell size from the search radius, then scan the
+// center's cell and its eight neighbors. The source of the rules for the cell size and for the order
+// of the neighbors is Redis's GEOSEARCH. They must match, because they determine the order of an
+// unsorted reply and the members that COUNT ANY returns.
+
 /// The circle or box in which GEORADIUS and GEOSEARCH look for members.
 struct GeoShape {
     enum Form {

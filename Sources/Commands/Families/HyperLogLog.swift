@@ -1,6 +1,10 @@
 internal import Bytes
 
-/// Estimates the number of different elements, in Redis's format.
+/// Estimates the number of distinct elements with HyperLogLog (Flajolet, Fusy, Gandouet and
+/// Meunier, 2007), using a 64-bit hash as proposed by Heule, Nunkesser and Hall (2013).
+///
+/// Clients can GET and SET the value as a string, so the format, the hash function and the rules
+/// for splitting and joining runs are those of Redis's `HYLL` strings:
 ///
 ///     0      4          5       8             16
 ///     | HYLL | encoding | zeros | cardinality | registers
@@ -220,7 +224,7 @@ private struct Run {
     }
 }
 
-/// MurmurHash2 for 64 bits, with which Redis hashes the elements.
+/// MurmurHash64A (Austin Appleby, public domain), with which Redis hashes the elements.
 private func murmurHash64A(_ bytes: Span<UInt8>, seed: UInt64) -> UInt64 {
     let factor: UInt64 = 0xc6a4_a793_5bd1_e995
     var hash = seed ^ UInt64(bytes.count) &* factor

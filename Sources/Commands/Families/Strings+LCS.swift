@@ -72,7 +72,10 @@ private struct LCSOptions {
     }
 }
 
-/// The textbook algorithm: the length for each pair of prefixes follows from those of shorter ones.
+/// Dynamic programming (Wagner and Fischer, "The String-to-String Correction Problem", 1974): the
+/// length for each pair of prefixes follows from the lengths for shorter prefixes. Ties shorten the
+/// second string, which selects the same subsequence as Redis.
+///
 /// Of the table, two rows are enough for the length, and one bit per cell for the way back.
 private struct CommonSubsequence {
     /// Runs of bytes that both strings have, from the end to the beginning.

@@ -1,4 +1,6 @@
-// How far groups are behind. Redis counts that instead of looking, and gives up when XDEL has left gaps.
+// Consumer group lag: the entries added to the stream minus the entries that the group has read.
+// Both are counters, so the lag is unknown when XDEL has left gaps. The rules for that case are
+// Redis's, because XINFO and DUMP expose the `entries-read` counter and XINFO the lag.
 
 extension StreamHead {
     /// Whether XDEL may have removed entries from `id` on.
