@@ -67,16 +67,14 @@ let package = Package(
     targets: [
         .systemLibrary(name: "CLibuv", pkgConfig: "libuv", providers: [.apt(["libuv1-dev"])]),
         .systemLibrary(name: "CLZ4", pkgConfig: "liblz4", providers: [.apt(["liblz4-dev"])]),
+        .systemLibrary(
+            name: "CLibLua", pkgConfig: "lua5.1", providers: [.apt(["liblua5.1-0-dev"])]),
         .target(name: "CSkein", cSettings: cSettings),
-        // Lua as Redis 7.0 ships it; see its README. Fast in debug builds, too: tests run many scripts.
+        // Fast in debug builds, too: tests run many scripts.
         .target(
-            name: "CLua", exclude: ["README.md", "COPYRIGHT"],
-            cSettings: [
-                .define("LUA_ANSI"), .define("ENABLE_CJSON_GLOBAL"),
-                .define("REDIS_STATIC", to: ""),
-                .unsafeFlags(["-O2", "-w"]),
-            ]),
-        .target(name: "CScripting", dependencies: ["CLua", "CSkein"], cSettings: cSettings),
+            name: "CScripting", dependencies: ["CLibLua", "CSkein"],
+            cSettings: cSettings + [.unsafeFlags(["-O2"])],
+            linkerSettings: [.linkedLibrary("lua5.1")]),
         .target(name: "CCommit", cSettings: cSettings + [.define("SKEIN_COMMIT", to: commit)]),
         .target(
             name: "Bytes", dependencies: ["CSkein"],
@@ -129,10 +127,9 @@ let package = Package(
         .target(
             name: "Engine",
             dependencies: [
-                "Coordination",
-                "Replication", "PeerProtocol", "Commands", "Configuration", "Snapshot", "WAL",
-                "Raft", "Store",
-                "Cluster", "RESP", "Bytes", deque,
+                "Coordination", "Replication", "Scripting", "PeerProtocol", "Commands",
+                "Configuration", "Snapshot", "WAL", "Raft", "Store", "Cluster", "RESP", "Bytes",
+                deque,
             ],
             swiftSettings: pure),
         .target(
@@ -142,8 +139,7 @@ let package = Package(
             name: "Server",
             dependencies: [
                 "Engine", "Configuration", "UV", "Snapshot", "WAL", "Raft", "CSkein", "CCommit",
-                "Bytes",
-                logging,
+                "CScripting", "Bytes", logging,
             ],
             swiftSettings: common),
         .target(
@@ -192,7 +188,8 @@ let package = Package(
         .testTarget(
             name: "ScriptingTests",
             dependencies: [
-                "Scripting", "Commands", "RESP", "Store", "Cluster", "Bytes", "TestSupport",
+                "Scripting", "CScripting", "Commands", "RESP", "Store", "Cluster", "Bytes",
+                "TestSupport",
             ],
             swiftSettings: tests),
         .testTarget(
@@ -268,7 +265,7 @@ if Context.environment["SKEIN_WITH_GATEWAY"] == "1" {
 let parts: [String: Set] = [
     "UV": ["CLibuv", "CSkein", "Bytes", "UV", "UVTests"],
     "Scripting": [
-        "CSkein", "CLua", "CScripting", "Bytes", "RESP", "Cluster", "Store", "Commands",
+        "CSkein", "CLibLua", "CScripting", "Bytes", "RESP", "Cluster", "Store", "Commands",
         "Scripting", "ScriptingTests", "TestSupport",
     ],
     "Process": ["CSkein", "Bytes", "Raft", "WAL", "TestSupport", "ProcessTests"],

@@ -3,47 +3,24 @@
 #include "CSkein.h"
 #include "interpreter.h"
 
-#include <stdio.h>
-#include <stdlib.h>
-
-static void require_run(lua_State *state, const char *error) {
-    if (!owner(state)->context) raise_error(state, error);
-}
-
-/// Makes room for the arguments at the call. Not Lua's memory, because it is kept.
-static skein_text *argument_room(lua_State *state, int count) {
-    skein_lua *lua = owner(state);
-    if (count > lua->arguments_capacity) {
-        skein_text *grown = realloc(lua->arguments, (size_t)count * 2 * sizeof *grown);
-        if (!grown) luaL_error(state, "not enough memory");
-        lua->arguments = grown;
-        lua->arguments_capacity = count * 2;
-    }
-    return lua->arguments;
-}
-
-/// Replaces a number on the stack by its text, with more digits than Lua writes.
-static void spell_number(lua_State *state, int position) {
-    char text[32];
-    lua_Number value = lua_tonumber(state, position);
-    int count = snprintf(text, sizeof text, "%.17g", value);
-    lua_pushlstring(state, text, (size_t)count);
-    lua_replace(state, position);
-}
-
-/// Takes the arguments from the stack, where they also stay. Returns null with an error on the stack if they are not
-/// sound.
+/// Returns the arguments of a command, which stay on the stack and in the scratch buffer. If they are invalid, returns
+/// null and pushes an error.
 static skein_text *take_arguments(lua_State *state, int count) {
     if (count == 0) {
         push_error(state, "Please specify at least one argument for this redis lib call", 60);
         return 0;
     }
-    skein_text *arguments = argument_room(state, count);
+    skein_lua *lua = scratch_begin(state);
+    skein_text *arguments = (skein_text *)buffer_extend(lua, &lua->scratch, (size_t)count * sizeof *arguments);
     for (int i = 0; i < count; i++) {
         int type = lua_type(state, i + 1);
         if (type == LUA_TNUMBER) {
-            spell_number(state, i + 1);
+            // Lua's own conversion keeps only 14 digits.
+            char text[number_text_bytes];
+            lua_pushlstring(state, text, format_number(text, lua_tonumber(state, i + 1), 17));
+            lua_replace(state, i + 1);
         } else if (type != LUA_TSTRING) {
+            lua_settop(state, 0);
             push_error(state, "Lua redis lib command arguments must be strings or integers", 59);
             return 0;
         }
@@ -52,39 +29,40 @@ static skein_text *take_arguments(lua_State *state, int count) {
     return arguments;
 }
 
-static int call(lua_State *state, int raises) {
-    require_run(state, "redis.call/pcall can only be called inside a script invocation");
-    luaL_checkstack(state, 6, "too many arguments");
-    int count = lua_gettop(state);
-    skein_text *arguments = take_arguments(state, count);
-    if (!arguments) return raises ? lua_error(state) : 1;
-
-    skein_lua *lua = owner(state);
-    skein_text answer = {0};
-    int64_t cost = 0;
-    skein_answer kind;
-ask:
-    kind = lua->host.call(lua->context, arguments, count, lua->command_version, &answer, &cost);
-    lua->instructions -= cost;
-    switch (kind) {
-        case SKEIN_WAIT:
-            pause_script(state);
-            goto ask;
-        case SKEIN_STOP:
-            lua->progress = SKEIN_STOPPED;
-            pause_script(state);
-            return 0;
-        case SKEIN_REFUSED:
-            push_error(state, (const char *)answer.bytes, answer.count);
-            lua_pushboolean(state, 1);
-            lua_setfield(state, -2, "ignore_error_stats_update");
-            break;
-        case SKEIN_REPLY:
-            raises = raises && answer.bytes[0] == '-';
-            push_reply(state, answer);
-            break;
+/// Has the host execute a command, and suspends the script for as long as there is no reply.
+static skein_call_result execute(skein_lua *lua, const skein_text *arguments, int count, skein_text *reply) {
+    lua->is_preemptible = 0;
+    for (;;) {
+        int64_t cost = 0;
+        skein_call_result result = lua->host.call(lua->context, arguments, count, lua->command_version, reply, &cost);
+        lua->instructions -= cost;
+        if (result == SKEIN_REPLY || result == SKEIN_REFUSED) {
+            // This enables preemption again.
+            charge(lua, 0);
+            return result;
+        }
+        if (result == SKEIN_STOP) lua->progress = SKEIN_STOPPED;
+        lua->is_suspended_in_call = 1;
+        suspend(lua);
+        lua->is_suspended_in_call = 0;
     }
-    if (lua->instructions <= 0) pause_script(state);
+}
+
+static int call(lua_State *state, int raises) {
+    int count = lua_gettop(state);
+    skein_text *arguments = take_arguments(state, count), reply = {0};
+    if (!arguments) return raises ? lua_error(state) : 1;
+    skein_call_result result = execute(owner(state), arguments, count, &reply);
+    // The arguments may have filled the stack up to Lua's limit.
+    lua_settop(state, 0);
+    if (result == SKEIN_REFUSED) {
+        push_error(state, (const char *)reply.bytes, reply.count);
+        lua_pushboolean(state, 1);
+        lua_setfield(state, -2, "ignore_error_stats_update");
+    } else {
+        raises = raises && reply.bytes[0] == '-';
+        push_reply(state, reply);
+    }
     return raises ? lua_error(state) : 1;
 }
 
@@ -92,13 +70,13 @@ static int call_raising(lua_State *state) { return call(state, 1); }
 static int call_returning(lua_State *state) { return call(state, 0); }
 
 static int may_call(lua_State *state) {
-    require_run(state, "redis.acl_check_cmd can only be called inside a script invocation");
-    luaL_checkstack(state, 6, "too many arguments");
     int count = lua_gettop(state);
     skein_text *arguments = take_arguments(state, count);
     if (!arguments) return lua_error(state);
     skein_lua *lua = owner(state);
+    lua->is_preemptible = 0;
     int result = lua->host.may_call(lua->context, arguments, count);
+    charge(lua, 0);
     if (result < 0) return raise_error(state, "Invalid command passed to redis.acl_check_cmd()");
     lua_pushboolean(state, result);
     return 1;
@@ -145,9 +123,8 @@ static int status_reply(lua_State *state) {
 
 /// Effects are always replicated: the leader's replicas would differ otherwise. So only the arguments are checked.
 static int set_repl(lua_State *state) {
-    require_run(state, "redis.set_repl can only be called inside a script invocation");
     if (lua_gettop(state) != 1) return raise_error(state, "redis.set_repl() requires two arguments.");
-    if (((int)lua_tonumber(state, 1) & ~3) != 0) {
+    if ((truncate_number(lua_tonumber(state, 1)) & ~3) != 0) {
         return raise_error(
             state, "Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE.");
     }
@@ -155,11 +132,10 @@ static int set_repl(lua_State *state) {
 }
 
 static int set_version(lua_State *state) {
-    require_run(state, "redis.setresp can only be called inside a script invocation");
     if (lua_gettop(state) != 1) return raise_error(state, "redis.setresp() requires one argument.");
-    int version = (int)lua_tonumber(state, 1);
+    int64_t version = truncate_number(lua_tonumber(state, 1));
     if (version != 2 && version != 3) return raise_error(state, "RESP version must be 2 or 3.");
-    owner(state)->command_version = version;
+    owner(state)->command_version = (int)version;
     return 0;
 }
 
@@ -167,23 +143,19 @@ static int write_log(lua_State *state) {
     int count = lua_gettop(state);
     if (count < 2) return raise_error(state, "redis.log() requires two arguments or more.");
     if (!lua_isnumber(state, 1)) return raise_error(state, "First argument must be a number (log level).");
-    int level = (int)lua_tonumber(state, 1);
+    int64_t level = truncate_number(lua_tonumber(state, 1));
     if (level < 0 || level > 3) return raise_error(state, "Invalid debug level.");
-    skein_lua *lua = owner(state);
-    if (!lua->context) return 0;
-    luaL_Buffer message;
-    luaL_buffinit(state, &message);
+    skein_lua *lua = scratch_begin(state);
     for (int i = 2; i <= count; i++) {
         size_t length;
         const char *text = lua_tolstring(state, i, &length);
         if (!text) continue;
-        if (i > 2) luaL_addchar(&message, ' ');
-        luaL_addlstring(&message, text, length);
+        if (i > 2) scratch_byte(lua, ' ');
+        scratch_append(lua, text, length);
     }
-    luaL_pushresult(&message);
-    size_t length;
-    const char *text = lua_tolstring(state, -1, &length);
-    lua->host.log(lua->context, level, (skein_text){(const uint8_t *)text, length});
+    lua->is_preemptible = 0;
+    lua->host.log(lua->context, (int)level, (skein_text){(const uint8_t *)lua->scratch.bytes, lua->scratch.count});
+    charge(lua, 0);
     return 0;
 }
 

@@ -2,12 +2,9 @@
 
 #include "interpreter.h"
 
-#include <string.h>
-
 static int ends_line(char byte) { return byte == '\r' || byte == '\n'; }
 
 void push_error(lua_State *state, const char *text, size_t count) {
-    luaL_checkstack(state, 5, "too many results");
     // Redis uses C strings here.
     count = strnlen(text, count);
     const char *end = text + count, *code = "ERR";
@@ -36,7 +33,9 @@ int raise_error(lua_State *state, const char *text) {
     return lua_error(state);
 }
 
-void add_place(lua_State *state, int level) {
+/// Adds the source and line at which the error was raised to the table at the top of the stack.
+static void add_place(lua_State *state) {
+    const int level = 1;
     lua_Debug place;
     int is_known = lua_getstack(state, level, &place) && lua_getinfo(state, "Sl", &place);
     // A function like redis.call: name its caller.
@@ -63,66 +62,71 @@ int handle_error(lua_State *state) {
         lua_setfield(state, -2, "err");
         lua_replace(state, 1);
     }
-    add_place(state, 1);
+    add_place(state);
     return 1;
+}
+
+/// Pushes a field of the table at the top of the stack. No metamethod runs: the script has ended.
+static void push_raw_field(lua_State *state, const char *name) {
+    lua_pushstring(state, name);
+    lua_rawget(state, -2);
 }
 
 /// Appends a field of the error table that is a string, and returns whether it is one.
 static int append_field(lua_State *state, const char *name) {
-    lua_getfield(state, -1, name);
+    push_raw_field(state, name);
     const char *text = lua_tostring(state, -1);
-    if (text) output_text(state, text);
+    if (text) output_text(owner(state), text);
     lua_pop(state, 1);
     return text != 0;
 }
 
 static int has_field(lua_State *state, const char *name) {
-    lua_getfield(state, -1, name);
+    push_raw_field(state, name);
     int is_there = lua_isstring(state, -1);
     lua_pop(state, 1);
     return is_there;
 }
 
 /// Ends an error that began at `start`: line ends at its end are dropped, others become blanks.
-static void end_error(lua_State *state, size_t start) {
-    struct output *output = &owner(state)->output;
-    while (output->count > start && ends_line((char)output->bytes[output->count - 1])) output->count--;
+static void end_error(skein_lua *lua, size_t start) {
+    struct buffer *output = &lua->output;
+    while (output->count > start && ends_line(output->bytes[output->count - 1])) output->count--;
     for (size_t i = start; i < output->count; i++) {
-        if (ends_line((char)output->bytes[i])) output->bytes[i] = ' ';
+        if (ends_line(output->bytes[i])) output->bytes[i] = ' ';
     }
-    output_text(state, "\r\n");
+    output_text(lua, "\r\n");
 }
 
 void write_error(lua_State *state) {
     skein_lua *lua = owner(state);
-    size_t start = lua->output.count;
     if (lua_istable(state, -1)) {
-        output_text(state, "-");
-        if (!append_field(state, "err")) output_text(state, "ERR unknown error");
+        output_text(lua, "-");
+        if (!append_field(state, "err")) output_text(lua, "ERR unknown error");
         if (has_field(state, "line") && has_field(state, "source")) {
-            output_text(state, " script: ");
-            output_append(state, lua->run.name.bytes, lua->run.name.count);
-            output_text(state, ", on ");
+            output_text(lua, " script: ");
+            output_append(lua, lua->run.name.bytes, lua->run.name.count);
+            output_text(lua, ", on ");
             append_field(state, "source");
-            output_text(state, ":");
+            output_text(lua, ":");
             append_field(state, "line");
-            output_text(state, ".");
+            output_text(lua, ".");
         }
     } else {
         const char *text = lua_tostring(state, -1);
         if (!text) text = "execution failure";
-        output_text(state, "-ERR Error running script ");
-        output_append(state, lua->run.name.bytes, lua->run.name.count);
-        output_text(state, ", ");
-        output_append(state, text, strnlen(text, 100));
+        output_text(lua, "-ERR Error running script ");
+        output_append(lua, lua->run.name.bytes, lua->run.name.count);
+        output_text(lua, ", ");
+        output_append(lua, text, strnlen(text, 100));
     }
-    end_error(state, start);
-    lua_pop(state, 1);
+    end_error(lua, 0);
 }
 
 void write_error_reply(lua_State *state) {
-    size_t start = owner(state)->output.count;
-    output_text(state, "-");
+    skein_lua *lua = owner(state);
+    size_t start = lua->output.count;
+    output_text(lua, "-");
     append_field(state, "err");
-    end_error(state, start);
+    end_error(lua, start);
 }

@@ -5,10 +5,12 @@
 
 #include <stdint.h>
 #include <sys/mman.h>
-#include <unistd.h>
 
-// Lua nests at most 200 C functions, with buffers of 8 KB each. Pages that are not used take no memory.
+// Lua nests at most 225 C functions, with buffers of 8 KB each. The innermost may recurse some 10,000 times with small
+// frames, for a pattern or a nested value. Pages that are not used take no memory.
 static const size_t stack_bytes = 8 << 20;
+// Larger than any frame, and a multiple of every page size.
+static const size_t guard_bytes = 64 << 10;
 
 static void start(struct fiber *fiber);
 
@@ -16,7 +18,7 @@ static void start(struct fiber *fiber);
 
 // The sanitizers must know the stack in use, and take a longjmp to another one for an error.
 #if SKEIN_ASAN
-#include <sanitizer/common_interface_defs.h>
+#include <sanitizer/asan_interface.h>
 
 static void has_entered(struct fiber *fiber) {
     __sanitizer_finish_switch_fiber(fiber->inner_state, &fiber->outer_stack, &fiber->outer_stack_bytes);
@@ -105,7 +107,7 @@ int fiber_create(struct fiber *fiber, void (*body)(void *), void *argument) {
 #endif
     void *stack = mmap(0, stack_bytes, PROT_READ | PROT_WRITE, flags, -1, 0);
     if (stack == MAP_FAILED) return 0;
-    if (mprotect(stack, (size_t)sysconf(_SC_PAGESIZE), PROT_NONE)) {
+    if (mprotect(stack, guard_bytes, PROT_NONE)) {
         munmap(stack, stack_bytes);
         return 0;
     }
@@ -116,7 +118,16 @@ int fiber_create(struct fiber *fiber, void (*body)(void *), void *argument) {
     return 1;
 }
 
+void fiber_restart(struct fiber *fiber) {
+    fiber->is_started = 0;
+#if SKEIN_ASAN
+    // The frames that never returned have left their red zones behind.
+    __asan_unpoison_memory_region(fiber->stack, fiber->stack_bytes);
+#endif
+}
+
 void fiber_free(struct fiber *fiber) {
+    fiber_restart(fiber);
 #if SKEIN_TSAN
     __tsan_destroy_fiber(fiber->inner_state);
 #endif

@@ -16,7 +16,7 @@
 struct fiber {
     void (*body)(void *argument);
     void *argument;
-    /// The lowest page is a guard.
+    /// The lowest pages are a guard.
     void *stack;
     size_t stack_bytes;
     int is_started;
@@ -35,5 +35,7 @@ struct fiber {
 int fiber_create(struct fiber *fiber, void (*body)(void *), void *argument);
 /// The fiber need not have reached its end: what is on its stack is forgotten.
 void fiber_free(struct fiber *fiber);
+/// Forgets what is on the stack of a fiber that has left: the next `fiber_enter` begins `body` again.
+void fiber_restart(struct fiber *fiber);
 void fiber_enter(struct fiber *fiber);
 void fiber_leave(struct fiber *fiber);

@@ -1,8 +1,7 @@
-// Libraries of functions: redis.register_function, and what libraries see while they are loaded.
+// Loads libraries of functions: redis.register_function.
 
 #include "interpreter.h"
 
-#include <string.h>
 #include <strings.h>
 
 /// The flags in the order of their bits in Swift's `ScriptFlags`.
@@ -26,6 +25,9 @@ static int read_flags(lua_State *state) {
     }
 }
 
+/// `ScriptRegistry.functionsMax` limits all libraries together. This limit keeps one library's description short.
+static const int functions_max = 10000;
+
 static int is_name(const char *text, size_t count) {
     for (size_t i = 0; i < count; i++) {
         char byte = text[i];
@@ -42,8 +44,8 @@ static void write_text(lua_State *state, int position) {
     size_t length = 0;
     const char *text = lua_tolstring(state, position, &length);
     uint64_t count = length;
-    output_append(state, &count, sizeof count);
-    if (length > 0) output_append(state, text, length);
+    output_append(owner(state), &count, sizeof count);
+    if (length > 0) output_append(owner(state), text, length);
 }
 
 /// Adds a function to the library. Its name, description and callback are at these positions of the stack.
@@ -55,18 +57,24 @@ static int add(lua_State *state, int name, int description, int callback, int fl
             state, "Library names can only contain letters, numbers, or underscores(_) and must be at least one "
                    "character long");
     }
-    lua_rawgeti(state, LUA_REGISTRYINDEX, LIBRARY);
-    lua_pushvalue(state, name);
-    lua_rawget(state, -2);
+    skein_lua *lua = scratch_begin(state);
+    push_reference(state, lua->library);
+    // Names ignore case. Digits and the underscore stay distinct under this mapping.
+    for (size_t i = 0; i < length; i++) scratch_byte(lua, text[i] | 0x20);
+    scratch_push(state);
+    lua_pushvalue(state, -1);
+    lua_rawget(state, -3);
     if (!lua_isnil(state, -1)) return raise_error(state, "Function already exists in the library");
     lua_pop(state, 1);
-    lua_pushvalue(state, name);
-    lua_pushvalue(state, callback);
+    lua_pushboolean(state, 1);
     lua_rawset(state, -3);
+    if (++lua->function_count > functions_max) return raise_error(state, "The library has too many functions");
+
     write_text(state, name);
     write_text(state, description);
-    uint64_t bits = (uint64_t)flags | (uint64_t)!lua_isnil(state, description) << 32;
-    output_append(state, &bits, sizeof bits);
+    lua_pushvalue(state, callback);
+    int32_t numbers[] = {luaL_ref(state, LUA_REGISTRYINDEX), flags, !lua_isnil(state, description)};
+    output_append(lua, numbers, sizeof numbers);
     return 0;
 }
 
@@ -129,8 +137,8 @@ static int register_named(lua_State *state) {
     return add(state, NAME, DESCRIPTION, CALLBACK, flags);
 }
 
-static int register_function(lua_State *state) {
-    if (!owner(state)->is_loading) {
+int register_function(lua_State *state) {
+    if (!owner(state)->library) {
         return raise_error(state, "redis.register_function can only be called on FUNCTION LOAD command");
     }
     int count = lua_gettop(state);
@@ -148,86 +156,30 @@ static int register_function(lua_State *state) {
     return add(state, 1, 3, 2, 0);
 }
 
-void set_up_functions(lua_State *state) {
-    // The globals while a library is loaded.
-    lua_createtable(state, 0, 1);
-    lua_newtable(state);
-    lua_pushcfunction(state, register_function);
-    lua_setfield(state, -2, "register_function");
-    add_common_functions(state);
-    refuse_missing_names(state);
-    lua_setfield(state, -2, "redis");
-    refuse_missing_names(state);
-    protect(state);
-    lua_rawseti(state, LUA_REGISTRYINDEX, LOADING_GLOBALS);
-
-    lua_pushvalue(state, LUA_GLOBALSINDEX);
-    lua_rawseti(state, LUA_REGISTRYINDEX, GLOBALS);
-
-    // What functions take for the globals: an empty table in front of either.
-    lua_newtable(state);
-    lua_createtable(state, 0, 1);
-    lua_pushvalue(state, LUA_GLOBALSINDEX);
-    lua_setfield(state, -2, "__index");
-    lua_enablereadonlytable(state, -1, 1);
-    lua_setmetatable(state, -2);
-    lua_enablereadonlytable(state, -1, 1);
-    lua_replace(state, LUA_GLOBALSINDEX);
-
-    lua_newtable(state);
-    lua_rawseti(state, LUA_REGISTRYINDEX, FUNCTIONS);
-}
-
-/// Chooses what functions find as globals. Allocates nothing, so it cannot fail.
-void show_globals(lua_State *state, int place) {
-    owner(state)->is_loading = place == LOADING_GLOBALS;
-    lua_getmetatable(state, LUA_GLOBALSINDEX);
-    lua_enablereadonlytable(state, -1, 0);
-    lua_rawgeti(state, LUA_REGISTRYINDEX, place);
-    lua_setfield(state, -2, "__index");
-    lua_enablereadonlytable(state, -1, 1);
-    lua_pop(state, 1);
-}
-
-/// Writes why a library cannot be loaded, without a code.
-static void write_reason(lua_State *state, const char *prefix) {
-    output_clear(owner(state));
-    output_text(state, prefix);
+/// Writes why a library cannot be loaded, from the error at the top of the stack.
+static void write_reason(lua_State *state) {
+    skein_lua *lua = owner(state);
+    lua->output.count = 0;
     if (lua_istable(state, -1)) {
-        lua_getfield(state, -1, "err");
+        lua_pushliteral(state, "err");
+        lua_rawget(state, -2);
     } else {
-        output_text(state, "ERR ");
+        output_text(lua, "ERR ");
     }
     const char *text = lua_tostring(state, -1);
-    output_text(state, text ? text : "unknown error");
+    output_reason(lua, text ? text : "unknown error");
 }
 
 int load_library(lua_State *state) {
     skein_lua *lua = owner(state);
-    int top = lua_gettop(state);
-    output_clear(lua);
     lua_newtable(state);
-    lua_rawseti(state, LUA_REGISTRYINDEX, LIBRARY);
-    skein_text code = lua->run.code;
-    if (luaL_loadbuffer(state, (const char *)code.bytes, code.count, "@user_function")) {
-        output_text(state, "Error compiling function: ");
-        output_text(state, lua_tostring(state, -1));
-        return 0;
-    }
-    show_globals(state, LOADING_GLOBALS);
+    lua->library = luaL_ref(state, LUA_REGISTRYINDEX);
+    lua->function_count = 0;
+    select_globals(state, lua->loading_globals);
     int failed = lua_pcall(state, 0, 0, 0);
-    show_globals(state, GLOBALS);
-    if (failed) {
-        write_reason(state, "Error registering functions: ");
-        return 0;
-    }
-    lua_rawgeti(state, LUA_REGISTRYINDEX, FUNCTIONS);
-    lua_rawgeti(state, LUA_REGISTRYINDEX, LIBRARY);
-    for (lua_pushnil(state); lua_next(state, -2);) {
-        lua_pushvalue(state, -2);
-        lua_insert(state, -2);
-        lua_rawset(state, -5);
-    }
-    lua_settop(state, top);
-    return 1;
+    select_globals(state, lua->globals);
+    luaL_unref(state, LUA_REGISTRYINDEX, lua->library);
+    lua->library = 0;
+    if (failed) write_reason(state);
+    return !failed;
 }

@@ -1,83 +1,115 @@
-// Creates interpreters, and runs scripts in slices on the interpreter's own C stack.
+// Creates interpreters, and executes their runs in slices.
 
 #include "interpreter.h"
 
 #include <stdlib.h>
-#include <string.h>
 
-/// The hook is called each time that as many instructions have run.
+/// The count hook is called once for this many instructions.
 static const int hook_interval = 1000;
 
-/// The libraries and an empty script fit in less.
-static const size_t least_memory = 1 << 20;
+/// The parser gets its input in pieces of this size, each charged to the slice.
+static const size_t piece_bytes = 256;
+static const int byte_instructions = 4;
 
-/// What a script leaves to others when it has used all memory: to compile the next one, and to collect its garbage.
-static const size_t reserve = 1 << 20;
+/// The cost of creating the Lua state and its globals.
+static const int set_up_instructions = 20000;
 
-/// Compiled scripts are dropped together when there are more.
-static const int scripts_max = 10000;
-
-static void *allocate(void *context, void *block, size_t old, size_t new) {
-    skein_lua *lua = context;
-    if (new == 0) {
-        free(block);
-        lua->memory -= old;
-        return 0;
-    }
-    size_t max = lua->memory_max + (lua->context ? 0 : reserve);
-    if (new > old && new - old + lua->memory > max) return 0;
-    void *moved = realloc(block, new);
-    if (moved) lua->memory = lua->memory - old + new;
-    return moved;
-}
+/// An idle interpreter may keep this much, plus three times its code: the collector lets the heap double, and free
+/// lists waste some more.
+static const size_t idle_bytes = 1 << 20;
 
 // MARK: - Slices
 
-static void end_if_abandoned(lua_State *state) {
+void suspend(skein_lua *lua) {
+    sig_atomic_t was_preemptible = lua->is_preemptible;
+    lua->is_preemptible = 0;
+    fiber_leave(&lua->fiber);
+    lua->is_preemptible = was_preemptible;
+}
+
+void charge(skein_lua *lua, int64_t instructions) {
+    // Preempted between the load and the store, this would overwrite the budget of the next slice.
+    lua->is_preemptible = 0;
+    __asm__ volatile("" ::: "memory");
+    lua->instructions -= instructions;
+    if (lua->instructions <= lua->charged) fiber_leave(&lua->fiber);
+    __asm__ volatile("" ::: "memory");
+    lua->is_preemptible = 1;
+}
+
+void abort_run(skein_lua *lua, const char *reason) {
+    lua->is_preemptible = 0;
+    lua->abort_reason = reason;
+    lua->progress = SKEIN_ABORTED;
+    fiber_leave(&lua->fiber);
+    abort();
+}
+
+/// An error outside of any protected call. Lua would exit the process if this returned.
+static int on_panic(lua_State *state) { abort_run(owner(state), "ERR Error running script, the interpreter failed"); }
+
+static const char *chunk_name(const skein_lua *lua) {
+    return lua->purpose == SKEIN_SCRIPTS ? "@user_script" : "@user_function";
+}
+
+static void on_count(lua_State *state, lua_Debug *place) {
     skein_lua *lua = owner(state);
-    if (!lua->is_abandoned) return;
-    // From now on every instruction fails. So pcall cannot save the script.
-    lua_State *states[] = {state, lua->state};
-    for (int i = 0; i < 2; i++) lua_sethook(states[i], lua_gethook(states[i]), LUA_MASKCOUNT, 1);
-    const char *reason =
-        lua->run.kind == SKEIN_LIBRARY ? "FUNCTION LOAD timeout" : "Script killed by user with SCRIPT KILL...";
-    push_error(state, reason, strlen(reason));
-    add_place(state, 0);
-    lua_unwind(state);
+    if (lua_getinfo(state, "l", place)) lua->line = place->currentline;
+    charge(lua, hook_interval);
 }
 
-void pause_script(lua_State *state) {
-    fiber_leave(&owner(state)->fiber);
-    end_if_abandoned(state);
+// MARK: - Compiling
+
+struct source {
+    const char *next, *end;
+    int needs_blank;
+};
+
+static const char *read_piece(lua_State *state, void *context, size_t *count) {
+    struct source *source = context;
+    if (source->needs_blank) {
+        source->needs_blank = 0;
+        *count = 1;
+        return " ";
+    }
+    size_t left = (size_t)(source->end - source->next);
+    *count = left < piece_bytes ? left : piece_bytes;
+    charge(owner(state), (int64_t)*count * byte_instructions);
+    source->next += *count;
+    return source->next - *count;
 }
 
-/// Looks for garbage before memory ends, and each time when half of the rest is used.
-static void collect_garbage(lua_State *state) {
+int compile(lua_State *state, const char *code, size_t count, const char *name) {
+    // The lexer counts in int (CVE-2025-46819).
+    if (count > SKEIN_CODE_BYTES_MAX) {
+        lua_pushliteral(state, "the code is too long");
+        return LUA_ERRSYNTAX;
+    }
+    // Lua takes its input for bytecode, which it does not verify, by the first byte. Behind a blank it is a syntax error.
+    struct source source = {code, code + count, count > 0 && code[0] == LUA_SIGNATURE[0]};
+    // The parser does not protect its name from the collector (CVE-2025-49844). Strings are interned, so this does.
+    lua_pushstring(state, name);
+    int status = lua_load(state, read_piece, &source, name);
+    lua_remove(state, -2);
+    return status;
+}
+
+static int compile_run(lua_State *state) {
     skein_lua *lua = owner(state);
-    if (lua->memory < lua->collect_at) return;
-    lua_gc(state, LUA_GCCOLLECT, 0);
-    lua->collect_at = lua->memory + (lua->memory_max - lua->memory) / 2;
+    skein_text code = lua->run.code;
+    if (compile(state, code.count ? (const char *)code.bytes : "", code.count, chunk_name(lua))) {
+        output_reason(lua, lua_tostring(state, -1));
+        return 0;
+    }
+    lua->handle = luaL_ref(state, LUA_REGISTRYINDEX);
+    return 1;
 }
 
-static void on_count(lua_State *state, lua_Debug *event) {
-    (void)event;
-    end_if_abandoned(state);
-    // A coroutine may be left from a script that was ended.
-    if (lua_gethookcount(state) != hook_interval) lua_sethook(state, on_count, LUA_MASKCOUNT, hook_interval);
-    collect_garbage(state);
-    skein_lua *lua = owner(state);
-    lua->instructions -= hook_interval;
-    if (lua->instructions <= 0) pause_script(state);
-}
-
-// MARK: - Runs
+// MARK: - Calling
 
 /// Pushes a table with the next `count` arguments, and returns where the others begin.
 static const uint8_t *push_arguments(lua_State *state, const uint8_t *at, size_t count) {
-    // Lua's tables grow to powers of two.
-    int capacity = count > 0;
-    while ((size_t)capacity < count) capacity *= 2;
-    lua_createtable(state, capacity, 0);
+    push_array(state, count);
     for (size_t i = 1; i <= count; i++) {
         uint64_t length;
         memcpy(&length, at, sizeof length);
@@ -89,218 +121,155 @@ static const uint8_t *push_arguments(lua_State *state, const uint8_t *at, size_t
     return at;
 }
 
-static void push_script(lua_State *state, skein_text name) {
-    lua_rawgeti(state, LUA_REGISTRYINDEX, SCRIPTS);
-    lua_pushlstring(state, (const char *)name.bytes, name.count);
-    lua_rawget(state, -2);
-    lua_remove(state, -2);
+/// Pops ARGV and KEYS into the globals.
+static void set_argument_globals(lua_State *state) {
+    push_reference(state, owner(state)->globals);
+    lua_insert(state, -3);
+    lua_setfield(state, -3, "ARGV");
+    lua_setfield(state, -2, "KEYS");
+    lua_pop(state, 1);
 }
 
-/// Pushes a function and its arguments. Returns 0 if its library cannot be loaded.
-static int push_function(lua_State *state) {
+static void seed_random(skein_lua *lua) {
+    lua->is_preemptible = 0;
+    uint64_t seed = lua->host.seed(lua->context);
+    lua->is_preemptible = 1;
+    memcpy(lua->random, &seed, sizeof lua->random);
+}
+
+static int call_run(lua_State *state) {
     skein_lua *lua = owner(state);
-    if (lua->generation != lua->run.generation) {
-        lua_newtable(state);
-        lua_rawseti(state, LUA_REGISTRYINDEX, FUNCTIONS);
-        lua->generation = lua->run.generation;
-    }
-    for (int is_loaded = 0;; is_loaded = 1) {
-        lua_rawgeti(state, LUA_REGISTRYINDEX, FUNCTIONS);
-        lua_pushlstring(state, (const char *)lua->run.name.bytes, lua->run.name.count);
-        lua_rawget(state, -2);
-        lua_remove(state, -2);
-        if (!lua_isnil(state, -1)) break;
-        lua_pop(state, 1);
-        if (is_loaded || !load_library(state)) return 0;
-    }
+    seed_random(lua);
+    push_reference(state, lua->error_handler);
+    push_reference(state, lua->run.handle);
     const uint8_t *rest = push_arguments(state, lua->run.arguments.bytes, lua->run.key_count);
     push_arguments(state, rest, lua->run.argument_count);
-    return 1;
-}
-
-/// Calls the function below its arguments, and writes what it returns, or its error.
-static int call(lua_State *state, int arguments) {
-    int failed = lua_pcall(state, arguments, 1, 1);
-    output_clear(owner(state));
+    if (lua->purpose == SKEIN_SCRIPTS) set_argument_globals(state);
+    int failed = lua_pcall(state, lua_gettop(state) - 2, 1, 1);
     if (failed) {
         write_error(state);
     } else {
         write_reply(state);
     }
-    return 0;
+    return !failed;
 }
 
-static int call_function(lua_State *state) {
-    skein_lua *lua = owner(state);
-    if (!push_function(state)) {
-        output_clear(lua);
-        output_text(state, "-ERR The library of the function cannot be loaded\r\n");
-        return 0;
+// MARK: - Runs
+
+static void set_up(skein_lua *lua) {
+    lua_State *root = lua_newstate(heap_resize, lua);
+    lua_atpanic(root, on_panic);
+    // Each cycle runs to its end at once. Incremental steps are sized by the number of objects, and fall behind a script
+    // that makes few but large ones; preemption keeps the pauses short instead.
+    lua_gc(root, LUA_GCSETSTEPMUL, 0);
+    lua->root = root;
+    open_globals(root);
+    charge(lua, set_up_instructions);
+}
+
+static size_t idle_bytes_max(const skein_lua *lua) { return idle_bytes + 3 * lua->code_bytes; }
+
+static size_t live_bytes(lua_State *state) {
+    return (size_t)lua_gc(state, LUA_GCCOUNT, 0) * 1024 + (size_t)lua_gc(state, LUA_GCCOUNTB, 0);
+}
+
+/// Frees a run's large garbage, if that can save the interpreter from being replaced.
+static void trim(skein_lua *lua) {
+    if (lua->heap.bytes <= idle_bytes_max(lua) || lua->heap.small_bytes > idle_bytes_max(lua)) return;
+    buffer_clear(lua, &lua->scratch);
+    if (lua->purpose == SKEIN_SCRIPTS) {
+        lua_settop(lua->worker, 2);
+        set_argument_globals(lua->worker);
     }
-    return call(state, 2);
+    lua_gc(lua->worker, LUA_GCCOLLECT, 0);
 }
 
-/// What the fiber runs in a protected call.
-static int run_protected(lua_State *state) {
-    skein_lua *lua = owner(state);
-    collect_garbage(state);
-    if (lua->run.kind == SKEIN_LIBRARY) {
-        lua->is_sound = load_library(state);
-        return 0;
-    }
-    lua->random = lua->host.seed(lua->context) & 0xFFFFFFFFFFFF;
-    lua_rawgeti(state, LUA_REGISTRYINDEX, HANDLER);
-    if (lua->run.kind == SKEIN_FUNCTION) return call_function(state);
-    push_script(state, lua->run.name);
-    lua_enablereadonlytable(state, LUA_GLOBALSINDEX, 0);
-    const uint8_t *rest = push_arguments(state, lua->run.arguments.bytes, lua->run.key_count);
-    lua_setglobal(state, "KEYS");
-    push_arguments(state, rest, lua->run.argument_count);
-    lua_setglobal(state, "ARGV");
-    lua_enablereadonlytable(state, LUA_GLOBALSINDEX, 1);
-    return call(state, 0);
-}
-
-/// What the fiber runs. The first value on Lua's stack is always `run_protected`, so that nothing is allocated outside of a
-/// protected call.
-static void run(void *context) {
+/// The body of the fiber.
+static void execute(void *context) {
     skein_lua *lua = context;
-    lua_settop(lua->state, 1);
-    lua_pushvalue(lua->state, 1);
-    int failed = lua_pcall(lua->state, 0, 0, 0);
-    lua_enablereadonlytable(lua->state, LUA_GLOBALSINDEX, 1);
-    if (lua->is_loading) show_globals(lua->state, GLOBALS);
-    lua->failure = failed ? "-ERR Error running script, not enough memory\r\n" : 0;
-    lua_settop(lua->state, 1);
-    lua->progress = SKEIN_FINISHED;
+    lua->is_preemptible = 1;
+    if (!lua->root) set_up(lua);
+    if (!lua->worker) {
+        lua_settop(lua->root, 0);
+        lua->worker = lua_newthread(lua->root);
+    }
+    lua_State *state = lua->worker;
+    lua_sethook(state, on_count, LUA_MASKCOUNT, hook_interval);
+    buffer_clear(lua, &lua->output);
+    size_t before = live_bytes(state);
+    int succeeded = 0;
+    switch (lua->run.task) {
+        case SKEIN_COMPILE: succeeded = compile_run(state); break;
+        case SKEIN_LOAD_LIBRARY:
+            push_reference(state, lua->run.handle);
+            succeeded = load_library(state);
+            break;
+        case SKEIN_CALL: succeeded = call_run(state); break;
+    }
+    lua_settop(state, 0);
+    if (succeeded && lua->run.task != SKEIN_CALL && live_bytes(state) > before) {
+        lua->code_bytes += live_bytes(state) - before;
+    }
+    trim(lua);
+    lua->is_preemptible = 0;
+    __asm__ volatile("" ::: "memory");
+    lua->progress = succeeded ? SKEIN_SUCCEEDED : SKEIN_FAILED;
 }
 
 void skein_lua_start(skein_lua *lua, skein_run run) {
     lua->run = run;
+    lua->run_number++;
     lua->command_version = 2;
-    lua->is_abandoned = lua->is_sound = 0;
-    lua->collect_at = lua->memory_max / 2;
-    lua_sethook(lua->state, on_count, LUA_MASKCOUNT, hook_interval);
+    lua->line = 0;
 }
 
-skein_progress skein_lua_resume(skein_lua *lua, int64_t instructions, void *context) {
-    lua->context = context;
-    lua->instructions = instructions;
+skein_progress skein_lua_resume(skein_lua *lua, int64_t *instructions) {
+    lua->instructions = *instructions;
+    lua->charged = 0;
     lua->progress = SKEIN_PAUSED;
+    set_running(lua);
     fiber_enter(&lua->fiber);
-    lua->context = 0;
+    set_running(0);
+    *instructions = lua->instructions - lua->charged;
     return lua->progress;
 }
 
-int64_t skein_lua_unused(const skein_lua *lua) { return lua->instructions; }
-
-void skein_lua_abandon(skein_lua *lua) {
-    lua->is_abandoned = 1;
-    fiber_enter(&lua->fiber);
+int skein_lua_cancel(skein_lua *lua) {
+    if (!lua->is_suspended_in_call) return 0;
+    // Between two calls of Lua's API the state is consistent. Coroutines that were active stay so for good, and Lua
+    // refuses to resume those.
+    lua->is_suspended_in_call = 0;
+    lua->worker = 0;
+    fiber_restart(&lua->fiber);
+    return 1;
 }
 
-int skein_lua_is_sound(const skein_lua *lua) { return lua->is_sound; }
+int skein_lua_line(const skein_lua *lua) { return lua->line > 0 ? lua->line : 0; }
+
+int32_t skein_lua_handle(const skein_lua *lua) { return lua->handle; }
 
 skein_text skein_lua_output(const skein_lua *lua) {
-    if (lua->failure) return (skein_text){(const uint8_t *)lua->failure, strlen(lua->failure)};
-    return (skein_text){lua->output.bytes, lua->output.count};
-}
-
-// MARK: - Compiling
-
-struct compilation {
-    skein_text name, source;
-    int is_sound;
-};
-
-static int compile(lua_State *state) {
-    struct compilation *compilation = lua_touserdata(state, 1);
-    skein_lua *lua = owner(state);
-    lua->collect_at = lua->memory_max / 2;
-    collect_garbage(state);
-    if (lua->script_count >= scripts_max || lua->memory > lua->memory_max / 2) {
-        lua_newtable(state);
-        lua_rawseti(state, LUA_REGISTRYINDEX, SCRIPTS);
-        lua->script_count = 0;
-    }
-    skein_text source = compilation->source;
-    if (luaL_loadbuffer(state, (const char *)source.bytes, source.count, "@user_script")) {
-        output_clear(lua);
-        output_text(state, "Error compiling script (new function): ");
-        output_text(state, lua_tostring(state, -1));
-        return 0;
-    }
-    lua_rawgeti(state, LUA_REGISTRYINDEX, SCRIPTS);
-    lua_pushlstring(state, (const char *)compilation->name.bytes, compilation->name.count);
-    lua_pushvalue(state, -3);
-    lua_rawset(state, -3);
-    lua->script_count++;
-    compilation->is_sound = 1;
-    return 0;
-}
-
-int skein_lua_compile(skein_lua *lua, skein_text name, skein_text source) {
-    struct compilation compilation = {name, source, 0};
-    int failed = lua_cpcall(lua->compiler, compile, &compilation);
-    lua->failure = failed ? "Error compiling script (new function): not enough memory" : 0;
-    lua_settop(lua->compiler, 0);
-    return compilation.is_sound;
-}
-
-static int find(lua_State *state) {
-    struct compilation *compilation = lua_touserdata(state, 1);
-    push_script(state, compilation->name);
-    compilation->is_sound = !lua_isnil(state, -1);
-    return 0;
-}
-
-int skein_lua_has(skein_lua *lua, skein_text name) {
-    struct compilation compilation = {name, {0}, 0};
-    lua_cpcall(lua->compiler, find, &compilation);
-    lua_settop(lua->compiler, 0);
-    return compilation.is_sound;
+    if (lua->abort_reason) return (skein_text){(const uint8_t *)lua->abort_reason, strlen(lua->abort_reason)};
+    return (skein_text){(const uint8_t *)lua->output.bytes, lua->output.count};
 }
 
 // MARK: - Interpreters
 
-static int set_up(lua_State *state) {
-    skein_lua *lua = owner(state);
-    open_libraries(state);
-    if (lua->purpose == SKEIN_FUNCTIONS) set_up_functions(state);
-    lua_newtable(state);
-    lua_rawseti(state, LUA_REGISTRYINDEX, SCRIPTS);
-    lua->compiler = lua_newthread(state);
-    lua_rawseti(state, LUA_REGISTRYINDEX, COMPILER);
+skein_lua *skein_lua_create(skein_purpose purpose, skein_memory *memory, skein_host host, void *context) {
+    skein_lua *lua = malloc(sizeof *lua);
+    if (!lua) return 0;
+    *lua = (skein_lua){.purpose = purpose, .memory = memory, .host = host, .context = context};
+    if (fiber_create(&lua->fiber, execute, lua)) return lua;
+    free(lua);
     return 0;
 }
 
-skein_lua *skein_lua_create(skein_purpose purpose, size_t memory_max, skein_host host) {
-    skein_lua *lua = calloc(1, sizeof *lua);
-    if (!lua) return 0;
-    lua->purpose = purpose;
-    lua->host = host;
-    lua->memory_max = memory_max < least_memory ? least_memory : memory_max;
-    lua->collect_at = lua->memory_max / 2;
-    if (!fiber_create(&lua->fiber, run, lua)) {
-        free(lua);
-        return 0;
-    }
-    lua->state = lua_newstate(allocate, lua);
-    if (!lua->state || lua_cpcall(lua->state, set_up, 0)) {
-        skein_lua_free(lua);
-        return 0;
-    }
-    // Stays at the bottom of the stack: see `run`. There is memory for it, or the next script could not run either.
-    lua_pushcfunction(lua->state, run_protected);
-    return lua;
-}
-
 void skein_lua_free(skein_lua *lua) {
-    if (lua->state) lua_close(lua->state);
+    heap_free_all(lua);
     fiber_free(&lua->fiber);
-    free(lua->output.bytes);
-    free(lua->arguments);
     free(lua);
 }
 
-size_t skein_lua_memory(const skein_lua *lua) { return lua->memory + lua->output.capacity; }
+size_t skein_lua_memory(const skein_lua *lua) { return lua->heap.bytes; }
+
+int skein_lua_is_bloated(const skein_lua *lua) { return lua->heap.bytes > idle_bytes_max(lua); }

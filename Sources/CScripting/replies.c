@@ -2,10 +2,9 @@
 
 #include "interpreter.h"
 
-#include <math.h>
-#include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
+
+// MARK: - From commands to scripts
 
 /// The end of the line that begins at `at`, before its CR LF.
 static const uint8_t *line_end(const uint8_t *at, const uint8_t *end) {
@@ -29,18 +28,18 @@ static void wrap(lua_State *state, const char *name) {
 
 static const uint8_t *push_value(lua_State *state, const uint8_t *at, const uint8_t *end);
 
-/// Lua's tables grow to powers of two. `#` of an array with holes depends on its size, so it must be the same here.
-static int array_capacity(int64_t count) {
+void push_array(lua_State *state, size_t count) {
+    // `#` of an array with holes depends on its capacity, so that must be what it is in Redis: a power of two.
     int capacity = count > 0;
-    while (capacity < count) capacity *= 2;
-    return capacity;
+    while ((size_t)capacity < count) capacity *= 2;
+    lua_createtable(state, capacity, 0);
 }
 
 static const uint8_t *push_aggregate(
     lua_State *state, char type, int64_t count, const uint8_t *at, const uint8_t *end) {
     if (type == '*' || type == '>') {
         // In RESP3 elements may be nil.
-        lua_createtable(state, owner(state)->command_version == 2 ? array_capacity(count) : 0, 0);
+        push_array(state, owner(state)->command_version == 2 ? (size_t)count : 0);
         for (int64_t i = 1; i <= count; i++) {
             at = push_value(state, at, end);
             lua_rawseti(state, -2, (int)i);
@@ -113,47 +112,57 @@ static const uint8_t *push_value(lua_State *state, const uint8_t *at, const uint
 
 void push_reply(lua_State *state, skein_text reply) { push_value(state, reply.bytes, reply.bytes + reply.count); }
 
-static void write_bulk(lua_State *state, const char *bytes, size_t count) {
-    output_header(state, '$', (int64_t)count);
-    output_append(state, bytes, count);
-    output_text(state, "\r\n");
+// MARK: - From scripts to clients
+
+void output_append(skein_lua *lua, const void *bytes, size_t count) {
+    if (count > lua->run.output_bytes_max - lua->output.count) abort_run(lua, "ERR The reply of the script is too long");
+    memcpy(buffer_extend(lua, &lua->output, count), bytes, count);
+}
+
+void output_text(skein_lua *lua, const char *text) { output_append(lua, text, strlen(text)); }
+
+void output_reason(skein_lua *lua, const char *text) { output_append(lua, text, strnlen(text, 4096)); }
+
+/// Appends a type, a number and a line end.
+static void write_header(skein_lua *lua, char type, int64_t number) {
+    char line[1 + number_text_bytes] = {type};
+    size_t count = 1 + format_integer(line + 1, number);
+    memcpy(line + count, "\r\n", 2);
+    output_append(lua, line, count + 2);
+}
+
+static void write_bulk(skein_lua *lua, const char *bytes, size_t count) {
+    write_header(lua, '$', (int64_t)count);
+    output_append(lua, bytes, count);
+    output_text(lua, "\r\n");
 }
 
 /// Appends text on one line: line ends in it become blanks.
-static void write_line(lua_State *state, char type, const char *text, size_t count) {
-    struct output *output = &owner(state)->output;
-    output_append(state, &type, 1);
+static void write_line(skein_lua *lua, char type, const char *text, size_t count) {
+    struct buffer *output = &lua->output;
+    output_append(lua, &type, 1);
     size_t start = output->count;
-    output_append(state, text, count);
+    output_append(lua, text, count);
     for (size_t i = start; i < output->count; i++) {
         if (output->bytes[i] == '\r' || output->bytes[i] == '\n') output->bytes[i] = ' ';
     }
-    output_text(state, "\r\n");
+    output_text(lua, "\r\n");
 }
 
-static void write_double(lua_State *state, double value, int version) {
-    char text[32];
-    int count;
-    if (isinf(value)) {
-        count = snprintf(text, sizeof text, value > 0 ? "inf" : "-inf");
-    } else {
-        count = snprintf(text, sizeof text, "%.17g", value);
-    }
-    if (version == 2) {
-        write_bulk(state, text, (size_t)count);
-    } else {
-        write_line(state, ',', text, (size_t)count);
-    }
+/// Appends a number of a type that only RESP3 has. In RESP2 it is a string.
+static void write_numeral(skein_lua *lua, char type, const char *text, size_t count) {
+    if (lua->run.version == 2) return write_bulk(lua, text, count);
+    write_line(lua, type, text, count);
 }
 
-static void write_verbatim(lua_State *state, const char *format, const char *bytes, size_t count, int version) {
-    if (version == 2) return write_bulk(state, bytes, count);
+static void write_verbatim(skein_lua *lua, const char *format, const char *bytes, size_t count) {
+    if (lua->run.version == 2) return write_bulk(lua, bytes, count);
     char prefix[4] = {' ', ' ', ' ', ':'};
     memcpy(prefix, format, strnlen(format, 3));
-    output_header(state, '=', (int64_t)count + 4);
-    output_append(state, prefix, 4);
-    output_append(state, bytes, count);
-    output_text(state, "\r\n");
+    write_header(lua, '=', (int64_t)count + 4);
+    output_append(lua, prefix, 4);
+    output_append(lua, bytes, count);
+    output_text(lua, "\r\n");
 }
 
 static void write_array(lua_State *state) {
@@ -164,7 +173,7 @@ static void write_array(lua_State *state) {
         lua_pop(state, 1);
         if (ends) break;
     }
-    output_header(state, '*', count);
+    write_header(owner(state), '*', count);
     for (int i = 1; i <= count; i++) {
         lua_rawgeti(state, -1, i);
         write_reply(state);
@@ -172,13 +181,15 @@ static void write_array(lua_State *state) {
 }
 
 /// Appends the keys of the table at the top of the stack, for a map with their values.
-static void write_entries(lua_State *state, int is_map, int version) {
+static void write_entries(lua_State *state, int is_map) {
+    skein_lua *lua = owner(state);
+    unwrap_proxy(state, -1);
     int64_t count = 0;
     for (lua_pushnil(state); lua_next(state, -2); lua_pop(state, 1)) count++;
-    if (version == 2) {
-        output_header(state, '*', is_map ? 2 * count : count);
+    if (lua->run.version == 2) {
+        write_header(lua, '*', is_map ? 2 * count : count);
     } else {
-        output_header(state, is_map ? '%' : '~', count);
+        write_header(lua, is_map ? '%' : '~', count);
     }
     lua_pushnil(state);
     while (lua_next(state, -2)) {
@@ -201,13 +212,13 @@ static int push_field(lua_State *state, const char *name, int type) {
     return 0;
 }
 
-static int write_verbatim_table(lua_State *state, int version) {
+static int write_verbatim_table(lua_State *state) {
     if (push_field(state, "format", LUA_TSTRING)) {
         lua_insert(state, -2);
         if (push_field(state, "string", LUA_TSTRING)) {
             size_t count;
             const char *bytes = lua_tolstring(state, -1, &count);
-            write_verbatim(state, lua_tostring(state, -3), bytes, count, version);
+            write_verbatim(owner(state), lua_tostring(state, -3), bytes, count);
             lua_pop(state, 3);
             return 1;
         }
@@ -217,71 +228,62 @@ static int write_verbatim_table(lua_State *state, int version) {
     return 0;
 }
 
-static void write_table(lua_State *state, int version) {
+static void write_table(lua_State *state) {
+    skein_lua *lua = owner(state);
     size_t count;
     if (push_field(state, "err", LUA_TSTRING)) {
         lua_pop(state, 1);
         write_error_reply(state);
     } else if (push_field(state, "ok", LUA_TSTRING)) {
         const char *text = lua_tostring(state, -1);
-        write_line(state, '+', text, strlen(text));
+        write_line(lua, '+', text, strlen(text));
         lua_pop(state, 1);
     } else if (push_field(state, "double", LUA_TNUMBER)) {
-        write_double(state, lua_tonumber(state, -1), version);
+        char text[number_text_bytes];
+        write_numeral(lua, ',', text, format_number(text, lua_tonumber(state, -1), 17));
         lua_pop(state, 1);
     } else if (push_field(state, "big_number", LUA_TSTRING)) {
         const char *text = lua_tolstring(state, -1, &count);
-        if (version == 2) {
-            write_bulk(state, text, count);
-        } else {
-            write_line(state, '(', text, count);
-        }
+        write_numeral(lua, '(', text, count);
         lua_pop(state, 1);
-    } else if (push_field(state, "verbatim_string", LUA_TTABLE) && write_verbatim_table(state, version)) {
+    } else if (push_field(state, "verbatim_string", LUA_TTABLE) && write_verbatim_table(state)) {
     } else if (push_field(state, "map", LUA_TTABLE)) {
-        write_entries(state, 1, version);
+        write_entries(state, 1);
         lua_pop(state, 1);
     } else if (push_field(state, "set", LUA_TTABLE)) {
-        write_entries(state, 0, version);
+        write_entries(state, 0);
         lua_pop(state, 1);
     } else {
         write_array(state);
     }
 }
 
-static int64_t truncated(lua_Number value) {
-    return value >= -0x1p63 && value < 0x1p63 ? (int64_t)value : INT64_MIN;
-}
-
 void write_reply(lua_State *state) {
     skein_lua *lua = owner(state);
     int version = lua->run.version;
-    if (!lua_checkstack(state, 4)) {
-        output_text(state, "-ERR reached lua stack limit\r\n");
-        lua_pop(state, 1);
-        return;
-    }
+    // This bounds the recursion. A table that contains itself twice would take exponential time if the reply went on.
+    if (!lua_checkstack(state, 4)) abort_run(lua, "ERR reached lua stack limit");
     size_t count;
     const char *bytes;
     switch (lua_type(state, -1)) {
         case LUA_TSTRING:
             bytes = lua_tolstring(state, -1, &count);
-            write_bulk(state, bytes, count);
+            write_bulk(lua, bytes, count);
             break;
-        case LUA_TNUMBER: output_header(state, ':', truncated(lua_tonumber(state, -1))); break;
-        case LUA_TTABLE: write_table(state, version); break;
+        case LUA_TNUMBER: write_header(lua, ':', truncate_number(lua_tonumber(state, -1))); break;
+        case LUA_TTABLE: write_table(state); break;
         case LUA_TBOOLEAN:
             if (lua->command_version == 3) {
                 int value = lua_toboolean(state, -1);
-                output_text(state, version == 3 ? (value ? "#t\r\n" : "#f\r\n") : (value ? ":1\r\n" : ":0\r\n"));
+                output_text(lua, version == 3 ? (value ? "#t\r\n" : "#f\r\n") : (value ? ":1\r\n" : ":0\r\n"));
                 break;
             }
             if (lua_toboolean(state, -1)) {
-                output_text(state, ":1\r\n");
+                output_text(lua, ":1\r\n");
                 break;
             }
             // Falls through: false is null.
-        default: output_text(state, version == 2 ? "$-1\r\n" : "_\r\n");
+        default: output_text(lua, version == 2 ? "$-1\r\n" : "_\r\n");
     }
     lua_pop(state, 1);
 }

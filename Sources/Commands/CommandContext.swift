@@ -47,6 +47,8 @@ public struct CommandContext: ~Copyable {
     public var usesKnownSince: Int64?
     /// Set when a read finds a key that has expired by `clock` but not yet by log time.
     public var pastDue = false
+    /// The command comes from redis.call.
+    public var isInScript = false
     /// For PUBLISH in scripts. Only set while a leader runs them.
     public var countReceivers: ReceiverCount?
     /// A script was killed, and SCRIPT KILL has not answered yet.

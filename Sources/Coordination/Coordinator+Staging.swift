@@ -27,7 +27,7 @@ extension Coordinator {
             return follow(.reply(.nullArray(job.version)), job, attempt)
         }
         if job.runsScripts {
-            attempt.scripts = workbench.lendRunner(slots: job.scriptSlots, seed: random.next())
+            attempt.scripts = workbench.lendRunner(for: job, seed: random.next())
             guard attempt.scripts != nil else { return pause(job) }
         }
         if awaitAllGroups(job, attempt) { return }
@@ -70,7 +70,7 @@ extension Coordinator {
             stage(calls, job, attempt) { [unowned self] in follow(then($0), job, attempt) }
         case .fail(let error): failed(job, attempt, [.error(error)])
         case .pause(let then):
-            due.append { [unowned self] in
+            pausedScripts.append { [unowned self] in
                 if isCurrent(attempt, of: job) { follow(then(), job, attempt) }
             }
         case .reply(let reply):

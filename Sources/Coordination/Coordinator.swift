@@ -4,6 +4,7 @@ public import Commands
 public import RESP
 public import Raft
 public import Replication
+public import Scripting
 
 /// Runs the commands of this node's clients whose keys are in several groups, by two-phase locking and two-phase commit.
 ///
@@ -101,16 +102,18 @@ public final class Coordinator {
     private var lastNumber: UInt64 = 0
     /// What `proceed` does next.
     var due: [() -> Void] = []
+    /// Scripts that wait for their next slice, in round-robin order.
+    var pausedScripts: [() -> Void] = []
     /// When `tick` must be called at the latest.
     public private(set) var deadline = Instant.distantFuture
 
-    public init(_ surroundings: Surroundings, seed: UInt64) {
+    public init(_ surroundings: Surroundings, seed: UInt64, scriptMemory: ScriptMemory) {
         self.surroundings = surroundings
         random = SeededGenerator(seed: seed)
-        workbench = Workbench(hash: surroundings.map.hashSeed)
+        workbench = Workbench(hash: surroundings.map.hashSeed, scriptMemory: scriptMemory)
     }
 
-    public var hasWork: Bool { !due.isEmpty || !outbox.isEmpty }
+    public var hasWork: Bool { !due.isEmpty || !pausedScripts.isEmpty || !outbox.isEmpty }
     /// Clients that wait in blocking commands.
     public var blockedCount: Int { lines.jobCount }
 
@@ -119,13 +122,14 @@ public final class Coordinator {
     /// - Parameters:
     ///   - waitsUntil: for a blocking command whose client waits.
     ///   - scriptSlots: the slots whose keys scripts may use.
+    ///   - isMonitored: whether the calls of scripts are traced for MONITOR.
     public func begin(
         _ request: Request, _ kind: CommandKind, flags: LoggedCommand.Flags, database: Int,
-        waitsUntil: Instant?, scriptSlots: SlotRange
+        waitsUntil: Instant?, scriptSlots: SlotRange, isMonitored: Bool
     ) -> UInt64 {
         let job = Job(
             nextNumber(), request, kind, flags: flags, database: database, scriptSlots: scriptSlots)
-        job.waitsUntil = waitsUntil
+        (job.waitsUntil, job.isMonitored) = (waitsUntil, isMonitored)
         jobs[job.number] = job
         counts.commands += 1
         due.append { [unowned self] in start(job) }
@@ -152,6 +156,9 @@ public final class Coordinator {
     public func proceed(receivers: @escaping ReceiverCount) {
         workbench.beginSlice(receivers: receivers)
         defer { workbench.endSlice() }
+        for _ in pausedScripts.indices where workbench.instructions > 0 {
+            pausedScripts.removeFirst()()
+        }
         let work = due
         due = []
         for each in work { each() }

@@ -54,6 +54,8 @@ final class Job {
     /// For a blocking command whose client waits.
     var waitsUntil: Instant?
     var hasWaited: Bool
+    /// Whether the calls of its scripts are traced for MONITOR.
+    var isMonitored = false
     /// The reply if the wait ends without an element, unless that is nil.
     var unserved: Reply?
     /// The client is gone, and must not get an element.

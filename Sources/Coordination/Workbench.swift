@@ -3,20 +3,25 @@ internal import Cluster
 internal import Commands
 internal import RESP
 internal import Replication
+internal import Scripting
 internal import Store
 
 /// Where the coordinator executes commands and scripts itself: a keyspace that is empty between two uses.
 final class Workbench {
     /// Transactions with scripts that run at a time, each with an interpreter. Others wait before they take locks.
     private static let runnersMax = 32
+    /// An idle interpreter that is larger than this is freed.
+    private static let spareBytesMax = 1 << 20
 
     var context: CommandContext
     /// Instructions of Lua that all scripts together may still execute before the node goes on with other work.
     var instructions = 0
     private var spareRunners: [ScriptRunner] = []
     private var lentRunners = 0
+    private let scriptMemory: ScriptMemory
 
-    init(hash: SipHash) {
+    init(hash: SipHash, scriptMemory: ScriptMemory) {
+        self.scriptMemory = scriptMemory
         context = CommandContext(
             keyspace: Keyspace(ranges: [.all], hash: hash, limits: EncodingLimits()))
         context.mode = .apply
@@ -60,6 +65,7 @@ final class Workbench {
     func beginReply(to command: Command, limit: Int) {
         (context.database, context.lookedAt) = (command.database, 0)
         context.reply.version = command.version
+        context.isInScript = command.isInScript
         context.reply.limitAnswer(to: limit)
     }
 
@@ -69,16 +75,17 @@ final class Workbench {
         return context.reply.isCut ? nil : bytes.copyBytes()
     }
 
-    func lendRunner(slots: SlotRange, seed: UInt64) -> ScriptRunner? {
+    func lendRunner(for job: Job, seed: UInt64) -> ScriptRunner? {
         guard lentRunners < Self.runnersMax else { return nil }
         lentRunners += 1
-        let runner = spareRunners.popLast() ?? ScriptRunner()
-        (runner.slots, runner.seeds) = (slots, SeededGenerator(seed: seed))
+        let runner = spareRunners.popLast() ?? ScriptRunner(memory: scriptMemory)
+        (runner.slots, runner.isMonitored) = (job.scriptSlots, job.isMonitored)
+        runner.seeds = SeededGenerator(seed: seed)
         return runner
     }
 
     func takeBack(_ runner: ScriptRunner) {
-        runner.reset()
+        runner.reset(keepingUpTo: Self.spareBytesMax)
         lentRunners -= 1
         spareRunners.append(runner)
     }

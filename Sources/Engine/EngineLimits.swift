@@ -157,6 +157,9 @@ enum EngineLimits {
     static let defragmentBytes = 16 << 20
     /// Heap blocks that a defragmentation looks at per turn, which takes well under a millisecond.
     static let defragmentStepsPerTurn = 1000
+    /// Bytes of a command or transaction that runs scripts: the longest script, plus all that it may write. The leader copies
+    /// it in one piece. A longer one is refused.
+    static let scriptCommandBytes = 40 << 20
     /// Bytes of a SCRIPT LOAD or the like that goes to several groups, none of which keeps more. A longer one is refused.
     static let loadedCodeBytesMax = 64 << 20
     /// Moves of replicas, and of leaders, that are planned ahead. Each takes a look at the whole cluster map.

@@ -62,7 +62,7 @@ struct NodeState: ~Copyable {
     var heldMessages = HeldMessages()
     var monitors = Monitors()
     var busyGroups = BusyGroups()
-    var scriptLog = ScriptLog()
+    var scripts = NodeScripts()
     /// The node that SENTINEL named last.
     var announcedMaster: SentinelView.Place?
     var diagnostics: Diagnostics

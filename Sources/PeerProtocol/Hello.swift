@@ -75,6 +75,9 @@ public struct Hello: Equatable, Sendable {
     /// since version 5 nodes can be drained (`Draining.swift`). Version 6 has commands over several groups, load
     /// reports and witnesses.
     public static let versions: ClosedRange<UInt32> = 1...6
+    /// Until the first release, the formats of frames and entries change without a new version. This number does, and
+    /// builds in which it differs refuse each other.
+    public static let formatRevision: UInt64 = 1
     /// How precisely this machine's processor computes INCRBYFLOAT, in bits: see `LongDouble`.
     public static let floatBits = UInt8(LongDouble.significandBitCount)
     /// How many earlier starts of its node a hello lists.
@@ -113,6 +116,7 @@ public struct Hello: Equatable, Sendable {
     public var process: UInt64
     /// Replicas can only agree when this is the same for all nodes.
     public var floatBits: UInt8
+    public var formatRevision = Hello.formatRevision
     /// The `process` numbers of earlier starts, newest first: those of `boot - 1`, `boot - 2` and
     /// so on; at most `earlierStartsMax`, and fewer than `boot`. They reveal an older copy of the
     /// directory, which does not know the later ones. Empty from a program that does not send them,
@@ -208,6 +212,7 @@ public struct Hello: Equatable, Sendable {
         bytes.append(lengthPrefixed: Array(redirects.ip.utf8).span)
         bytes.append(lengthPrefixed: Array(redirects.hostname.utf8).span)
         bytes.append(varint: UInt64(maxMemory))
+        bytes.append(varint: formatRevision)
     }
 
     /// Reads the body of a hello frame. Ignores fields that a newer version has appended.
@@ -216,6 +221,7 @@ public struct Hello: Equatable, Sendable {
         self.init(
             name: "", node: 0, storeID: StoreID(0), boot: 0, membership: .empty,
             cluster0: 0, cluster1: 0, clientHost: "", clientPort: 0, admitted: [])
+        formatRevision = 0
         version = try reader.read()
         node = try reader.read()
         storeID = StoreID(try reader.read())
@@ -264,6 +270,8 @@ public struct Hello: Equatable, Sendable {
         redirects.hostname = try Hello.text(reader.readLengthPrefixed())
         guard reader.remaining > 0 else { return }
         maxMemory = Int(clamping: try reader.readVarint())
+        guard reader.remaining > 0 else { return }
+        formatRevision = try reader.readVarint()
     }
 
     private static func text(_ bytes: Span<UInt8>) throws(DecodeError) -> String {

@@ -38,14 +38,6 @@ public enum ReplicationLimits {
     /// Instructions of Lua that scripts may execute in one turn: a few milliseconds. Longer scripts span
     /// several turns, so that the node's other groups and its links go on.
     public static let scriptInstructionsPerTurn = 300_000
-    /// The longest answer to a command with scripts; beyond it, the client gets an error, and nothing has
-    /// happened.
-    public static let scriptReplyBytesMax = 32 << 20
-    /// Bytes of the write commands in one command with scripts. They enter the log all at once. Beyond it, the
-    /// client gets an error, and nothing has happened.
-    static let scriptEffectBytesMax = 32 << 20
-    /// Memory that scripts may use in one group.
-    public static let scriptMemoryMax = 256 << 20
     /// Bytes of commands that may wait for scripts in one group. Beyond it, they wait at their origins.
     static let scriptQueueBytesMax = 4 << 20
     /// After so many bytes of entries a batch with scripts ends, and the rest forms the next one.

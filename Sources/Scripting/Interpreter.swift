@@ -3,36 +3,55 @@ internal import CScripting
 internal import Commands
 internal import RESP
 
-/// One Lua state and the run in it.
+/// One Lua state, the code compiled in it, and its current run. `CScripting.h` is the interface underneath.
 ///
-/// Lua reports errors with longjmp, which must not cross a Swift function. So all that touches Lua's
-/// stack is C (`CScripting`). It calls Swift only for commands, and raises errors after that.
+/// Releasing an interpreter is possible at any time, and ends its run.
 @safe
-struct Interpreter: ~Copyable {
-    /// What C gets as its context. In memory of its own, because C keeps the address during a slice.
+final class Interpreter {
+    /// A compiled script, library or function.
+    typealias Handle = Int32
+
+    /// What C gets as its context. In memory of its own, because C keeps the address.
     @unsafe
     struct Run: ~Copyable {
-        var commands: ScriptCommands
+        var commands = ScriptCommands()
+        /// Set during a slice.
         var context: UnsafeMutablePointer<CommandContext>?
         var effects: UnsafeMutablePointer<ScriptEffects>?
     }
 
+    /// The names and descriptions of one library's functions.
+    private static let descriptionBytesMax = 1 << 20
+
+    /// A memory limit for compiling and loading that replaces the shared ones; 0 if there is none.
+    var ownBytesMax = 0
+    var scripts: [SHA1: Handle] = [:]
+    /// By lowercase name.
+    var functions: [[UInt8]: Handle] = [:]
+
     private let lua: OpaquePointer
     private let run: UnsafeMutablePointer<Run>
-    /// The name and the arguments of the run, which Lua reads when it begins.
+    private let memory: ScriptMemory
+    /// The name and the arguments of the next call. Lua reads them when it begins.
     private var input = ByteBuffer()
-    private(set) var isRunning = false
+    private var call = unsafe skein_run()
+    /// The text being compiled.
+    private var code = ByteBuffer()
 
-    init(_ purpose: skein_purpose, memoryMax: Int) {
+    /// Returns nil if there is no memory.
+    init?(_ purpose: skein_purpose, _ memory: ScriptMemory) {
         let host = unsafe skein_host(
             call: onScriptCall, may_call: onScriptQuestion, seed: onScriptStart,
             log: onScriptMessage)
-        guard let lua = unsafe skein_lua_create(purpose, memoryMax, host) else {
-            invariantFailed("out of memory: an interpreter")
+        let run = UnsafeMutablePointer<Run>.allocate(capacity: 1)
+        guard let lua = unsafe skein_lua_create(purpose, memory.account, host, run) else {
+            unsafe run.deallocate()
+            return nil
         }
+        unsafe run.initialize(to: Run())
         unsafe self.lua = lua
-        unsafe run = .allocate(capacity: 1)
-        unsafe run.initialize(to: Run(commands: ScriptCommands(replyBytesMax: memoryMax)))
+        unsafe self.run = run
+        self.memory = memory
     }
 
     deinit {
@@ -41,133 +60,117 @@ struct Interpreter: ~Copyable {
         unsafe run.deallocate()
     }
 
-    var memory: Int { unsafe skein_lua_memory(lua) }
+    var byteCount: Int { unsafe skein_lua_memory(lua) }
+    var isBloated: Bool { unsafe skein_lua_is_bloated(lua) != 0 }
 
-    func has(_ name: SHA1) -> Bool {
-        let digits = ByteBuffer(copying: name.hex.span)
-        return unsafe skein_lua_has(lua, skein_text(digits.readable)) != 0
+    /// The result of the last compilation.
+    var handle: Handle { unsafe skein_lua_handle(lua) }
+
+    /// Why the last slice ended with `SKEIN_STOPPED`: an error, or nil for `ScriptProgress.needsTime`.
+    var stopReason: String? { unsafe run.pointee.commands.stopReason }
+
+    /// The result of the last run.
+    var output: Span<UInt8> {
+        @_lifetime(borrow self)
+        get { unsafe _overrideLifetime(skein_lua_output(lua).span, borrowing: self) }
     }
 
-    mutating func compile(_ name: SHA1, _ source: Span<UInt8>) throws(ScriptProblem) {
-        let digits = ByteBuffer(copying: name.hex.span)
-        let label = unsafe skein_text(digits.readable)
-        guard unsafe skein_lua_compile(lua, label, skein_text(source)) == 0 else { return }
-        let text = unsafe skein_lua_output(lua).span.text
-        throw ScriptProblem(text: "ERR " + text)
+    /// The end of an error text that says where the suspended call is; empty if that is not known.
+    func place(in source: String) -> String {
+        let line = unsafe skein_lua_line(lua)
+        guard line > 0, unsafe call.name.count > 0 else { return "" }
+        return unsafe " script: \(call.name.span.text), on \(source):\(line)."
     }
 
-    /// What a run executes.
-    enum Target: ~Escapable {
-        case script(SHA1)
-        case function(Span<UInt8>, library: Span<UInt8>, generation: UInt64)
-    }
+    // MARK: Runs
 
-    mutating func start(
-        _ call: ScriptCall, _ request: Request, keyCount: Int, _ target: borrowing Target,
+    /// Keeps what `startCall` needs. The code may have to be compiled in between.
+    func prepareCall(
+        _ name: Span<UInt8>, _ request: Request, keyCount: Int, _ settings: ScriptCall,
         mayWrite: Bool
     ) {
+        input.removeAll()
+        input.append(name)
+        for position in 3..<request.count {
+            input.append(littleEndian: UInt64(request[position].count))
+            input.append(request[position])
+        }
+        let bytes = unsafe skein_text(input.readable).span
+        unsafe call = skein_run(
+            task: SKEIN_CALL, code: skein_text(), handle: 0,
+            name: skein_text(bytes.extracting(0..<name.count)),
+            arguments: skein_text(bytes.extracting(name.count..<bytes.count)), key_count: keyCount,
+            argument_count: request.count - 3 - keyCount, version: Int32(settings.version.rawValue),
+            output_bytes_max: ScriptMachine.replyBytesMax, own_bytes_max: 0)
+        unsafe run.pointee.commands.begin(
+            settings, mayWrite: mayWrite, replyBytesMax: memory.scriptBytesMax)
+    }
+
+    func startCall(_ handle: Handle) {
+        unsafe call.handle = handle
+        unsafe skein_lua_start(lua, call)
+    }
+
+    func startCompiling(_ text: Span<UInt8>) {
+        code.removeAll()
+        code.append(text)
+        unsafe start(SKEIN_COMPILE, code: skein_text(code.readable))
+    }
+
+    /// Executes the library that was compiled last.
+    func startLoading() { unsafe start(SKEIN_LOAD_LIBRARY, code: skein_text()) }
+
+    private func start(_ task: skein_task, code: skein_text) {
         var settings = unsafe skein_run()
-        input.removeAll(keepingCapacityUpTo: 64 << 10)
-        let nameCount: Int
-        switch target {
-        case .script(let name):
-            unsafe settings.kind = SKEIN_SCRIPT
-            input.append(name.hex.span)
-            nameCount = input.count
-        case .function(let name, let library, let generation):
-            unsafe settings.kind = SKEIN_FUNCTION
-            unsafe settings.generation = generation
-            input.append(name)
-            nameCount = input.count
-            input.append(library)
-        }
-        let argumentsStart = input.count
-        for i in 3..<request.count {
-            let argument = request[i]
-            input.append(littleEndian: UInt64(argument.count))
-            input.append(argument)
-        }
-        isRunning = true
-        unsafe run.pointee.commands.begin(call, mayWrite: mayWrite)
-        let bytes = input.readable
-        unsafe settings.name = skein_text(bytes.extracting(0..<nameCount))
-        unsafe settings.code = skein_text(bytes.extracting(nameCount..<argumentsStart))
-        unsafe settings.arguments = skein_text(bytes.extracting(argumentsStart..<bytes.count))
-        unsafe settings.key_count = keyCount
-        unsafe settings.argument_count = request.count - 3 - keyCount
-        unsafe settings.version = Int32(call.version.rawValue)
+        unsafe (settings.task, settings.code, settings.handle) = (task, code, handle)
+        unsafe settings.output_bytes_max = Self.descriptionBytesMax
+        unsafe settings.own_bytes_max = ownBytesMax
         unsafe skein_lua_start(lua, settings)
     }
 
-    /// Loads a library to see whether it is sound.
-    ///
-    /// - Parameter instructions: how many it may take; those that it has taken are subtracted.
-    /// - Returns: the functions as `SKEIN_LIBRARY` describes them.
-    mutating func check(
-        library: Span<UInt8>, _ instructions: inout Int
-    ) throws(ScriptProblem) -> [UInt8] {
-        var settings = unsafe skein_run()
-        unsafe settings.kind = SKEIN_LIBRARY
-        unsafe settings.code = skein_text(library)
-        unsafe skein_lua_start(lua, settings)
-        if unsafe skein_lua_resume(lua, Int64(instructions), run) != SKEIN_FINISHED {
-            unsafe skein_lua_abandon(lua)
-        }
-        instructions = unsafe Int(skein_lua_unused(lua))
-        let output = unsafe skein_lua_output(lua).span
-        guard unsafe skein_lua_is_sound(lua) != 0 else {
-            throw ScriptProblem(text: "ERR " + output.text)
-        }
-        return output.copied
-    }
-
-    mutating func resume(
-        instructions: Int, _ context: inout CommandContext, _ effects: inout ScriptEffects
-    ) -> ScriptProgress {
-        let lua = unsafe lua
-        let run = unsafe run
+    /// Runs one slice, and subtracts its cost from `instructions`.
+    func resume(
+        _ instructions: inout Int, _ context: inout CommandContext, _ effects: inout ScriptEffects
+    ) -> skein_progress {
+        var left = Int64(instructions)
         let progress = unsafe withUnsafeMutablePointer(to: &context) { context in
             unsafe withUnsafeMutablePointer(to: &effects) { effects in
                 unsafe run.pointee.context = context
                 unsafe run.pointee.effects = effects
-                return unsafe skein_lua_resume(lua, Int64(instructions), run)
+                return unsafe skein_lua_resume(lua, &left)
             }
         }
         unsafe run.pointee.context = nil
         unsafe run.pointee.effects = nil
-        switch progress {
-        case SKEIN_PAUSED: return .paused
-        case SKEIN_STOPPED:
-            _ = abandon()
-            return .needsTime
-        default:
-            isRunning = false
-            context.reply.raw(unsafe skein_lua_output(lua).span)
-            return .finished
-        }
+        instructions = Int(left)
+        return progress
     }
 
-    /// Ends the run and returns its reply, an error.
-    mutating func abandon() -> [UInt8] {
-        unsafe skein_lua_abandon(lua)
-        isRunning = false
-        return unsafe skein_lua_output(lua).span.copied
+    /// Drops a suspended run. Returns false if the interpreter cannot be used again.
+    func cancel() -> Bool { unsafe skein_lua_cancel(lua) != 0 }
+
+    /// Frees what only the last run needed.
+    func releaseBuffers() {
+        input.removeAll(keepingCapacityUpTo: 16 << 10)
+        code.removeAll(keepingCapacityUpTo: 0)
+        unsafe call = skein_run()
+        unsafe run.pointee.commands.end()
     }
 }
 
 @c func onScriptCall(
     _ context: UnsafeMutableRawPointer, _ arguments: UnsafePointer<skein_text>, _ count: Int32,
-    _ version: Int32, _ answer: UnsafeMutablePointer<skein_text>,
+    _ version: Int32, _ reply: UnsafeMutablePointer<skein_text>,
     _ cost: UnsafeMutablePointer<Int64>
-) -> skein_answer {
+) -> skein_call_result {
     let run = unsafe context.assumingMemoryBound(to: Interpreter.Run.self)
     let arguments = unsafe UnsafeBufferPointer(start: arguments, count: Int(count))
-    let kind = unsafe run.pointee.commands.execute(
+    let result = unsafe run.pointee.commands.execute(
         arguments, version == 3 ? .three : .two, &run.pointee.context!.pointee,
         &run.pointee.effects!.pointee)
-    unsafe answer.pointee = run.pointee.commands.answer
+    unsafe reply.pointee = run.pointee.commands.lastReply
     unsafe cost.pointee = run.pointee.commands.cost
-    return kind
+    return result
 }
 
 /// redis.acl_check_cmd: there are no users yet, and the default user may call all commands.
@@ -186,7 +189,5 @@ struct Interpreter: ~Copyable {
 
 @c func onScriptMessage(_ context: UnsafeMutableRawPointer, _ level: Int32, _ text: skein_text) {
     let run = unsafe context.assumingMemoryBound(to: Interpreter.Run.self)
-    // A library that is only checked has no effects.
-    guard let effects = unsafe run.pointee.effects else { return }
-    unsafe effects.pointee.log(Int(level), text.span)
+    unsafe run.pointee.effects!.pointee.log(Int(level), text.span)
 }

@@ -21,6 +21,8 @@ public struct ScriptCall {
     /// Why nothing may grow, if that is so: the error of the first command that wants to, unless the
     /// script has written before.
     public var growthError: String?
+    /// Whether the script's calls are traced for MONITOR.
+    public var isMonitored = false
 
     public init() {}
 

@@ -23,11 +23,13 @@ struct ScriptCommands: ~Copyable {
     private var lookedAt = 0
 
     /// The longest reply that a script can get.
-    private let replyBytesMax: Int
+    private var replyBytesMax = 0
+    /// The error with which the last command has aborted the script, if it has.
+    private(set) var stopReason: String?
 
-    init(replyBytesMax: Int) { self.replyBytesMax = replyBytesMax }
-
-    mutating func begin(_ call: ScriptCall, mayWrite: Bool) {
+    mutating func begin(_ call: ScriptCall, mayWrite: Bool, replyBytesMax: Int) {
+        self.replyBytesMax = replyBytesMax
+        stopReason = nil
         self.call = call
         self.mayWrite = mayWrite
         database = call.database
@@ -36,8 +38,14 @@ struct ScriptCommands: ~Copyable {
         lookedAt = 0
     }
 
+    /// Frees what only the last run needed.
+    mutating func end() {
+        reply.bytes.removeAll(keepingCapacityUpTo: 16 << 10)
+        call.remote = nil
+    }
+
     /// The reply or the error of the last command.
-    var answer: skein_text {
+    var lastReply: skein_text {
         let bytes = unsafe reply.bytes.unsafeReadable
         return unsafe skein_text(bytes: bytes.baseAddress, count: bytes.count)
     }
@@ -59,22 +67,34 @@ struct ScriptCommands: ~Copyable {
     mutating func execute(
         _ arguments: UnsafeBufferPointer<skein_text>, _ version: RESPVersion,
         _ context: inout CommandContext, _ effects: inout ScriptEffects
-    ) -> skein_answer {
+    ) -> skein_call_result {
+        // The arguments may be one long string, thousands of times.
+        var argumentBytes = 0
+        for i in 0..<arguments.count { argumentBytes += unsafe arguments[i].count }
+        guard argumentBytes <= ScriptEffects.bytesMax else {
+            stopReason = "ERR The script has passed too much to one command"
+            return SKEIN_STOP
+        }
         reply.bytes.removeAll(keepingCapacityUpTo: 64 << 10)
         reply.version = version
+        cost = 0
         reply.limitAnswer(to: replyBytesMax)
         let seed = nextSeed(context)
-        let start = effects.begin(database: database, version: version, seed: seed)
+        let start = effects.begin(
+            database: database, version: version, seed: seed, isInScript: true)
         var ranges: [ArgumentRange] = []
         swap(&ranges, &self.ranges)
         ranges.removeAll(keepingCapacity: true)
         unsafe effects.append(arguments, &ranges)
         let bytes = effects.bytes.count
-        let result = answer(
-            Request(bytes: effects.bytes.readable, ranges: ranges.span),
-            effectBytes: effects.byteCount, seed: seed, &context)
+        var calls = CallReport()
+        swap(&calls, &effects.calls)
+        let result = dispatch(
+            Request(bytes: effects.bytes.readable, ranges: ranges.span), seed: seed, &context,
+            &calls)
+        swap(&calls, &effects.calls)
         swap(&ranges, &self.ranges)
-        cost = 50 + Int64(bytes - start + reply.bytes.count) / 64 + Int64(context.lookedAt)
+        cost += 50 + Int64(bytes - start + reply.bytes.count) / 64
         if case .published(let kind, let compared) = result {
             effects.publish(self.ranges[1], self.ranges[2], kind)
             cost += 8 * Int64(compared)
@@ -84,6 +104,8 @@ struct ScriptCommands: ~Copyable {
         } else {
             effects.discard(from: start)
         }
+        if effects.byteCount > ScriptEffects.bytesMax { stopReason = ScriptEffects.tooLongError }
+        guard stopReason == nil else { return SKEIN_STOP }
         switch result {
         case .refused: return SKEIN_REFUSED
         case .needsTime: return SKEIN_STOP
@@ -92,17 +114,38 @@ struct ScriptCommands: ~Copyable {
         }
     }
 
-    private mutating func answer(
-        _ request: Request, effectBytes: Int, seed: UInt64, _ context: inout CommandContext
+    /// Looks a command up, executes it, and counts it.
+    private mutating func dispatch(
+        _ request: Request, seed: UInt64, _ context: inout CommandContext, _ calls: inout CallReport
     ) -> Result {
         let spec: CommandSpec
         switch CommandTable.resolve(request, version: call.clusterVersion) {
         case .found(let found): spec = found
-        case .wrongArity: return refuse("Wrong number of args calling Redis command from script")
+        case .wrongArity(let refused):
+            calls.countRejected(refused)
+            return refuse("Wrong number of args calling Redis command from script")
         case .unknown, .unknownSubcommand:
             return refuse("Unknown Redis command called from script")
         }
-        if let error = refusal(of: spec, request, effectBytes) { return refuse(error) }
+        if let error = refusal(of: spec, request) {
+            calls.countRejected(spec)
+            return refuse(error)
+        }
+        let database = database
+        let result = execute(spec, request, seed: seed, &context)
+        switch result {
+        case .needsTime, .waits: return result
+        case .refused: calls.countRejected(spec)
+        case .answered, .wrote, .published:
+            calls.count(spec, hasFailed: isError)
+            if call.isMonitored { calls.trace(request, database: database) }
+        }
+        return result
+    }
+
+    private mutating func execute(
+        _ spec: CommandSpec, _ request: Request, seed: UInt64, _ context: inout CommandContext
+    ) -> Result {
         if case .node(let command) = spec.scope { return answerHere(command, request, context) }
         if spec.awaits == .stream, spec.mayWait(request) {
             reply.openError("ERR ")
@@ -113,7 +156,11 @@ struct ScriptCommands: ~Copyable {
         }
         if let remote = call.remote, remote.isRemote(request, spec) { return ask(remote, request) }
         guard run(spec, request, seed: seed, &context) == .done else { return .needsTime }
-        if reply.isCut { return refuse("The reply is too long for a script") }
+        if reply.isCut {
+            // The script must not go on from a write that it cannot be told about.
+            if spec.isWrite { stopReason = "ERR The reply of a write is too long for a script" }
+            return refuse("The reply is too long for a script")
+        }
         return spec.isWrite && !isError ? .wrote : .answered
     }
 
@@ -135,13 +182,15 @@ struct ScriptCommands: ~Copyable {
         return seed
     }
 
-    /// Whether there is a command with this name and number of arguments.
+    /// Whether there is a command with this name.
     func exists(_ arguments: UnsafeBufferPointer<skein_text>) -> Bool {
-        var scratch = ScriptEffects()
-        var ranges: [ArgumentRange] = []
-        unsafe scratch.append(arguments, &ranges)
-        let request = Request(bytes: scratch.bytes.readable, ranges: ranges.span)
-        switch CommandTable.resolve(request, version: call.clusterVersion) {
+        // Only the names of the command and its subcommand matter, and those are short.
+        var names: [[UInt8]] = []
+        for i in 0..<min(arguments.count, 2) {
+            names.append(unsafe arguments[i].span.extracting(first: 128).copied)
+        }
+        let packed = PackedRequest(names)
+        switch CommandTable.resolve(packed.request, version: call.clusterVersion) {
         case .found, .wrongArity: return true
         case .unknown, .unknownSubcommand: return false
         }
@@ -163,23 +212,21 @@ struct ScriptCommands: ~Copyable {
         context.database = database
         context.random = SeededGenerator(seed: seed)
         context.lookedAt = spec.isWrite ? lookedAt : 0
+        context.isInScript = true
         let outcome = spec.run(&context, request)
+        context.isInScript = false
+        cost += Int64(context.lookedAt - (spec.isWrite ? lookedAt : 0))
         if spec.isWrite { lookedAt = context.lookedAt }
         return outcome
     }
 
     /// Why the script may not call the command; nil if it may.
-    private mutating func refusal(
-        of spec: CommandSpec, _ request: Request, _ effectBytes: Int
-    ) -> String? {
+    private mutating func refusal(of spec: CommandSpec, _ request: Request) -> String? {
         if spec.flags.contains(.noscript) { return "This Redis command is not allowed from script" }
         if !spec.flags.isDisjoint(with: [.write, .mayReplicate]) {
             if !mayWrite { return "Write commands are not allowed from read-only scripts." }
             if let error = call.growthError, !hasWritten, spec.flags.contains(.denyoom) {
                 return "-" + error
-            }
-            if effectBytes > ScriptEffects.bytesMax {
-                return "The script has written too much for one log entry"
             }
             if spec.isWrite { hasWritten = true }
         }

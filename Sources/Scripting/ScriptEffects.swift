@@ -5,9 +5,17 @@ public import RESP
 
 /// The write commands that a script has called, in the order of their calls, for the log.
 ///
-/// Each is stored as the database (1 byte), flags (1 byte; 1 is RESP3), the random seed (8 bytes,
+/// Each is stored as the database (1 byte), `Flags` (1 byte), the random seed (8 bytes,
 /// little endian), and its arguments as in `encodeArguments`.
 public struct ScriptEffects: ~Copyable {
+    public struct Flags: OptionSet, Sendable {
+        public let rawValue: UInt8
+        public init(rawValue: UInt8) { self.rawValue = rawValue }
+        public static let resp3 = Flags(rawValue: 1)
+        /// See `CommandContext.isInScript`. The other commands of a transaction are effects, too.
+        public static let inScript = Flags(rawValue: 2)
+    }
+
     /// The number of commands.
     public private(set) var count = 0
     public private(set) var bytes = ByteBuffer()
@@ -15,6 +23,8 @@ public struct ScriptEffects: ~Copyable {
     public private(set) var digest: UInt32 = 0
     /// What the script has published, as a list of `Announcement`.
     public private(set) var published = ByteBuffer()
+    /// All commands that the scripts have called, reads included.
+    public internal(set) var calls = CallReport()
     /// The position of the script in its transaction.
     public var place = 0
     /// What the script gave to redis.log in this slice.
@@ -22,9 +32,10 @@ public struct ScriptEffects: ~Copyable {
 
     /// Of each reply, as much goes into the digest.
     public static let digestedBytesMax = 32 << 10
-    /// The commands and messages of one script may have as many bytes together. Beyond, the next one is
-    /// an error in the script.
-    public static let bytesMax = 256 << 20
+    /// The commands and messages of one script may have as many bytes together. They enter the log all at
+    /// once. A script that writes more is aborted.
+    public static let bytesMax = 32 << 20
+    public static let tooLongError = "ERR The script has written too much"
     /// More lines, and more bytes of one, are dropped.
     static let linesMax = 100
     static let lineBytesMax = 1024
@@ -37,6 +48,7 @@ public struct ScriptEffects: ~Copyable {
         count = 0
         bytes.removeAll(keepingCapacityUpTo: 64 << 10)
         published.removeAll(keepingCapacityUpTo: 0)
+        calls = CallReport()
         digest = 0
         lines = []
     }
@@ -48,10 +60,13 @@ public struct ScriptEffects: ~Copyable {
     }
 
     /// Writes what is in front of a command's arguments. They follow, and then `end` or `discard`.
-    mutating func begin(database: Int, version: RESPVersion, seed: UInt64) -> Int {
+    mutating func begin(database: Int, version: RESPVersion, seed: UInt64, isInScript: Bool) -> Int
+    {
+        var flags: Flags = version == .three ? .resp3 : []
+        if isInScript { flags.insert(.inScript) }
         let start = bytes.count
         bytes.append(UInt8(database))
-        bytes.append(version == .three ? 1 : 0)
+        bytes.append(flags.rawValue)
         bytes.append(littleEndian: seed)
         return start
     }
@@ -73,7 +88,7 @@ public struct ScriptEffects: ~Copyable {
     public mutating func append(
         _ request: Request, database: Int, version: RESPVersion, seed: UInt64, reply: Span<UInt8>
     ) {
-        _ = begin(database: database, version: version, seed: seed)
+        _ = begin(database: database, version: version, seed: seed, isInScript: false)
         encodeArguments(of: request, into: &bytes)
         end(reply: reply)
     }

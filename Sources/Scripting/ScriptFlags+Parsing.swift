@@ -14,8 +14,7 @@ extension ScriptFlags {
     static func parse(_ script: Span<UInt8>) throws(ScriptProblem) -> (ScriptFlags, Int) {
         guard script.count >= 2, script[0] == UInt8(ascii: "#"), script[1] == UInt8(ascii: "!")
         else { return (.compatible, 0) }
-        var end = 0
-        while end < script.count, script[end] != 0x0A { end += 1 }
+        let end = firstLineEnd(script)
         guard end < script.count else { throw ScriptProblem(text: "ERR Invalid script shebang") }
         var flags: ScriptFlags = []
         let words = splitWords(script.extracting(0..<end))
@@ -41,8 +40,14 @@ extension ScriptFlags {
         return (flags, end)
     }
 
-    /// The words of a line; nil if a quote is not closed.
+    /// The position of the first line feed, or the length if there is none.
+    static func firstLineEnd(_ code: Span<UInt8>) -> Int {
+        code.indices.first { code[$0] == 0x0A } ?? code.count
+    }
+
+    /// The words of a line; nil if a quote is not closed, or the line is unreasonably long.
     static func splitWords(_ line: Span<UInt8>) -> [String]? {
+        guard line.count <= 16 << 10 else { return nil }
         var words: [String] = []
         var rest = QuotedWords(line)
         while true {

@@ -3,76 +3,88 @@ internal import CScripting
 public import Commands
 public import RESP
 
-/// What a slice of a script led to.
+/// What a slice led to. All cases but `paused` end the run.
 public enum ScriptProgress: Sendable, Equatable {
-    /// The reply was appended to the context's.
-    case finished
     /// Call `resume` again.
     case paused
+    /// The script or function has run, and its reply was appended to the context's. That may be an error.
+    case finished
+    /// The script of `startCompiling` is valid.
+    case compiled
+    /// The library of `startChecking` is valid.
+    case checked(ScriptLibrary)
+    /// The code or the call is invalid, and has not run.
+    case refused(ScriptProblem)
+    /// The script has exceeded a limit. The caller must roll back its writes.
+    case aborted(ScriptProblem)
     /// A read found a key that is past due, see `Outcome.needsTime`. The script has ended without a
     /// reply and must run again; only possible in the mode `.read`.
     case needsTime
 }
 
-/// Runs scripts and functions in Lua 5.1, in slices. It holds no replicated state, only compiled
-/// code: any machine gives the same results.
+/// Compiles and runs scripts and functions in Lua 5.1, one at a time and in slices.
 ///
-/// A script runs on a C stack of its own, so that a slice can end anywhere. Between its slices the
-/// caller must not change the keys, and must keep the request and the context's mode.
+/// It holds no replicated state, only a cache of compiled code, which it may drop between any two runs. Between the slices
+/// of a run the caller must not change the keys, and must keep the context's mode.
 public struct ScriptMachine: ~Copyable {
-    private let memoryMax: Int
+    /// The longest script or library, in bytes.
+    public static let codeBytesMax = Int(SKEIN_CODE_BYTES_MAX)
+    /// The longest reply of a script, in bytes.
+    public static let replyBytesMax = 32 << 20
+    /// What the top level of a library may execute when it is checked: about half a second, as in Redis.
+    private static let loadingInstructionsMax = 50_000_000
+    /// What it may allocate then, besides its compiled code.
+    private static let loadingBytesMax = 8 << 20
+    /// The cache of scripts is dropped when it has grown to this.
+    private static let cacheBytesMax = 32 << 20
+
+    /// What the run is for.
+    private enum Goal {
+        case script(SHA1, isCalled: Bool)
+        /// The name is in lowercase.
+        case function([UInt8])
+        case check(name: [UInt8], code: [UInt8])
+    }
+
+    private enum Phase {
+        case idle
+        /// The result is known, and `resume` has only to return it.
+        case decided(ScriptProgress)
+        case compiling(Goal)
+        case loading(Goal, instructionsLeft: Int)
+        case calling
+    }
+
+    private let memory: ScriptMemory
     private var scripts: Interpreter?
     private var functions: Interpreter?
-    /// Whether the run is one of a function.
-    private var runsFunction = false
-    /// What compiling and loading have taken since `takeEffort`.
-    private var effort = 0
-    /// The reply of a run that was refused before it began.
-    private var refusal: String?
+    /// Of the libraries that `functions` has loaded.
+    private var generation: UInt64 = 0
+    /// The interpreter of the run. A library is checked in one of its own.
+    private var current: Interpreter?
+    private var phase = Phase.idle
 
-    /// - Parameter memoryMax: the memory that a script can use, in bytes. Beyond, it ends with an
-    ///   error.
-    public init(memoryMax: Int) { self.memoryMax = memoryMax }
+    public init(memory: ScriptMemory) { self.memory = memory }
 
-    /// The memory in use, in bytes.
-    public var memory: Int { Self.memory(of: scripts) + Self.memory(of: functions) }
-
-    private static func memory(of interpreter: borrowing Interpreter?) -> Int {
-        switch interpreter {
-        case .some(let interpreter): interpreter.memory
-        case nil: 0
-        }
-    }
+    /// The memory of the cached code, in bytes.
+    public var byteCount: Int { (scripts?.byteCount ?? 0) + (functions?.byteCount ?? 0) }
 
     /// Whether a run was started and has not ended.
-    public private(set) var isRunning = false
+    public var isRunning: Bool { if case .idle = phase { false } else { true } }
 
-    /// Compiles a script, for SCRIPT LOAD. Possible at any time.
-    public mutating func check(script: Span<UInt8>, named digest: SHA1) -> ScriptProblem? {
-        do {
-            _ = try prepare(script: script, digest)
-            return nil
-        } catch {
-            return error
-        }
+    /// Frees the compiled scripts, the loaded libraries, or both. Does not affect a run.
+    public mutating func dropCache(ofScripts: Bool = true, ofFunctions: Bool = true) {
+        if ofScripts { scripts = nil }
+        if ofFunctions { functions = nil }
     }
 
-    /// Loads a library, for FUNCTION LOAD, and says what is in it. Possible at any time.
-    ///
-    /// - Parameter effort: what all libraries of one command may still take.
-    public mutating func check(
-        library: Span<UInt8>, _ effort: inout LoadingEffort
-    ) throws(ScriptProblem) -> ScriptLibrary {
-        let before = effort.spent
-        defer { self.effort += effort.spent - before }
-        return try ScriptLibrary(checking: library, memoryMax: memoryMax, &effort)
+    /// The name of a script. Refuses one that is too long before it spends time on it.
+    public static func digest(of script: Span<UInt8>) throws(ScriptProblem) -> SHA1 {
+        try checkLength(script)
+        return SHA1(of: script)
     }
 
-    /// What compiling and loading have taken since the last call, in instructions of Lua.
-    public mutating func takeEffort() -> Int {
-        defer { effort = 0 }
-        return effort
-    }
+    // MARK: Starting
 
     /// Begins a run of EVAL, EVALSHA or their variants.
     ///
@@ -84,18 +96,18 @@ public struct ScriptMachine: ~Copyable {
         _ call: ScriptCall, _ request: Request, body: Span<UInt8>, named digest: SHA1
     ) {
         invariant(!isRunning, "a script started while another one runs")
-        isRunning = true
         do {
-            runsFunction = false
-            let keyCount = try Self.keyCount(
-                of: request, misspelt: "ERR value is not an integer or out of range")
-            let flags = try prepare(script: body, digest)
+            let keyCount = try Self.keyCount(of: request, misspelt: ErrorText.notAnInteger)
+            let (flags, start) = try ScriptFlags.parse(body)
             let mayWrite = try Self.mayWrite(call, flags)
-            scripts!.start(
-                call.allowing(flags), request, keyCount: keyCount, .script(digest),
-                mayWrite: mayWrite)
+            let (interpreter, handle) = try interpreter(forScript: digest)
+            let name = digest.hex
+            interpreter.prepareCall(
+                name.span, request, keyCount: keyCount, call.allowing(flags), mayWrite: mayWrite)
+            if let handle { return startCall(handle) }
+            compile(body.extracting(droppingFirst: start), for: .script(digest, isCalled: true))
         } catch {
-            refusal = error.text
+            phase = .decided(.refused(error))
         }
     }
 
@@ -112,66 +124,209 @@ public struct ScriptMachine: ~Copyable {
         generation: UInt64
     ) {
         invariant(!isRunning, "a function started while a script runs")
-        isRunning = true
         do {
-            runsFunction = true
             let keyCount = try Self.keyCount(
                 of: request, misspelt: "ERR Bad number of keys provided")
             let mayWrite = try Self.mayWrite(call, flags)
-            if functions == nil { functions = Interpreter(SKEIN_FUNCTIONS, memoryMax: memoryMax) }
-            let code = library.extracting(ScriptLibrary.codeStart(library)..<library.count)
-            functions!.start(
-                call.allowing(flags), request, keyCount: keyCount,
-                .function(request[1], library: code, generation: generation), mayWrite: mayWrite)
+            if generation != self.generation { (functions, self.generation) = (nil, generation) }
+            let interpreter = try use(functions, SKEIN_FUNCTIONS)
+            functions = interpreter
+            interpreter.prepareCall(
+                request[1], request, keyCount: keyCount, call.allowing(flags), mayWrite: mayWrite)
+            let name = ScriptLibrary.Function.key(for: request[1])
+            if let handle = interpreter.functions[name] { return startCall(handle) }
+            compile(ScriptLibrary.body(of: library), for: .function(name))
         } catch {
-            refusal = error.text
+            phase = .decided(.refused(error))
         }
     }
 
-    /// Runs about `instructions` more instructions of Lua. A command counts as 50 or more.
+    /// Begins to compile a script without running it, for SCRIPT LOAD.
+    public mutating func startCompiling(_ body: Span<UInt8>, named digest: SHA1) {
+        invariant(!isRunning, "a compilation started while a script runs")
+        do {
+            let (_, start) = try ScriptFlags.parse(body)
+            guard try interpreter(forScript: digest).handle == nil else {
+                phase = .decided(.compiled)
+                return
+            }
+            compile(body.extracting(droppingFirst: start), for: .script(digest, isCalled: false))
+        } catch {
+            phase = .decided(.refused(error))
+        }
+    }
+
+    /// Begins to load a library, to see which functions it registers: for FUNCTION LOAD.
+    public mutating func startChecking(library code: [UInt8]) {
+        invariant(!isRunning, "a library loaded while a script runs")
+        do {
+            try Self.checkLength(code.span)
+            let name = try ScriptLibrary.name(inFirstLineOf: code.span)
+            // Every group checks the library, and all must agree. So what other scripts use must not matter.
+            try use(nil, SKEIN_FUNCTIONS).ownBytesMax = Self.loadingBytesMax + 16 * code.count
+            compile(ScriptLibrary.body(of: code.span), for: .check(name: name, code: code))
+        } catch {
+            phase = .decided(.refused(error))
+        }
+    }
+
+    private mutating func interpreter(
+        forScript digest: SHA1
+    ) throws(ScriptProblem) -> (interpreter: Interpreter, handle: Interpreter.Handle?) {
+        let handle = scripts?.scripts[digest]
+        if handle == nil, scripts?.byteCount ?? 0 > Self.cacheBytesMax { scripts = nil }
+        let interpreter = try use(scripts, SKEIN_SCRIPTS)
+        scripts = interpreter
+        return (interpreter, handle)
+    }
+
+    /// Makes a cached interpreter the current one, or else a new one.
+    private mutating func use(
+        _ cached: Interpreter?, _ purpose: skein_purpose
+    ) throws(ScriptProblem) -> Interpreter {
+        guard let interpreter = cached ?? Interpreter(purpose, memory) else {
+            throw ScriptProblem(text: "ERR Error running script, not enough memory")
+        }
+        current = interpreter
+        return interpreter
+    }
+
+    private mutating func compile(_ code: Span<UInt8>, for goal: Goal) {
+        current?.startCompiling(code)
+        phase = .compiling(goal)
+    }
+
+    private mutating func startCall(_ handle: Interpreter.Handle) {
+        current?.startCall(handle)
+        phase = .calling
+    }
+
+    // MARK: Running
+
+    /// Runs one slice.
     ///
     /// - Parameters:
+    ///   - instructions: the budget, in instructions of Lua, from which the slice's cost is subtracted. A command counts
+    ///     as 50 or more. Where preemption is on, time counts as well, and the result may be far below zero.
     ///   - context: what commands work on. The caller sets the mode; the machine sets the database and
     ///     the seed of each command.
     ///   - effects: gets the write commands.
     public mutating func resume(
-        instructions: Int, _ context: inout CommandContext, _ effects: inout ScriptEffects
+        instructions: inout Int, _ context: inout CommandContext, _ effects: inout ScriptEffects
     ) -> ScriptProgress {
-        if let refusal {
-            context.reply.error(text: refusal)
-            self.refusal = nil
-            isRunning = false
-            return .finished
+        while true {
+            if case .decided(let result) = phase { return end(result) }
+            guard let interpreter = current else { invariantFailed("no script to resume") }
+            let before = instructions
+            let progress = interpreter.resume(&instructions, &context, &effects)
+            switch progress {
+            case SKEIN_PAUSED: return paused(after: before - instructions)
+            case SKEIN_ABORTED:
+                return end(.aborted(ScriptProblem(text: interpreter.output.text)), keeps: false)
+            case SKEIN_STOPPED:
+                let problem = interpreter.stopReason.map(ScriptProblem.init)
+                return end(problem.map { .aborted($0) } ?? .needsTime, keeps: interpreter.cancel())
+            default: break
+            }
+            if case .calling = phase {
+                context.reply.raw(interpreter.output)
+                return end(.finished)
+            }
+            advance(interpreter, hasSucceeded: progress == SKEIN_SUCCEEDED)
         }
-        let progress =
-            runsFunction
-            ? functions!.resume(instructions: instructions, &context, &effects)
-            : scripts!.resume(instructions: instructions, &context, &effects)
-        isRunning = progress == .paused
-        return progress
+    }
+
+    private mutating func paused(after cost: Int) -> ScriptProgress {
+        guard case .loading(let goal, let left) = phase, case .check = goal else { return .paused }
+        phase = .loading(goal, instructionsLeft: left - cost)
+        guard left <= cost else { return .paused }
+        let text = "ERR Error registering functions: ERR FUNCTION LOAD timeout"
+        return end(.refused(ScriptProblem(text: text)), keeps: false)
+    }
+
+    /// Goes on after the code was compiled or the library loaded.
+    private mutating func advance(_ interpreter: Interpreter, hasSucceeded: Bool) {
+        switch phase {
+        case .compiling(.script(let digest, let isCalled)):
+            guard hasSucceeded else {
+                return refuse("Error compiling script (new function): " + interpreter.output.text)
+            }
+            interpreter.scripts[digest] = interpreter.handle
+            if isCalled { startCall(interpreter.handle) } else { phase = .decided(.compiled) }
+        case .compiling(let goal):
+            guard hasSucceeded else {
+                return refuse("Error compiling function: " + interpreter.output.text)
+            }
+            interpreter.startLoading()
+            phase = .loading(goal, instructionsLeft: Self.loadingInstructionsMax)
+        case .loading(let goal, _):
+            guard hasSucceeded else {
+                return refuse("Error registering functions: " + interpreter.output.text)
+            }
+            loaded(ScriptLibrary.Function.list(in: interpreter.output), for: goal, in: interpreter)
+        case .idle, .decided, .calling: invariantFailed("a script that is not being prepared")
+        }
+    }
+
+    private mutating func loaded(
+        _ list: [(function: ScriptLibrary.Function, handle: Interpreter.Handle)], for goal: Goal,
+        in interpreter: Interpreter
+    ) {
+        switch goal {
+        case .check(let name, let code):
+            guard !list.isEmpty else { return refuse("No functions registered") }
+            let library = ScriptLibrary(name: name, code: code, functions: list.map(\.function))
+            phase = .decided(.checked(library))
+        case .function(let name):
+            for (function, handle) in list {
+                interpreter.functions[ScriptLibrary.Function.key(for: function.name.span)] = handle
+            }
+            guard let handle = interpreter.functions[name] else {
+                return refuse("The library did not register the function again")
+            }
+            startCall(handle)
+        case .script: invariantFailed("a script was loaded as a library")
+        }
+    }
+
+    private mutating func refuse(_ reason: String) {
+        phase = .decided(.refused(ScriptProblem(text: "ERR " + reason)))
+    }
+
+    /// - Parameter keeps: whether the interpreter can be used again.
+    private mutating func end(_ result: ScriptProgress, keeps: Bool = true) -> ScriptProgress {
+        phase = .idle
+        guard let interpreter = current.take() else { return result }
+        if keeps, !interpreter.isBloated, memory.mayStayIdle(interpreter.byteCount) {
+            interpreter.releaseBuffers()
+        } else {
+            dropCache(ofScripts: interpreter === scripts, ofFunctions: interpreter === functions)
+        }
+        return result
     }
 
     /// Ends a run, for SCRIPT KILL or because it has become pointless. Nothing in a script can prevent
-    /// that.
-    ///
-    /// - Returns: the reply for the client: the error that names the place where the script was.
-    @discardableResult
-    public mutating func abandon() -> [UInt8] {
+    /// that. The caller must roll back its writes.
+    public mutating func abandon() {
         invariant(isRunning, "no script to abandon")
-        isRunning = false
-        if let refusal {
-            self.refusal = nil
-            return Array("-\(refusal)\r\n".utf8)
-        }
-        return runsFunction ? functions!.abandon() : scripts!.abandon()
+        _ = end(.finished, keeps: current?.cancel() == true)
     }
+
+    /// Abandons a run, and returns the error for its client, which names the line where the script was.
+    public mutating func kill() -> ScriptProblem {
+        let place = current?.place(in: current === scripts ? "@user_script" : "@user_function")
+        abandon()
+        return ScriptProblem(text: "ERR Script killed by user with SCRIPT KILL..." + (place ?? ""))
+    }
+
+    // MARK: Checks
 
     /// The error for EVALSHA of an unknown script. As in Redis, a wrong number of keys is noticed first if the digest has the
     /// right length.
     public static func error(forUnknown request: Request) -> String {
         do {
             if request[1].count == 40 {
-                _ = try keyCount(of: request, misspelt: "\(ErrorText.notAnInteger)")
+                _ = try keyCount(of: request, misspelt: ErrorText.notAnInteger)
             }
             return "NOSCRIPT No matching script. Please use EVAL."
         } catch {
@@ -179,12 +334,17 @@ public struct ScriptMachine: ~Copyable {
         }
     }
 
+    private static func checkLength(_ code: Span<UInt8>) throws(ScriptProblem) {
+        guard code.count > codeBytesMax else { return }
+        throw ScriptProblem(text: "ERR The code is longer than \(codeBytesMax >> 20) MB")
+    }
+
     /// The number of keys, with the errors of redis-server 7.0.
     private static func keyCount(
-        of request: Request, misspelt: String
+        of request: Request, misspelt: StaticString
     ) throws(ScriptProblem) -> Int {
         guard let count = request.integer(at: 2) else {
-            throw ScriptProblem(text: misspelt)
+            throw ScriptProblem(text: misspelt.description)
         }
         guard count <= request.count - 3 else {
             throw ScriptProblem(text: "ERR Number of keys can't be greater than number of args")
@@ -209,19 +369,5 @@ public struct ScriptMachine: ~Copyable {
                     + "> 'maxmemory'")
         }
         return true
-    }
-
-    /// Compiles a script unless that has been done.
-    private mutating func prepare(
-        script: Span<UInt8>, _ digest: SHA1
-    ) throws(ScriptProblem) -> ScriptFlags {
-        let (flags, start) = try ScriptFlags.parse(script)
-        if scripts == nil { scripts = Interpreter(SKEIN_SCRIPTS, memoryMax: memoryMax) }
-        if scripts!.has(digest) { return flags }
-        var effort = LoadingEffort()
-        try effort.compile(script.count)
-        self.effort += effort.spent
-        try scripts!.compile(digest, script.extracting(start..<script.count))
-        return flags
     }
 }

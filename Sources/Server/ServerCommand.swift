@@ -1,3 +1,4 @@
+internal import CScripting
 internal import CSkein
 internal import Configuration
 internal import Engine
@@ -75,6 +76,11 @@ public enum ServerCommand {
         // without an answer would hold up all others. The pool has no other work, and its threads
         // start with the first lookup.
         setenv("UV_THREADPOOL_SIZE", "\(ServerLimits.lookupThreads)", 0)
+        let timerError = skein_preemption_start()
+        guard timerError == 0 else {
+            throw NodeStartError(
+                "cannot create the timer for scripts: \(String(cString: strerror(timerError)))")
+        }
         let sink = try LogSink(path: configuration.logfile, level: .init(configuration.loglevel))
         defer { sink.flush(within: ServerLimits.logPartingTime) }
         let log = Logger(sink)

@@ -227,14 +227,16 @@ import Testing
         #expect(cluster.run { cluster.ask("GET a\r\n", other, milliseconds: 50) == "$-1\r\n" })
     }
 
-    /// Each of them can be loaded, but all together would keep the leader busy for too long.
+    /// Each of them takes several turns to load.
     @Test func `slow libraries are restored as a whole or not at all`() throws {
         let cluster = try EngineCluster.formed()
         let client = try cluster.open(cluster.leader()!)
-        func restore(_ dump: [UInt8]) -> String {
+        func restore(_ dump: [UInt8], _ policy: String = "FLUSH") -> String {
             let head = "*4\r\n$8\r\nFUNCTION\r\n$7\r\nRESTORE\r\n$\(dump.count)\r\n"
-            cluster.send(Array(head.utf8) + dump + Array("\r\n$5\r\nFLUSH\r\n".utf8), client)
-            return cluster.ask("", client)
+            cluster.send(
+                Array(head.utf8) + dump + Array("\r\n$\(policy.count)\r\n\(policy)\r\n".utf8),
+                client)
+            return cluster.ask("", client, milliseconds: 2000)
         }
         func dump() -> [UInt8] {
             cluster.send("FUNCTION DUMP\r\n", client)
@@ -253,8 +255,11 @@ import Testing
                     == nil)
             dumps.append(dump())
         }
-        let refusal = restore(dumps[7])
-        #expect(refusal.hasPrefix("-ERR ") && refusal.contains("timeout"), "\(refusal)")
+        #expect(cluster.expect("+OK\r\n", to: "FUNCTION DELETE l0\r\n", client) == nil)
+        let before = dump()
+        #expect(restore(dumps[7], "APPEND") == "-ERR Library 'l1' already exists\r\n")
+        #expect(dump() == before)
+        #expect(restore(dumps[7]) == "+OK\r\n")
         #expect(dump() == dumps[7])
         #expect(cluster.expect(":7\r\n", to: "FCALL f7 0\r\n", client) == nil)
         #expect(restore(dumps[1]) == "+OK\r\n")

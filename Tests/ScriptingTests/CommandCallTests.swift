@@ -24,8 +24,7 @@ import Testing
         run.context.mode = .read
         run.context.clock = run.context.keyspace.logTime + 600
         run.start(["EVAL_RO", "pcall(redis.call, 'GET', 'a') return 1", "0"])
-        #expect(
-            run.machine.resume(instructions: 1000, &run.context, &run.effects) == .needsTime)
+        #expect(run.finish() == .needsTime)
         #expect(run.takeReply() == "")
         run.context.keyspace.logTime = run.context.clock
         #expect(run("return redis.call('GET', 'a')") == "$-1\r\n")
@@ -40,7 +39,7 @@ import Testing
         // database, flags, seed, then `SPOP a`
         let bytes = run.effects.bytes.copyBytes()
         #expect(
-            bytes[0] == 0 && bytes[1] == 0
+            bytes[0] == 0 && bytes[1] == ScriptEffects.Flags.inScript.rawValue
                 && Array(bytes[10...]) == [2, 4] + Array("SPOP".utf8) + [1] + Array("a".utf8))
         #expect(popped.hasPrefix("$1"))
     }
@@ -77,23 +76,35 @@ import Testing
         #expect(rest == 0)
     }
 
-    @Test func `long scripts, and many libraries at once, are refused`() throws {
+    @Test func `a command takes as many arguments as unpack gives`() {
         let run = ScriptRunner()
-        let long = "return 1 --" + String(repeating: "x", count: 3_000_000)
-        #expect(
-            run(long) == "-ERR The code is too long to be loaded at once, nothing was loaded\r\n")
-        #expect(run("return 1 --" + String(repeating: "x", count: 1_000_000)) == ":1\r\n")
-        #expect(run.machine.takeEffort() > 1_000_000)
-        var (effort, count) = (LoadingEffort(), 0)
-        let library =
-            "#!lua name=l\nfor i = 1, 1000000 do end redis.register_function('f', function() end)"
-        let problem = #expect(throws: ScriptProblem.self) {
-            while count < 100 {
-                _ = try run.machine.check(library: Array(library.utf8).span, &effort)
-                count += 1
-            }
+        let filling = "local a = {} for i = 1, 7999 do a[i] = i end "
+        #expect(run(filling + "return redis.call('lpush', 'k', unpack(a))") == ":7999\r\n")
+        #expect(run(filling + "return #redis.call('mget', 'k', unpack(a))") == ":8000\r\n")
+    }
+
+    @Test func `server is another name for redis`() {
+        #expect(ScriptRunner()("return server == redis and server.call('ping')") == "+PONG\r\n")
+    }
+
+    @Test func `a script that waits for another group keeps the compiled code when it is dropped`()
+    {
+        let run = ScriptRunner()
+        let script =
+            "local wrap = coroutine.wrap return wrap(function() return redis.call('get', 'a') end)()"
+            + String(repeating: " ", count: 100_000)
+        for round in 0..<100 {
+            let remote = RemoteCalls { _, _ in true }
+            run.call.remote = remote
+            run.start(["EVAL", script, "0"])
+            // Compiling takes more than one such slice.
+            var slices = 0
+            while remote.question == nil, run.slice(100_000) == .paused { slices += 1 }
+            #expect((slices > 1) == (round == 0))
+            run.machine.abandon()
         }
-        #expect((5...10).contains(count))
-        #expect(problem?.text.contains("timeout") == true)
+        run.call.remote = nil
+        #expect(run(script) == "$-1\r\n")
+        #expect(run.memory.usedBytes < 1 << 20)
     }
 }

@@ -1,4 +1,5 @@
 import Bytes
+import CScripting
 import Cluster
 import Commands
 import RESP
@@ -14,14 +15,17 @@ final class ScriptRunner {
     /// The slices of the last run.
     var slices = 0
 
-    init(memoryMax: Int = 64 << 20) {
+    let memory: ScriptMemory
+
+    init(memory: ScriptMemory = ScriptMemory(scriptBytesMax: 64 << 20)) {
+        self.memory = memory
         context = CommandContext(
             keyspace: Keyspace(
                 ranges: [.all], hash: SipHash(key0: 1, key1: 2), limits: EncodingLimits(),
                 isOrdered: false))
         context.keyspace.logTime = 1_000_000
         context.mode = .apply
-        machine = ScriptMachine(memoryMax: memoryMax)
+        machine = ScriptMachine(memory: memory)
     }
 
     /// EVAL, with the reply as the client gets it.
@@ -36,11 +40,34 @@ final class ScriptRunner {
     /// The same with all words of the command.
     func callAsFunction(_ words: [[UInt8]], instructions: Int = 1_000_000) -> String {
         start(words)
-        slices = 1
-        while machine.resume(instructions: instructions, &context, &effects) == .paused {
-            slices += 1
+        return reply(instructions: instructions)
+    }
+
+    /// Finishes the run that was started, and returns its reply.
+    func reply(instructions: Int = 1_000_000) -> String {
+        switch finish(instructions: instructions) {
+        case .refused(let problem), .aborted(let problem): "-\(problem.text)\r\n"
+        default: takeReply()
         }
-        return takeReply()
+    }
+
+    func finish(instructions: Int = 1_000_000) -> ScriptProgress {
+        slices = 0
+        while true {
+            slices += 1
+            let progress = slice(instructions)
+            if progress != .paused { return progress }
+        }
+    }
+
+    func slice(_ instructions: Int) -> ScriptProgress {
+        var left = instructions
+        return machine.resume(instructions: &left, &context, &effects)
+    }
+
+    func check(library: String) -> ScriptProgress {
+        machine.startChecking(library: Array(library.utf8))
+        return finish()
     }
 
     func start(_ words: [String]) { start(words.map { Array($0.utf8) }) }
@@ -67,4 +94,11 @@ final class ScriptRunner {
         }
         return (bytes, ranges)
     }
+}
+
+/// Runs `body` with slices that also end by time, as in the server. Other tests on this thread must stay deterministic.
+func withPreemption(_ body: () -> Void) {
+    precondition(skein_preemption_start() == 0)
+    defer { skein_preemption_stop() }
+    body()
 }

@@ -146,9 +146,9 @@ struct SortOptions {
         }
     }
 
-    /// A set has no order to keep, and a stored list must not depend on how the set is kept.
-    mutating func orderSet() {
-        guard keepsOrder, store != nil else { return }
+    /// A set has no order to keep, and neither a stored list nor a script may depend on its encoding.
+    mutating func orderSet(isInScript: Bool) {
+        guard keepsOrder, store != nil || isInScript else { return }
         keepsOrder = false
         isText = true
         weight = nil
@@ -229,7 +229,7 @@ extension CommandContext {
         switch kind {
         case .list: keyspace.list(handle).forEach(add)
         case .set:
-            options.orderSet()
+            options.orderSet(isInScript: isInScript)
             keyspace.set(handle).forEach(add)
         default:
             let set = keyspace.sortedSet(handle)

@@ -6,9 +6,9 @@ public typealias ReceiverCount =
 
 /// A message that a script has published, on its way to the client's node.
 ///
-/// The messages of a command travel with its answer, in front of the reply:
+/// The messages of a command travel in front of its reply, behind the report of its scripts' calls:
 ///
-///     0 | u32 bytes of the messages | (place | u8 kind of the topic | channel | text) ... | reply
+///     0 | u32 bytes up to the reply | `CallReport` | (place | u8 kind of the topic | channel | text) ... | reply
 ///
 /// So they arrive after the commit, in the order of the log, and once. No reply begins with 0.
 public struct Announcement: ~Escapable {
@@ -41,14 +41,21 @@ public struct Announcement: ~Escapable {
 
     private static let headBytes = 5
 
-    /// Begins an answer with a list of messages.
-    public static func begin(_ answer: inout ByteBuffer, with list: Span<UInt8>) {
+    /// Appends what precedes a reply.
+    ///
+    /// - Parameter calls: an encoded `CallReport` without its length; may be empty.
+    public static func begin(
+        _ answer: inout ByteBuffer, calls: Span<UInt8>, messages list: Span<UInt8>
+    ) {
+        guard !calls.isEmpty || !list.isEmpty else { return }
         answer.append(0)
-        answer.append(littleEndian: UInt32(list.count))
+        answer.append(littleEndian: UInt32(4 + calls.count + list.count))
+        answer.append(littleEndian: UInt32(calls.count))
+        answer.append(calls)
         answer.append(list)
     }
 
-    /// How many bytes of an answer precede its reply: 0 unless scripts have published something.
+    /// How many bytes of an answer precede its reply: 0 unless scripts have called commands.
     @inlinable
     public static func bytes(aheadOf answer: Span<UInt8>) -> Int {
         guard answer.count > 0, answer[0] == 0 else { return 0 }
@@ -64,9 +71,22 @@ public struct Announcement: ~Escapable {
         return headBytes + Int(count)
     }
 
-    /// The list in these first bytes of an answer.
+    /// The encoded `CallReport` in these first bytes of an answer.
+    @_lifetime(copy ahead)
+    public static func calls(in ahead: Span<UInt8>) -> Span<UInt8> {
+        var reader = ByteReader(ahead.extracting(droppingFirst: headBytes))
+        do { return try CallReport.read(from: &reader) } catch { return ahead.extracting(first: 0) }
+    }
+
+    /// The list of messages in these first bytes of an answer.
     @_lifetime(copy ahead)
     public static func list(in ahead: Span<UInt8>) -> Span<UInt8> {
-        ahead.extracting(headBytes..<ahead.count)
+        ahead.extracting(droppingFirst: headBytes + 4 + calls(in: ahead).count)
+    }
+
+    /// Whether there are messages in front of an answer's reply.
+    public static func hasMessages(_ answer: Span<UInt8>) -> Bool {
+        let ahead = bytes(aheadOf: answer)
+        return ahead > 0 && !list(in: answer.extracting(first: ahead)).isEmpty
     }
 }

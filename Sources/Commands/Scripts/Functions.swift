@@ -186,23 +186,31 @@ public enum Functions {
                 )
             }
         }
+        let tooLarge = ScriptProblem(text: ScriptRegistry.fullError)
+        guard request[2].count <= ScriptRegistry.bytesMax else { throw tooLarge }
         guard let payload = DumpFormat.verified(request[2]) else {
             throw ScriptProblem(text: "ERR DUMP payload version or checksum are wrong")
         }
         var codes: [[UInt8]] = []
+        var bytes = 0
+        var fits: Bool {
+            bytes <= ScriptRegistry.bytesMax && codes.count <= ScriptRegistry.functionsMax
+        }
         var reader = DumpReader(payload)
         do throws(DecodeError) {
-            while !reader.isAtEnd {
+            while !reader.isAtEnd, fits {
                 guard try reader.readByte() == libraryType else {
                     throw .invalid("type of the payload")
                 }
                 var code = ByteBuffer()
                 try reader.readString(into: &code)
                 codes.append(code.copyBytes())
+                bytes += code.count
             }
         } catch {
             throw ScriptProblem(text: "ERR failed loading functions payload")
         }
+        guard fits else { throw tooLarge }
         return (codes, policy)
     }
 }

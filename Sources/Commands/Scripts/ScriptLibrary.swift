@@ -12,6 +12,11 @@ public struct ScriptLibrary: Equatable, Sendable {
             self.description = description
             self.flags = flags
         }
+
+        /// The form in which names are compared: they ignore case.
+        public static func key(for name: Span<UInt8>) -> [UInt8] {
+            name.indices.map { name[$0] &- 0x41 < 26 ? name[$0] | 0x20 : name[$0] }
+        }
     }
 
     public var name: [UInt8]

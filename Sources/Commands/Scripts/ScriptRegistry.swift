@@ -19,6 +19,8 @@ public struct ScriptRegistry {
     public static let evaluatedMax = 500
     /// Bytes of all scripts and libraries. Snapshots copy them at once.
     public static let bytesMax = 64 << 20
+    /// Functions of all libraries. Replicas index a library's functions at once.
+    public static let functionsMax = 10_000
     /// Counted for each script, besides its text.
     private static let overheadBytes = 128
 
@@ -29,6 +31,8 @@ public struct ScriptRegistry {
     private var lastSerial: UInt64 = 0
     /// Sorted by name.
     public private(set) var libraries: [ScriptLibrary] = []
+    /// The function and its library's name, by `ScriptLibrary.Function.key`.
+    private var functions: [[UInt8]: (library: [UInt8], function: ScriptLibrary.Function)] = [:]
     /// Changes whenever the libraries do. Not part of the state.
     public private(set) var librariesVersion = 0
     public private(set) var byteCount = 0
@@ -37,7 +41,7 @@ public struct ScriptRegistry {
 
     public var isEmpty: Bool { scripts.isEmpty && libraries.isEmpty }
     public var scriptCount: Int { scripts.count }
-    public var functionCount: Int { libraries.reduce(0) { $0 + $1.functions.count } }
+    public var functionCount: Int { functions.count }
 
     /// Whether so many more bytes would be too many.
     public func hasRoom(for bytes: Int) -> Bool { byteCount + bytes <= Self.bytesMax }
@@ -90,18 +94,31 @@ public struct ScriptRegistry {
 
     // MARK: Libraries
 
-    /// The function with this name, and the position of its library.
+    /// The function with this name, in any case, and the position of its library.
     public func function(_ name: Span<UInt8>) -> (library: Int, function: ScriptLibrary.Function)? {
-        let name = name.copied
-        for position in libraries.indices {
-            if let function = libraries[position].functions.first(where: { $0.name == name }) {
-                return (position, function)
-            }
-        }
-        return nil
+        guard name.count <= byteCount, let found = functions[ScriptLibrary.Function.key(for: name)]
+        else { return nil }
+        return (insertionPoint(for: found.library), found.function)
     }
 
-    public func library(_ name: [UInt8]) -> Int? { libraries.firstIndex { $0.name == name } }
+    public func library(_ name: [UInt8]) -> Int? {
+        let position = insertionPoint(for: name)
+        return position < libraries.count && libraries[position].name == name ? position : nil
+    }
+
+    /// The position of the first library whose name is not smaller.
+    private func insertionPoint(for name: [UInt8]) -> Int {
+        var (low, high) = (0, libraries.count)
+        while low < high {
+            let middle = (low + high) / 2
+            if libraries[middle].name.lexicographicallyPrecedes(name) {
+                low = middle + 1
+            } else {
+                high = middle
+            }
+        }
+        return low
+    }
 
     /// Why a library cannot be added; nil if it can.
     public func refusal(of library: ScriptLibrary, replaces: Bool) -> String? {
@@ -116,6 +133,10 @@ public struct ScriptRegistry {
             }
         }
         if !hasRoom(for: Self.size(library)) { return Self.fullError }
+        let replaced = old.map { libraries[$0].functions.count } ?? 0
+        if functionCount - replaced + library.functions.count > Self.functionsMax {
+            return "ERR There would be more than \(Self.functionsMax) functions, remove some"
+        }
         return nil
     }
 
@@ -131,10 +152,12 @@ public struct ScriptRegistry {
     /// Adds a library, or replaces the one with the same name.
     public mutating func add(_ library: ScriptLibrary) {
         remove(library: library.name)
-        let position =
-            libraries.firstIndex { library.name.lexicographicallyPrecedes($0.name) }
-            ?? libraries.count
-        libraries.insert(library, at: position)
+        libraries.insert(library, at: insertionPoint(for: library.name))
+        for function in library.functions {
+            functions[ScriptLibrary.Function.key(for: function.name.span)] = (
+                library.name, function
+            )
+        }
         byteCount += Self.size(library)
         librariesVersion += 1
     }
@@ -143,14 +166,18 @@ public struct ScriptRegistry {
     @discardableResult
     public mutating func remove(library name: [UInt8]) -> Bool {
         guard let position = library(name) else { return false }
-        byteCount -= Self.size(libraries.remove(at: position))
+        let library = libraries.remove(at: position)
+        for function in library.functions {
+            functions[ScriptLibrary.Function.key(for: function.name.span)] = nil
+        }
+        byteCount -= Self.size(library)
         librariesVersion += 1
         return true
     }
 
     public mutating func removeLibraries() {
         for library in libraries { byteCount -= Self.size(library) }
-        libraries = []
+        (libraries, functions) = ([], [:])
         librariesVersion += 1
     }
 

@@ -17,6 +17,8 @@ struct Command {
     let keys: [Int]
     let database: Int
     let version: RESPVersion
+    /// See `CommandContext.isInScript`.
+    var isInScript = false
 
     init(_ request: Request, database: Int, version: RESPVersion) {
         guard case .found(let spec) = CommandTable.resolve(request) else {
@@ -51,7 +53,8 @@ struct Command {
     func call(_ use: Operation.Use? = nil, _ words: [Word]? = nil, in group: GroupID) -> Call {
         let use = use ?? (spec.isWrite ? .write : .ask)
         return Call(
-            group: group, operation: Operation(use, database: database, version: version),
+            group: group,
+            operation: Operation(use, database: database, version: version, isInScript: isInScript),
             words: words ?? self.words)
     }
 

@@ -8,10 +8,13 @@ internal import Scripting
 
 /// The interpreter of one attempt, and what its scripts have published and logged.
 final class ScriptRunner {
-    fileprivate var machine = ScriptMachine(memoryMax: ReplicationLimits.scriptMemoryMax)
+    fileprivate var machine: ScriptMachine
     fileprivate var effects = ScriptEffects()
     var slots = SlotRange.all
+    var isMonitored = false
     var seeds = SeededGenerator(seed: 0)
+
+    init(memory: ScriptMemory) { machine = ScriptMachine(memory: memory) }
 
     /// What stands in front of the client's reply: see `Announcement`.
     var announcements: [UInt8] {
@@ -21,9 +24,11 @@ final class ScriptRunner {
     }
 
     private static func announce(_ effects: borrowing ScriptEffects, in bytes: inout ByteBuffer) {
-        if !effects.published.isEmpty {
-            Announcement.begin(&bytes, with: effects.published.readable)
-        }
+        var calls = ByteBuffer()
+        if !effects.calls.isEmpty { effects.calls.encode(into: &calls) }
+        Announcement.begin(
+            &bytes, calls: calls.readable.extracting(droppingFirst: 4),
+            messages: effects.published.readable)
     }
 
     func takeLines() -> [ScriptLogLine] {
@@ -32,8 +37,10 @@ final class ScriptRunner {
         return lines
     }
 
-    func reset() {
+    /// - Parameter bytesMax: of compiled code that stays cached.
+    func reset(keepingUpTo bytesMax: Int) {
         if machine.isRunning { machine.abandon() }
+        if machine.byteCount > bytesMax { machine.dropCache() }
         effects.removeAll()
     }
 }
@@ -41,62 +48,87 @@ final class ScriptRunner {
 // A script runs on the coordinator, and waits in each redis.call for the plan of that command.
 extension Planner {
     func run(script command: Command, place: Int) -> Plan {
-        guard let runner = scripts else { invariantFailed("a script without an interpreter") }
-        var calls = divide(command).map { group, keys in
+        guard command.spec.script == .evaluate else { return lockAndRun(command, place: place) }
+        // Only a script that compiles may get into a group's registry.
+        return compile(command.words[1], for: command) { _ in lockAndRun(command, place: place) }
+    }
+
+    private var runner: ScriptRunner {
+        guard let scripts else { invariantFailed("a script without an interpreter") }
+        return scripts
+    }
+
+    private func lockAndRun(_ command: Command, place: Int) -> Plan {
+        let locks = divide(command).map { group, keys in
             Call.locking(keys.map { command.words[$0] }, in: group)
         }
         // The group gives the code for a name, and keeps that of EVAL for EVALSHA.
         let text = command.words[1]
-        if command.spec.script != .evaluate
-            || runner.machine.check(script: text.span, named: SHA1(of: text.span)) == nil
-        {
-            calls.append(
-                command.call(
-                    .ask, [command.words[0], text, word("0")], in: firstGroup(of: command)))
-        }
+        let lookup = command.call(
+            .ask, [command.words[0], text, word("0")], in: firstGroup(of: command))
         let copies = KeyCopies(workbench, group: surroundings.group)
-        return copies.ask(calls, copying: [command]) { answers in
+        return copies.ask(locks + [lookup], copying: [command]) { answers in
             let remote = RemoteCalls { _, _ in true }
             let code = command.spec.script == .evaluate ? text : answers[0].bulk
-            if let error = start(command, code: code, remote, on: runner) {
-                return .reply(.error(error))
-            }
+            if let error = start(command, code: code, remote) { return .reply(.error(error)) }
             runner.effects.place = place
-            return resume(command, remote, copies, on: runner)
+            return resume(command, remote, copies)
         }
     }
 
     /// SCRIPT LOAD in a transaction. Every group keeps the script as it keeps that of an EVAL.
     func load(script command: Command) -> Plan {
-        guard let runner = scripts else { invariantFailed("a script without an interpreter") }
         let text = command.words[2]
-        let digest = SHA1(of: text.span)
-        if let problem = runner.machine.check(script: text.span, named: digest) {
-            return .reply(workbench.reply(to: command) { $0.error(text: problem.text) })
+        return compile(text, for: command) { digest in
+            let hex = digest.hex
+            let reply = workbench.reply(to: command) { $0.bulk(hex.span) }
+            let calls = surroundings.groups.map {
+                command.call(.ask, [word("EVAL"), text, word("0")], in: $0)
+            }
+            return .last(calls) { _ in reply }
         }
-        let hex = digest.hex
-        let reply = workbench.reply(to: command) { $0.bulk(hex.span) }
-        return .last(
-            surroundings.groups.map { command.call(.ask, [word("EVAL"), text, word("0")], in: $0) }
-        ) { _ in reply }
+    }
+
+    /// Compiles a script, and goes on with its digest unless it has an error.
+    private func compile(
+        _ text: Word, for command: Command, then: @escaping (SHA1) -> Plan
+    ) -> Plan {
+        func refusal(_ problem: ScriptProblem) -> Plan {
+            .reply(workbench.reply(to: command) { $0.error(text: problem.text) })
+        }
+        func proceed(_ digest: SHA1) -> Plan {
+            switch slice(of: command) {
+            case .paused: .pause { proceed(digest) }
+            case .refused(let problem), .aborted(let problem): refusal(problem)
+            default: then(digest)
+            }
+        }
+        do {
+            let digest = try ScriptMachine.digest(of: text.span)
+            runner.machine.startCompiling(text.span, named: digest)
+            return proceed(digest)
+        } catch {
+            return refusal(error)
+        }
     }
 
     /// Returns the error if there is no such script.
     ///
     /// - Parameter code: the script, or a function's flags and library.
-    private func start(
-        _ command: Command, code: Word?, _ remote: RemoteCalls, on runner: ScriptRunner
-    ) -> String? {
+    private func start(_ command: Command, code: Word?, _ remote: RemoteCalls) -> String? {
         var call = ScriptCall()
         call.isReadOnly = command.spec.flags.contains(.readonly)
         (call.version, call.database) = (command.version, command.database)
         (call.slots, call.remote) = (runner.slots, remote)
+        call.isMonitored = runner.isMonitored
         call.clusterVersion = surroundings.map.clusterVersion
         call.time = surroundings.date * 1000
         let packed = PackedRequest(command.words)
         guard command.spec.script == .call else {
             guard let code else { return ScriptMachine.error(forUnknown: packed.request) }
-            runner.machine.start(call, packed.request, body: code.span, named: SHA1(of: code.span))
+            let named = command.spec.script == .evaluate ? nil : SHA1(hex: packed.request[1])
+            runner.machine.start(
+                call, packed.request, body: code.span, named: named ?? SHA1(of: code.span))
             return nil
         }
         guard let code else { return "ERR Function not found" }
@@ -107,31 +139,43 @@ extension Planner {
         return nil
     }
 
-    private func resume(
-        _ command: Command, _ remote: RemoteCalls, _ copies: KeyCopies, on runner: ScriptRunner
-    ) -> Plan {
-        let later = Plan.pause { resume(command, remote, copies, on: runner) }
-        guard workbench.instructions > 0 else { return later }
-        workbench.beginReply(to: command, limit: ReplicationLimits.scriptReplyBytesMax)
+    /// Runs the interpreter for a tenth of the turn's budget, so that an endless script does not hold up the others.
+    private func slice(of command: Command) -> ScriptProgress {
+        guard workbench.instructions > 0 else { return .paused }
+        workbench.beginReply(to: command, limit: ScriptMachine.replyBytesMax)
         workbench.context.random = SeededGenerator(seed: runner.seeds.next())
-        // A tenth of the slice each, so that an endless script does not hold up the others.
         let share = ReplicationLimits.scriptInstructionsPerTurn / 10
+        var left = share
+        let runner = runner
         let progress = runner.machine.resume(
-            instructions: share, &workbench.context, &runner.effects)
-        let isBusy = progress == .paused && remote.question == nil
-        workbench.instructions -= runner.machine.takeEffort() + (isBusy ? share : share / 10)
-        if isBusy { return later }
-        guard let question = remote.question else {
+            instructions: &left, &workbench.context, &runner.effects)
+        // The minimum pays for the plan of the command at which the script has paused.
+        workbench.instructions -= max(share - left, share / 10)
+        return progress
+    }
+
+    private func resume(_ command: Command, _ remote: RemoteCalls, _ copies: KeyCopies) -> Plan {
+        switch slice(of: command) {
+        case .paused: break
+        case .finished:
             guard let reply = workbench.takeReply() else {
-                return .fail(.error("ERR The answer of the script is too long"))
+                return .fail(.error("ERR The reply of the script is too long"))
             }
             return copies.ask([]) { _ in .reply(reply) }
+        case .refused(let problem):
+            return .reply(workbench.reply(to: command) { $0.error(text: problem.text) })
+        case .aborted(let problem): return .fail(.error(problem.text))
+        case .compiled, .checked, .needsTime: invariantFailed("a script ended without a result")
         }
-        let called = Command(
+        guard let question = remote.question else {
+            return .pause { resume(command, remote, copies) }
+        }
+        var called = Command(
             question.command, database: question.database, version: question.version)
+        called.isInScript = true
         return copies.shorten(plan(called)).then { reply in
             remote.answer(reply)
-            return resume(command, remote, copies, on: runner)
+            return resume(command, remote, copies)
         }
     }
 }

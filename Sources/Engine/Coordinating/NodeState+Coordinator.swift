@@ -25,7 +25,9 @@ extension NodeState {
             origin: origin, map: map, slotsEnds: roster.slotsEnds, now: now.boot,
             date: clusterClock.time(at: now.boot).map { $0 - ahead } ?? now.wall,
             timeout: configuration.requestTimeout)
-        let coordinator = coordinated.coordinator ?? Coordinator(surroundings, seed: random.next())
+        let coordinator =
+            coordinated.coordinator
+            ?? Coordinator(surroundings, seed: random.next(), scriptMemory: scripts.memory)
         coordinator.surroundings = surroundings
         coordinated.coordinator = coordinator
         return coordinator
@@ -45,6 +47,10 @@ extension NodeState {
     ) -> Step {
         guard session.wait == .nothing, session.leaseMark == nil else { return .wait }
         if hasUncertainWrites(session.id) { return blocked(&session, now: now) }
+        if spec.script != nil, request.argumentBytes > EngineLimits.scriptCommandBytes {
+            writeReply(to: &session) { $0.error("ERR The command is too large") }
+            return .done
+        }
         var waitsUntil: Instant?
         if spec.mayWait(request) {
             if let refused = refuseLongWaiter(&session, request, spec) { return refused }
@@ -74,7 +80,7 @@ extension NodeState {
     ) {
         let job = coordinator(now: now).begin(
             request, kind, flags: flags, database: database, waitsUntil: waitsUntil,
-            scriptSlots: scriptSlots)
+            scriptSlots: scriptSlots, isMonitored: !monitors.isEmpty)
         coordinated.clients[job] = CoordinatedCommands.Client(
             item: item, isBlocking: waitsUntil != nil)
         session.coordinated(as: job, isBlocking: waitsUntil != nil)

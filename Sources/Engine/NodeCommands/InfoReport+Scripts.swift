@@ -1,13 +1,14 @@
 internal import Commands
 internal import Raft
 internal import Replication
+internal import Scripting
 
 extension InfoReport {
-    /// What scripts take. Interpreters exist only where a group's leader has run one.
+    /// What scripts take. Interpreters exist only where a leader or a coordinator has run one.
     static func scripts(_ node: borrowing NodeState) -> [String] {
-        var (interpreters, texts, scripts, functions, libraries) = (0, 0, 0, 0, 0)
+        let interpreters = node.scripts.memory.usedBytes
+        var (texts, scripts, functions, libraries) = (0, 0, 0, 0)
         for group in node.replicas.ids.data {
-            interpreters += node.replicas[group].interpreterBytes
             texts += node.replicas[group].state.context.scripts.byteCount
             scripts = max(scripts, node.replicas[group].state.context.scripts.scriptCount)
             functions = max(functions, node.replicas[group].state.context.scripts.functionCount)

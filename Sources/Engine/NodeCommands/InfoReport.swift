@@ -6,6 +6,7 @@ internal import Coordination
 internal import PeerProtocol
 internal import Raft
 internal import Replication
+internal import Scripting
 internal import Snapshot
 internal import Store
 internal import WAL
@@ -107,7 +108,7 @@ enum InfoReport {
         let log = node.replicas.ids.reduce(0) {
             $0 + node.replicas[$1].core.log.memoryBytes
         }
-        let used = keys + held + log + host.startBytes
+        let used = keys + held + log + node.scripts.memory.usedBytes + host.startBytes
         let limit = node.configuration.maxMemory
         return [
             "used_memory:\(used)", "used_memory_human:\(human(used))",

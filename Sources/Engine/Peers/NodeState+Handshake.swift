@@ -99,6 +99,10 @@ extension NodeState {
 
     private func judge(_ hello: Hello, dialed: NodeID?) -> Verdict {
         if let reason = roster.objection(toVersionsOf: hello) { return .refuse(reason) }
+        guard hello.formatRevision == Hello.formatRevision else {
+            return .refuse(
+                "its build has other formats: stop all nodes, and start them with one build")
+        }
         guard hello.syncMode == configuration.syncMode else {
             return .refuse("appendfsync differs: it must be the same on all nodes")
         }

@@ -12,12 +12,17 @@ struct HeldMessages: ~Copyable {
 
 /// What scripts and transactions publish: see `Announcement`.
 extension NodeState {
-    /// Publishes the messages in front of an answer.
+    /// Reports the calls and publishes the messages in front of a reply.
     ///
     /// - Parameter transaction: the client's, if this node is still to run its own commands in it. They may publish,
     ///   too, and all must keep their order.
-    mutating func announce(_ ahead: Span<UInt8>, within transaction: TransactionQueue?) {
+    mutating func announce(
+        _ ahead: Span<UInt8>, within transaction: TransactionQueue?, now: ClockReading
+    ) {
+        let calls = Announcement.calls(in: ahead)
+        if !calls.isEmpty { report(scriptCalls: calls, now: now) }
         let list = Announcement.list(in: ahead)
+        guard !list.isEmpty else { return }
         if let transaction {
             transaction.announcements.append(list)
         } else {

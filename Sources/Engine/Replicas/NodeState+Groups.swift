@@ -100,7 +100,9 @@ extension NodeState {
     ) {
         let group = state.group
         state.isWitness = configuration.witness && group != .system
-        replicas.add(group, Replica(core: core, state: state, seed: random.next()))
+        replicas.add(
+            group,
+            Replica(core: core, state: state, seed: random.next(), scriptMemory: scripts.memory))
         if logTrust.mayLackEntries { replicas[group].silence(now: now.boot) }
         if logTrust.doubts(group) { replicas[group].distrustLog(now: now.boot) }
         addRoute(to: group)

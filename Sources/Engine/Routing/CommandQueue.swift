@@ -255,10 +255,16 @@ struct CommandQueue: ~Copyable {
         guard stream <= self.stream else { throw .invalid("answered stream") }
         let behind = sequence < head ? held.behind(sequence) : items[Int(sequence - head)].behind
         if behind > 0 {
-            guard stream >= newestAnswered, !awaits(sequence - UInt64(behind)) else { return false }
+            guard stream >= newestAnswered, !isOwed(sequence - UInt64(behind)) else { return false }
         }
         newestAnswered = max(newestAnswered, stream)
         return true
+    }
+
+    /// Whether a client may still get the reply to this command. One that has timed out holds up no later read: while a
+    /// script runs, the leader replies only to SCRIPT KILL and FUNCTION STATS.
+    private func isOwed(_ sequence: UInt64) -> Bool {
+        awaits(sequence) && (sequence < head || items[Int(sequence - head)].session != .none)
     }
 
     /// This node's own replica answers the queue's reads from now on. It loses no answer, so none of

@@ -79,7 +79,7 @@ extension NodeState {
         _ command: borrowing LoggedCommand, isRead: Bool
     ) throws(DecodeError) -> UInt32 {
         guard command.flags.isDisjoint(with: .decisions),
-            isRead || !command.flags.contains(.watches)
+            isRead || command.flags.contains(.scripted) || !command.flags.contains(.watches)
         else { throw .invalid("command flags") }
         if !isRead, command.flags.contains(.large) {
             _ = try LargeReference(decoding: command.arguments)

@@ -25,7 +25,7 @@ extension NodeState {
             // `.waits` is a command, and may begin like them.
             guard
                 record.offset > 0 || record.status == .waits || hasPlacements
-                    || Announcement.bytes(aheadOf: record.bytes) == 0
+                    || !Announcement.hasMessages(record.bytes)
             else { throw .invalid("reply") }
             guard
                 try routes[group].wantsAnswer(to: record.sequence, in: queue, stream: stream)
@@ -116,7 +116,7 @@ extension NodeState {
     /// Finds the session that an answer must still be written to, and updates everything else that
     /// depends on the answer. Returns nil when there is nothing left to write.
     ///
-    /// - Parameter ahead: how many bytes of the answer are messages of scripts, in front of the reply.
+    /// - Parameter ahead: how many bytes of the answer are calls and messages of scripts, in front of the reply.
     private mutating func receiver(
         _ group: GroupID, _ queue: OriginQueue, sequence: UInt64, status: ReplyStatus,
         answer: Span<UInt8>, _ ahead: Int, _ sessions: inout SessionTable, now: ClockReading
@@ -152,7 +152,7 @@ extension NodeState {
         if ahead > 0 {
             var transaction: TransactionQueue?
             if let index { transaction = sessions[index].completing }
-            announce(answer.extracting(0..<ahead), within: transaction)
+            announce(answer.extracting(0..<ahead), within: transaction, now: now)
         }
         if let index, status == .tooLong {
             drop(&sessions[index], reason: .longAnswer)

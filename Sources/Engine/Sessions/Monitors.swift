@@ -8,11 +8,6 @@ internal import Replication
 struct Monitors {
     private(set) var clients: [SessionID] = []
 
-    /// The most bytes of an argument, and of all arguments together, that a line shows. A command
-    /// may have hundreds of megabytes.
-    private static let argumentBytesMax = 4096
-    private static let lineBytesMax = 64 << 10
-
     var isEmpty: Bool { clients.isEmpty }
 
     mutating func add(_ client: SessionID) {
@@ -27,55 +22,6 @@ struct Monitors {
             invariant(clients.count { $0 == client } == 1, "a client sees every command twice")
         }
     }
-
-    /// Writes a line as redis-server 7.0 does: `+1339518083.107412 [0 127.0.0.1:60866] "get" "k"`.
-    static func write(
-        _ request: Request, database: Int, address: String, now: ClockReading,
-        to line: inout ByteBuffer
-    ) {
-        let time = InfoReport.seconds(now.wall * 1000 + now.wallMicroseconds)
-        line.append("+\(time) [\(database) \(address)]")
-        let start = line.count
-        var secrets = request.matches(0, "auth") ? 1..<request.count : 0..<0
-        for position in 0..<request.count {
-            guard line.count - start < lineBytesMax else {
-                line.append(" ... (\(request.count - position) more arguments)")
-                break
-            }
-            if secrets.contains(position) {
-                line.append(" \"(redacted)\"")
-            } else {
-                line.append(" \"")
-                quote(request[position], to: &line)
-                line.append("\"")
-            }
-            if request.matches(0, "hello"), request.matches(position, "auth") {
-                secrets = position + 1..<position + 3
-            }
-        }
-        line.append("\r\n")
-    }
-
-    static func quote(_ argument: Span<UInt8>, to line: inout ByteBuffer) {
-        for position in 0..<min(argument.count, argumentBytesMax) {
-            let byte = argument[position]
-            switch byte {
-            case UInt8(ascii: "\\"): line.append("\\\\")
-            case UInt8(ascii: "\""): line.append("\\\"")
-            case UInt8(ascii: "\n"): line.append("\\n")
-            case UInt8(ascii: "\r"): line.append("\\r")
-            case UInt8(ascii: "\t"): line.append("\\t")
-            case 7: line.append("\\a")
-            case 8: line.append("\\b")
-            case 0x20...0x7E: line.append(byte)
-            default:
-                line.append("\\x")
-                line.append(hexadecimal: byte)
-            }
-        }
-        guard argument.count > argumentBytesMax else { return }
-        line.append("... (\(argument.count - argumentBytesMax) more bytes)")
-    }
 }
 
 extension NodeState {
@@ -83,10 +29,37 @@ extension NodeState {
     mutating func show(_ request: Request, of session: inout Session, now: ClockReading) {
         guard case .found(let spec) = CommandTable.resolve(request), !spec.flags.contains(.admin)
         else { return }
+        var text = ByteBuffer()
+        text.append("[\(session.database) \(session.address)]")
+        MonitorLine.write(request, to: &text)
+        show(text.readable, now: now)
+    }
+
+    /// Sends a line as redis-server 7.0 does: `+1339518083.107412 [0 127.0.0.1:60866] "get" "k"`.
+    ///
+    /// - Parameter text: what follows the time.
+    mutating func show(_ text: Span<UInt8>, now: ClockReading) {
         var line = ByteBuffer()
-        Monitors.write(
-            request, database: session.database, address: session.address, now: now, to: &line)
+        line.append("+\(InfoReport.seconds(now.wall * 1000 + now.wallMicroseconds)) ")
+        line.append(text)
+        line.append("\r\n")
         pushes.push(to: monitors.clients) { $0.append(line.readable) }
+    }
+
+    /// The flags of a command that runs scripts.
+    var scriptFlags: LoggedCommand.Flags { monitors.isEmpty ? .scripted : [.scripted, .monitored] }
+
+    /// Counts the commands that a client's scripts have called, and shows them to the monitors.
+    mutating func report(scriptCalls encoded: Span<UInt8>, now: ClockReading) {
+        var reader = ByteReader(encoded)
+        do throws(DecodeError) {
+            try CallReport.readCounts(from: &reader) { diagnostics.commands.add($0) }
+            while reader.remaining > 0, !monitors.isEmpty {
+                show(try reader.readLengthPrefixed(), now: now)
+            }
+        } catch {
+            fail("the calls of a script cannot be read: \(error)")
+        }
     }
 
     /// Shows the commands of a transaction, which were queued in silence.

@@ -146,7 +146,7 @@ extension NodeState {
         if encodedArgumentsCount(of: request) > limits.inlineCommandBytes {
             guard session.wait == .nothing else { return .wait }
             let bytes = largeCommandBytes(of: request.argumentBytes, arguments: request.count)
-            guard bytes <= limits.largeCommandBytes else {
+            guard bytes <= largeCommandBytesMax(runsScript: runsScript) else {
                 writeReply(to: &session) { $0.error("ERR The command is too large") }
                 return .done
             }
@@ -156,7 +156,7 @@ extension NodeState {
         }
         let write = routes[group].append(
             request, to: .writes, spec.id == CommandTable.onceID ? .once : .command,
-            flags: runsScript ? session.flags.union(.scripted) : session.flags,
+            flags: runsScript ? session.flags.union(scriptFlags) : session.flags,
             database: session.database,
             session: session.id, ticket: session.nextTicket,
             after: session.underWay.last(in: .writes, of: group), command: UInt16(spec.id),
@@ -201,7 +201,7 @@ extension NodeState {
         routes[group].addLargeCommand(
             SharedBytes(rest), command == CommandTable.onceID ? .once : .command,
             session: session.id, ticket: session.order.next,
-            flags: session.sendsScript ? session.flags.union(.scripted) : session.flags,
+            flags: session.sendsScript ? session.flags.union(scriptFlags) : session.flags,
             database: session.database, tableID: UInt16(command), limits: limits,
             now: now.boot)
     }
@@ -219,5 +219,12 @@ extension NodeState {
     mutating func blocked(_ session: inout Session, now: ClockReading) -> Step {
         waiting.block(&session, now: now.boot)
         return .wait
+    }
+}
+
+extension NodeState {
+    /// The longest command or transaction that is accepted, in bytes of RESP.
+    func largeCommandBytesMax(runsScript: Bool) -> Int {
+        min(limits.largeCommandBytes, runsScript ? EngineLimits.scriptCommandBytes : .max)
     }
 }

@@ -205,7 +205,7 @@ extension Engine {
         let bytes = node.largeCommandBytes(
             of: transaction.byteCount + watched.byteCount,
             arguments: once.count + transaction.commands.count + watched.conditions.count + 1)
-        if bytes > node.limits.largeCommandBytes {
+        if bytes > node.largeCommandBytesMax(runsScript: transaction.runsScript) {
             sessions[index].endTransaction()
             return reply(index) {
                 $0.error("EXECABORT Transaction discarded because of: it is too large")
@@ -228,7 +228,7 @@ extension Engine {
             coordinateTransaction(index, arguments, kind, now: now)
             return .started
         }
-        let flags: LoggedCommand.Flags = transaction.runsScript ? .scripted : []
+        let flags: LoggedCommand.Flags = transaction.runsScript ? node.scriptFlags : []
         if transaction.byteCount + watched.byteCount > node.limits.inlineCommandBytes {
             sessions[index].beginLargeCommand(to: group)
             sessions[index].startedAt = now.boot

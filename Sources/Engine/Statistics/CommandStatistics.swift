@@ -9,7 +9,7 @@ internal import Commands
 ///
 /// **What counts.** As in Redis: `calls` are commands that were executed (or may have been),
 /// `failed_calls` are those of them that returned an error, and `rejected_calls` were not executed.
-/// A transaction counts as EXEC and as each of its commands. Error replies count by their code,
+/// A transaction counts as EXEC and as each of its commands, and a script likewise. Error replies count by their code,
 /// even those that belong to no command.
 ///
 /// **Time.** The engine has no clock. The host passes a clock reading with every event and one at
@@ -141,6 +141,14 @@ struct CommandStatistics: ~Copyable {
     mutating func answeredWithin(_ command: UInt16, _ kind: ReplyKind) {
         step(Int(command))
         count(Int(command), kind)
+    }
+
+    /// Counts what a client's scripts have called. Their time is part of the script's.
+    mutating func add(_ count: CallReport.Count) {
+        rows[count.command].calls &+= Int64(count.calls)
+        rows[count.command].failed &+= Int64(count.failed)
+        rows[count.command].rejected &+= Int64(count.rejected)
+        calls &+= Int64(count.calls)
     }
 
     private mutating func count(_ command: Int, _ kind: ReplyKind) {

@@ -3,6 +3,7 @@ internal import Configuration
 internal import PeerProtocol
 internal import Raft
 internal import Replication
+internal import Scripting
 internal import WAL
 
 /// The node's part of a turn's end: what its groups want done, and what leaves.
@@ -33,6 +34,7 @@ extension NodeState {
             }
         }
         let moment = moment(now)
+        scripts.scheduler.beginTurn()
         for group in replicas.awake {
             route(group, now: now)
             if replicas[group].isLeader {
@@ -69,6 +71,7 @@ extension NodeState {
         let holdsBack = mayHoldBack(bytes: replicas[group].proposedRunBytes, now: now)
         let runsScripts = replicas[group].isHeldByScripts
         if runsScripts {
+            replicas[group].scriptInstructions = scripts.scheduler.grant(to: group)
             let pubsub = pubsub
             replicas[group].countReceivers = { pubsub.countReceivers(of: $0, $1) }
         }
@@ -77,6 +80,7 @@ extension NodeState {
             groups: replicas.awake.count, moment(now))
         if runsScripts {
             replicas[group].countReceivers = nil
+            scripts.scheduler.refund(replicas[group].scriptInstructions)
             log(replicas[group].takeLogLines(), ofScriptsIn: group, now: now)
         }
         if replicas[group].takeRefusal() { tellRefusal(group, now: now) }
@@ -140,7 +144,7 @@ extension NodeState {
             hasGarbage = true
         }
         let keyBytes = keyBytes
-        freedMemory.note(keyBytes: keyBytes, hasGarbage: hasGarbage)
+        freedMemory.note(keyBytes: keyBytes + scripts.memory.usedBytes, hasGarbage: hasGarbage)
         defragment(keyBytes: keyBytes, now: now)
     }
 

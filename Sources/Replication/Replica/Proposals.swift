@@ -22,7 +22,7 @@ struct Proposals: ~Copyable {
     /// The keyspace events that were recorded before a trial began.
     var events: KeyspaceEvents?
     /// The reply to the script that was killed meanwhile.
-    var killedReply: [UInt8]?
+    var killedReply: String?
     /// Why nothing may grow now, for scripts.
     var refusal: GrowthRefusal?
     /// How many records were too long for an entry.

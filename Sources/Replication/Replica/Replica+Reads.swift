@@ -68,9 +68,10 @@ extension Replica {
             let header = try RunHeader(from: &reader)
             for offset in 0..<header.count {
                 let command = try LoggedCommand(from: &reader)
-                add(
-                    read: command, header.first + UInt64(offset), from: header.origin, queue,
-                    stream: stream)
+                let sequence = header.first + UInt64(offset)
+                // A stream is sent again as a whole. A second copy of SCRIPT KILL would hit the next script.
+                if isRunningScript, header.answered.contains(sequence) { continue }
+                add(read: command, sequence, from: header.origin, queue, stream: stream)
             }
         } catch {
             invariantFailed("a checked run of reads cannot be read: \(error)")

@@ -4,7 +4,7 @@ public import Commands
 internal import PeerProtocol
 internal import RESP
 public import Raft
-internal import Scripting
+public import Scripting
 public import Store
 
 /// This node's replica of one Raft group: consensus, state, and work in progress.
@@ -61,13 +61,21 @@ public struct Replica: ~Copyable {
     public internal(set) var hasMoreToServe = false
     var random: SeededGenerator
     /// Runs scripts while this replica leads.
-    var machine = ScriptMachine(memoryMax: ReplicationLimits.scriptMemoryMax)
+    var machine: ScriptMachine
+    /// What scripts may still execute in this turn, in instructions of Lua. The node sets it before `lead`.
+    public var scriptInstructions = 0
 
     private var scratch = ByteBuffer()
     private let addressOnly = AddressOnly()
 
-    /// - Parameter seed: for the randomness of commands; another one for every replica and start.
-    public init(core: consuming RaftCore, state: consuming ReplicatedState, seed: UInt64) {
+    /// - Parameters:
+    ///   - seed: for the randomness of commands; another one for every replica and start.
+    ///   - scriptMemory: shared by the node's replicas.
+    public init(
+        core: consuming RaftCore, state: consuming ReplicatedState, seed: UInt64,
+        scriptMemory: ScriptMemory = ScriptMemory()
+    ) {
+        machine = ScriptMachine(memory: scriptMemory)
         self.core = core
         written = WrittenKeys(hash: state.sessionKey)
         self.state = state
@@ -111,6 +119,10 @@ public struct Replica: ~Copyable {
         }
         guard state.applied > before else { return false }
         timeline.applied(upTo: state.applied)
+        // After SCRIPT FLUSH or FUNCTION FLUSH.
+        machine.dropCache(
+            ofScripts: state.context.scripts.scriptCount == 0,
+            ofFunctions: state.context.scripts.functionCount == 0)
         return true
     }
 

@@ -19,85 +19,78 @@ extension Replica {
     }
 
     /// SCRIPT LOAD.
-    mutating func loadScript(_ request: Request, _ task: inout ScriptTask) {
-        let body = request[2]
-        let digest = SHA1(of: body)
-        if !state.context.scripts.contains(digest) {
-            if let problem = machine.check(script: body, named: digest) {
-                state.context.reply.error(text: problem.text)
-                return
-            }
-            guard state.context.scripts.hasRoom(for: body.count) else {
-                state.context.reply.error(text: ScriptRegistry.fullError)
-                return
-            }
+    mutating func loadScript(_ body: Span<UInt8>, _ task: inout ScriptTask) throws(ScriptProblem) {
+        let digest = try ScriptMachine.digest(of: body)
+        guard !state.context.scripts.contains(digest) else {
+            return adopt(script: body.copied, digest, in: &task)
         }
-        adopt([Array("SCRIPT".utf8), Array("LOAD".utf8), body.copied], in: &task)
+        guard state.context.scripts.hasRoom(for: body.count) else {
+            throw ScriptProblem(text: ScriptRegistry.fullError)
+        }
+        task.pending = .loaded(body.copied, digest)
+        machine.startCompiling(body, named: digest)
+    }
+
+    /// Completes a SCRIPT LOAD.
+    mutating func adopt(script: [UInt8], _ digest: SHA1, in task: inout ScriptTask) {
+        adopt([Array("SCRIPT".utf8), Array("LOAD".utf8), script], in: &task)
         let hex = digest.hex
         state.context.reply.bulk(hex.span)
     }
 
     /// FUNCTION LOAD.
-    mutating func loadLibrary(_ request: Request, _ task: inout ScriptTask) {
-        var replaces = false
-        for position in 2..<request.count - 1 {
-            guard request.matches(position, "replace") else {
-                let option = String(decoding: request[position].copied, as: UTF8.self)
-                state.context.reply.error(text: "ERR Unknown option given: \(option)")
-                return
-            }
-            replaces = true
+    mutating func loadLibrary(_ request: Request, _ task: inout ScriptTask) throws(ScriptProblem) {
+        for position in 2..<request.count - 1 where !request.matches(position, "replace") {
+            throw ScriptProblem(text: "ERR Unknown option given: \(request[position].text)")
         }
-        var effort = LoadingEffort()
-        do throws(ScriptProblem) {
-            let code = request[request.count - 1].copied
-            let library = try checked(code, replaces: replaces, &effort)
-            adopt(library, in: &task)
-            state.context.reply.bulk(library.name.span)
-        } catch {
-            state.context.reply.error(text: error.text)
-        }
+        let libraries = PendingLibraries(
+            isRestore: false, policy: request.count > 3 ? .replace : .append,
+            unchecked: [request[request.count - 1].copied], registry: state.context.scripts)
+        proceed(with: libraries, &task)
     }
 
     /// FUNCTION RESTORE. Nothing changes unless all libraries can be loaded.
-    mutating func restoreLibraries(_ request: Request, _ task: inout ScriptTask) {
-        let before = state.context.scripts
-        do throws(ScriptProblem) {
-            let (codes, policy) = try Functions.parseRestore(request)
-            if policy == .flush { state.context.scripts.removeLibraries() }
-            var libraries: [ScriptLibrary] = []
-            var effort = LoadingEffort()
-            for code in codes {
-                let library = try checked(code, replaces: policy == .replace, &effort)
-                state.context.scripts.add(library)
-                libraries.append(library)
-            }
-            state.context.scripts.restore(before)
-            if policy == .flush {
-                adopt([Array("FUNCTION".utf8), Array("LOAD".utf8), []], in: &task)
-            }
-            for library in libraries { adopt(library, in: &task) }
-            state.context.reply.ok()
-        } catch {
-            state.context.scripts.restore(before)
-            state.context.reply.error(text: error.text)
-        }
+    mutating func restoreLibraries(
+        _ request: Request, _ task: inout ScriptTask
+    ) throws(ScriptProblem) {
+        let (codes, policy) = try Functions.parseRestore(request)
+        var libraries = PendingLibraries(
+            isRestore: true, policy: policy, unchecked: codes[...], registry: state.context.scripts)
+        if policy == .flush { libraries.registry.removeLibraries() }
+        proceed(with: libraries, &task)
     }
 
-    /// A library that can be added.
-    private mutating func checked(
-        _ code: [UInt8], replaces: Bool, _ effort: inout LoadingEffort
-    ) throws(ScriptProblem) -> ScriptLibrary {
-        let library = try machine.check(library: code.span, &effort)
-        if let refusal = state.context.scripts.refusal(of: library, replaces: replaces) {
-            throw ScriptProblem(text: refusal)
+    /// Takes a library that the interpreter has checked.
+    mutating func add(
+        _ library: ScriptLibrary, to libraries: consuming PendingLibraries, _ task: inout ScriptTask
+    ) {
+        if let refusal = libraries.registry.refusal(
+            of: library, replaces: libraries.policy == .replace)
+        {
+            return state.context.reply.error(text: refusal)
         }
-        return library
+        libraries.registry.add(library)
+        libraries.checked.append(library)
+        proceed(with: libraries, &task)
     }
 
-    private mutating func adopt(_ library: ScriptLibrary, in task: inout ScriptTask) {
-        var encoded = ByteBuffer()
-        library.encode(into: &encoded)
-        adopt([Array("FUNCTION".utf8), Array("LOAD".utf8), encoded.copyBytes()], in: &task)
+    /// Checks the next library, or adopts all of them and replies.
+    private mutating func proceed(
+        with libraries: consuming PendingLibraries, _ task: inout ScriptTask
+    ) {
+        if let code = libraries.unchecked.popFirst() {
+            task.pending = .libraries(libraries)
+            return machine.startChecking(library: code)
+        }
+        let load = [Array("FUNCTION".utf8), Array("LOAD".utf8)]
+        if libraries.policy == .flush { adopt(load + [[]], in: &task) }
+        for library in libraries.checked {
+            var encoded = ByteBuffer()
+            library.encode(into: &encoded)
+            adopt(load + [encoded.copyBytes()], in: &task)
+        }
+        guard !libraries.isRestore else { return state.context.reply.ok() }
+        let name = libraries.checked[0].name
+        state.context.reply.bulk(name.span)
     }
 }

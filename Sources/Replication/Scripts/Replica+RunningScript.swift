@@ -96,7 +96,7 @@ extension Replica {
     /// Ends the script that runs, for SCRIPT KILL. Its client gets an error, and nothing has happened.
     private mutating func killScript() {
         guard machine.isRunning else { return }
-        proposals.killedReply = machine.abandon()
+        proposals.killedReply = machine.kill().text
         state.context.hasKilledScript = true
     }
 }

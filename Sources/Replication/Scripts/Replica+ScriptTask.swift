@@ -11,11 +11,14 @@ extension Replica {
         case finished
         /// It goes on in the next turn.
         case paused
-        /// It was killed, or its answer is too long. Nothing of it will happen.
+        /// It was killed, or has exceeded a limit. Nothing of it will happen.
         case failed
         /// It needs keys that are locked or in other groups. Nothing of it happens here.
         case returned
     }
+
+    /// What it costs to hash and copy a command before its script begins.
+    private static let bytesPerInstruction = 4
 
     /// Goes on with a command.
     mutating func run(_ task: inout ScriptTask, _ instructions: inout Int) -> TaskOutcome {
@@ -28,20 +31,21 @@ extension Replica {
             machine.abandon()
             return .returned
         }
+        if let reason = task.abortReason { return fail(&task, with: reason) }
         guard isDone else { return .paused }
         if task.reply.isCut {
-            return fail(&task, with: Array("-ERR The answer of the script is too long\r\n".utf8))
+            return fail(&task, with: "ERR The reply of the script is too long")
         }
-        if task.effects.byteCount > ReplicationLimits.scriptEffectBytesMax {
-            return fail(&task, with: Array("-ERR The script has written too much\r\n".utf8))
+        if task.effects.byteCount > ScriptEffects.bytesMax {
+            return fail(&task, with: ScriptEffects.tooLongError)
         }
         return .finished
     }
 
-    private func fail(_ task: inout ScriptTask, with reply: [UInt8]) -> TaskOutcome {
+    private func fail(_ task: inout ScriptTask, with error: String) -> TaskOutcome {
         task.effects.removeAll()
         task.reply.bytes.removeAll()
-        task.reply.bytes.append(reply)
+        task.reply.bytes.append("-\(error)\r\n")
         return .failed
     }
 
@@ -73,7 +77,7 @@ extension Replica {
             guard instructions > 0 else { return false }
             task.next = 1
             begin(request, &task)
-            instructions -= machine.takeEffort()
+            instructions -= request.argumentBytes / Self.bytesPerInstruction
             return nil
         }
         if task.next == 0, !beginTransaction(request, &task) { return true }
@@ -86,7 +90,7 @@ extension Replica {
         }
         task.next += 1
         begin(decoder.request(over: encoded), &task)
-        instructions -= machine.takeEffort()
+        instructions -= encoded.count / Self.bytesPerInstruction
         return nil
     }
 
@@ -147,23 +151,34 @@ extension Replica {
         if task.remote == nil { call.slots = state.slots ?? .all }
         call.time = (state.context.keyspace.logTime - state.context.keyspace.ahead) * 1000
         call.growthError = proposals.refusal?.error
+        call.isMonitored = task.flags.contains(.monitored)
         if task.isTransaction { task.effects.place = task.next - 1 - task.first }
+        do {
+            try start(script, request, call, &task)
+        } catch {
+            state.context.reply.error(text: error.text)
+        }
+    }
+
+    private mutating func start(
+        _ script: ScriptCommand, _ request: Request, _ call: ScriptCall, _ task: inout ScriptTask
+    ) throws(ScriptProblem) {
         switch script {
         case .evaluate:
-            let digest = SHA1(of: request[1])
-            if !state.context.scripts.contains(digest) { task.newScript = request[1].copied }
+            let digest = try ScriptMachine.digest(of: request[1])
+            if !state.context.scripts.contains(digest) {
+                task.pending = .evaluated(request[1].copied)
+            }
             machine.start(call, request, body: request[1], named: digest)
         case .evaluateKnown:
-            if let digest = SHA1(hex: request[1]), let body = state.context.scripts.body(of: digest)
-            {
-                machine.start(call, request, body: body.span, named: digest)
-            } else {
-                state.context.reply.error(text: ScriptMachine.error(forUnknown: request))
-            }
+            guard let digest = SHA1(hex: request[1]),
+                let body = state.context.scripts.body(of: digest)
+            else { throw ScriptProblem(text: ScriptMachine.error(forUnknown: request)) }
+            machine.start(call, request, body: body.span, named: digest)
         case .call: callFunction(request, call)
-        case .loadScript: loadScript(request, &task)
-        case .loadLibrary: loadLibrary(request, &task)
-        case .restoreLibraries: restoreLibraries(request, &task)
+        case .loadScript: try loadScript(request[2], &task)
+        case .loadLibrary: try loadLibrary(request, &task)
+        case .restoreLibraries: try restoreLibraries(request, &task)
         }
     }
 
@@ -186,23 +201,25 @@ extension Replica {
         }
     }
 
-    /// Goes on with a script. Returns false if it is not finished.
+    /// Runs a slice of the interpreter. Returns false if the task cannot go on in this turn.
     private mutating func resume(_ task: inout ScriptTask, _ instructions: inout Int) -> Bool {
         guard instructions > 0 else { return false }
-        switch machine.resume(instructions: instructions, &state.context, &task.effects) {
-        case .paused:
-            instructions = 0
-            return false
-        case .needsTime: invariantFailed("a script on the leader's trial asks for another time")
-        case .finished: break
-        }
+        let progress = machine.resume(instructions: &instructions, &state.context, &task.effects)
+        if progress == .paused { return false }
         // Many short scripts must not make one long turn either.
         instructions -= ReplicationLimits.scriptInstructionsPerTurn / 100
         state.context.prepare(task.flags, database: task.database)
-        if let script = task.newScript.take(),
-            machine.check(script: script.span, named: SHA1(of: script.span)) == nil
-        {
+        switch (progress, task.pending.take()) {
+        case (.finished, nil): break
+        case (.finished, .evaluated(let script)):
             adopt([Array("EVAL".utf8), script, Array("0".utf8)], in: &task)
+        case (.compiled, .loaded(let script, let digest)): adopt(script: script, digest, in: &task)
+        case (.checked(let library), .libraries(let libraries)): add(library, to: libraries, &task)
+        case (.refused(let problem), _): state.context.reply.error(text: problem.text)
+        case (.aborted(let problem), _):
+            task.abortReason = problem.text
+            return false
+        default: invariantFailed("a script on the leader ended with \(progress)")
         }
         return true
     }

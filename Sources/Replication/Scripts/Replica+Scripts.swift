@@ -11,9 +11,6 @@ enum RunsOutcome { case proposed, refused, waiting }
 
 /// Runs scripts, as leader.
 extension Replica {
-    /// Memory of the interpreter.
-    public var interpreterBytes: Int { machine.memory }
-
     /// Whether scripts wait, or one runs. The leader proposes nothing else then.
     public var isHeldByScripts: Bool { proposals.hasScripts || proposals.batch != nil }
 
@@ -32,7 +29,8 @@ extension Replica {
             guard isSettled, let time = logTime(at: moment) else { return .waiting }
             batch = beginBatch(at: time)
         }
-        var instructions = ReplicationLimits.scriptInstructionsPerTurn
+        var instructions = scriptInstructions
+        defer { scriptInstructions = instructions }
         do throws(DecodeError) {
             while try proceed(&batch, &instructions) {}
         } catch {
@@ -115,6 +113,7 @@ extension Replica {
 
     /// Gives up the script that runs, because this replica does not lead any more, or gives up its state.
     mutating func abandonScripts() {
+        machine.dropCache()
         guard let batch = proposals.batch.take() else { return }
         proposals.killedReply = nil
         if machine.isRunning { machine.abandon() }
@@ -318,7 +317,8 @@ extension Replica {
         let reference = command.arguments.extracting(
             first: command.flags.contains(.large) ? .max : 0)
         batch.entries.add(
-            command, kind: .returned, flags: command.flags.subtracting(.scripted), reference,
+            command, kind: .returned, flags: command.flags.subtracting([.scripted, .monitored]),
+            reference,
             number: number, of: header)
     }
 
@@ -332,7 +332,7 @@ extension Replica {
         ScriptRun.encode(
             task.effects, reply: task.reply.bytes.readable, large: task.large, once: task.once,
             into: &record)
-        var flags = command.flags.subtracting([.scripted, .large])
+        var flags = command.flags.subtracting([.scripted, .monitored, .large])
         guard record.count > ReplicationLimits.recordBytesInEntry else {
             _ = batch.entries.random(forCommandOf: record.count + 32)
             batch.entries.add(

@@ -8,7 +8,8 @@ internal import Store
 /// What a leader logs in place of a command that runs scripts, as its arguments:
 ///
 ///     u8 parts | [large command: its `LargeReference`] | [SKEIN.ONCE: session | sequence | u64 digest] |
-///     u32 digest of the effects' replies | count | effect ... | [messages: length | `Announcement` ...] | reply
+///     u32 digest of the effects' replies | count | effect ... | [`CallReport`] |
+///     [messages: length | `Announcement` ...] | reply
 ///
 /// The effects are the write commands that the scripts called (`ScriptEffects`). Replicas execute them
 /// instead of the scripts. They meet exactly the state that the scripts saw, because the leader runs
@@ -28,6 +29,7 @@ enum ScriptRun {
         static let large = Parts(rawValue: 1)
         static let once = Parts(rawValue: 2)
         static let messages = Parts(rawValue: 4)
+        static let calls = Parts(rawValue: 8)
     }
 
     static func encode(
@@ -38,12 +40,14 @@ enum ScriptRun {
         if large != nil { parts.insert(.large) }
         if once != nil { parts.insert(.once) }
         if !effects.published.isEmpty { parts.insert(.messages) }
+        if !effects.calls.isEmpty { parts.insert(.calls) }
         bytes.append(parts.rawValue)
         if let large { large.encode(into: &bytes) }
         once?.encode(into: &bytes)
         bytes.append(littleEndian: effects.digest)
         bytes.append(varint: UInt64(effects.count))
         bytes.append(effects.bytes.readable)
+        if !effects.calls.isEmpty { effects.calls.encode(into: &bytes) }
         if !effects.published.isEmpty { bytes.append(lengthPrefixed: effects.published.readable) }
         bytes.append(reply)
     }
@@ -54,6 +58,7 @@ enum ScriptRun {
         var once: OnceRequest?
         var digest: UInt32
         var count: Int
+        var hasCalls: Bool
         var hasMessages: Bool
 
         init(from reader: inout ByteReader) throws(DecodeError) {
@@ -67,6 +72,7 @@ enum ScriptRun {
             }
             digest = try reader.read()
             count = try reader.readCount()
+            hasCalls = parts.contains(.calls)
             hasMessages = parts.contains(.messages)
         }
     }
@@ -106,9 +112,9 @@ extension ReplicatedState {
         var digest: UInt32 = 0
         for _ in 0..<head.count { try applyEffect(&reader, &digest) }
         if digest != head.digest { differingRuns += 1 }
-        if head.hasMessages {
-            Announcement.begin(&effectReplies.bytes, with: try reader.readLengthPrefixed())
-        }
+        let calls = try head.hasCalls ? CallReport.read(from: &reader) : reader.readBytes(0)
+        let messages = try head.hasMessages ? reader.readLengthPrefixed() : reader.readBytes(0)
+        Announcement.begin(&effectReplies.bytes, calls: calls, messages: messages)
         let rest = reader.remaining
         let text = try reader.readBytes(rest)
         effectReplies.raw(text)
@@ -128,10 +134,12 @@ extension ReplicatedState {
         _ reader: inout ByteReader, _ digest: inout UInt32
     ) throws(DecodeError) {
         let database = Int(try reader.read(UInt8.self))
-        let isRESP3 = try reader.read(UInt8.self) == 1
+        let flags = ScriptEffects.Flags(rawValue: try reader.read())
         guard database < Keyspace.databaseCount else { throw .invalid("database") }
         context.database = database
-        context.reply.version = isRESP3 ? .three : .two
+        context.reply.version = flags.contains(.resp3) ? .three : .two
+        context.isInScript = flags.contains(.inScript)
+        defer { context.isInScript = false }
         context.random = SeededGenerator(seed: try reader.read())
         // The leader has judged the effort, in total.
         context.lookedAt = 0

@@ -3,6 +3,25 @@ internal import Commands
 internal import RESP
 internal import Scripting
 
+/// Code that the interpreter is compiling or running, and that the registry does not have yet.
+enum PendingCode {
+    /// The script of an EVAL.
+    case evaluated([UInt8])
+    /// That of a SCRIPT LOAD.
+    case loaded([UInt8], SHA1)
+    case libraries(PendingLibraries)
+}
+
+/// A FUNCTION LOAD or FUNCTION RESTORE. Its libraries are checked one by one, and adopted together.
+struct PendingLibraries {
+    let isRestore: Bool
+    let policy: Functions.RestorePolicy
+    var unchecked: ArraySlice<[UInt8]>
+    var checked: [ScriptLibrary] = []
+    /// The registry as it will be with `checked`.
+    var registry: ScriptRegistry
+}
+
 /// A command that runs scripts on the leader: EVAL and its like, or a transaction that holds one.
 struct ScriptTask: ~Copyable {
     let isTransaction: Bool
@@ -13,8 +32,10 @@ struct ScriptTask: ~Copyable {
     var arguments: ByteBuffer
     /// For a transaction, the positions of the first and the next queued command.
     var (first, next) = (0, 0)
-    /// The script of an EVAL under way that the registry does not know yet.
-    var newScript: [UInt8]?
+    /// What the registry gets if the current run of the interpreter succeeds.
+    var pending: PendingCode?
+    /// The error of a script that has exceeded a limit.
+    var abortReason: String?
     var seeds: SeededGenerator
     var reply: ReplyWriter
     var effects = ScriptEffects()
@@ -37,7 +58,7 @@ struct ScriptTask: ~Copyable {
         encodeArguments(of: request, into: &arguments)
         self.arguments = arguments
         reply = ReplyWriter(version: flags.contains(.resp3) ? .three : .two)
-        reply.limitAnswer(to: ReplicationLimits.scriptReplyBytesMax)
+        reply.limitAnswer(to: ScriptMachine.replyBytesMax)
     }
 
     /// The words of the command under way: in a transaction, those of the queued one.

@@ -143,6 +143,8 @@ public struct LoggedCommand: ~Escapable {
         public static let watches = Flags(rawValue: 32)
         /// The waiter's client has waited before.
         public static let hasWaited = Flags(rawValue: 32)
+        /// The origin has monitors, which want to see what the command's scripts call.
+        public static let monitored = Flags(rawValue: 32)
         /// The leader found the transaction's watched keys unchanged.
         public static let unchanged = Flags(rawValue: 64)
         /// The waiter takes nothing. It only hears that there is something.

@@ -224,7 +224,7 @@ extension ReplicatedState {
         var status = status
         if delivery.answers(origin) {
             if context.reply.isCut { status = .tooLong }
-        } else if status == .evicted || isLong(from: start) || messageBytes(from: start) > 0 {
+        } else if status == .evicted || isLong(from: start) || hasMessages(from: start) {
             // The origin finds the reply, or its absence, when its replica applies the entry. So it publishes the
             // messages of scripts in the order of the log.
             context.reply.bytes.truncate(to: start)
@@ -239,7 +239,11 @@ extension ReplicatedState {
                 count: context.reply.bytes.count - start))
     }
 
-    /// How many bytes the messages of scripts take in front of the reply: see `Announcement`.
+    private func hasMessages(from start: Int) -> Bool {
+        Announcement.hasMessages(context.reply.bytes.readable.extracting(droppingFirst: start))
+    }
+
+    /// How many bytes the calls and messages of scripts take in front of the reply: see `Announcement`.
     private func messageBytes(from start: Int) -> Int {
         let bytes = context.reply.bytes.readable
         return Announcement.bytes(aheadOf: bytes.extracting(start..<bytes.count))

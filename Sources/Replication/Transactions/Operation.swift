@@ -28,16 +28,22 @@ public struct Operation {
     public var use: Use
     public var database: Int
     public var version: RESPVersion
+    /// See `CommandContext.isInScript`.
+    public var isInScript: Bool
 
-    public init(_ use: Use, database: Int, version: RESPVersion) {
+    /// In the byte of the version.
+    private static let scriptBit: UInt8 = 0x80
+
+    public init(_ use: Use, database: Int, version: RESPVersion, isInScript: Bool = false) {
         (self.use, self.database, self.version) = (use, database, version)
+        self.isInScript = isInScript
     }
 
     /// Appends everything in front of the arguments.
     public func encode(into bytes: inout ByteBuffer) {
         bytes.append(use.rawValue)
         bytes.append(UInt8(database))
-        bytes.append(version.rawValue)
+        bytes.append(version.rawValue | (isInScript ? Self.scriptBit : 0))
     }
 
     private static let headBytes = 3
@@ -69,7 +75,7 @@ public struct Operation {
         while start < list.count {
             guard start + headBytes < list.count, let use = Use(rawValue: list[start]),
                 list[start + 1] < Keyspace.databaseCount,
-                let version = RESPVersion(rawValue: list[start + 2])
+                let version = RESPVersion(rawValue: list[start + 2] & ~scriptBit)
             else { return false }
             let arguments = list.extracting(start + headBytes..<list.count)
             guard let length = try? decoder.decode(arguments) else { return false }
@@ -77,9 +83,10 @@ public struct Operation {
             guard case .found(let spec) = CommandTable.resolve(request), case .some = spec.handler
             else { return false }
             let end = start + headBytes + length
-            body(
-                Operation(use, database: Int(list[start + 1]), version: version), request, spec,
-                start..<end)
+            let operation = Operation(
+                use, database: Int(list[start + 1]), version: version,
+                isInScript: list[start + 2] & scriptBit != 0)
+            body(operation, request, spec, start..<end)
             start = end
         }
         return true

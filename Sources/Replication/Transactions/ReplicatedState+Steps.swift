@@ -227,6 +227,8 @@ extension ReplicatedState {
         context.argumentOwner = nil
         context.database = operation.database
         context.reply.version = operation.version
+        context.isInScript = operation.isInScript
+        defer { context.isInScript = false }
         context.random = SeededGenerator(seed: circumstances.seed)
         let outcome = spec.run(&context, command)
         invariant(outcome == .done, "a command of a transaction did not finish")
