@@ -17,10 +17,22 @@ TESTS = ("set", "get", "incr", "lpush", "hset")
 # EVALSHA deletes a key if it has the expected value, as clients do to give back a lock: one of many keys, or always the
 # same one.
 RELEASE = b"if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('del', KEYS[1]) else return 0 end"
-SCRIPTS = {"evalsha": "key:__rand_int__", "evalsha-hot": "key:hot"}
+# A sliding-window rate limiter.
+LIMIT = b"""
+local time = redis.call('time')
+local now, window = time[1] * 1000 + math.floor(time[2] / 1000), tonumber(ARGV[1])
+redis.call('zremrangebyscore', KEYS[1], 0, now - window)
+local used = redis.call('zcard', KEYS[1])
+if used >= tonumber(ARGV[2]) then return {0, 0} end
+redis.call('zadd', KEYS[1], now, now .. ':' .. used)
+redis.call('pexpire', KEYS[1], window)
+return {1, ARGV[2] - used - 1}
+"""
+VALUE = "x" * 64  # what redis-benchmark writes with -d 64
+SCRIPTS = {"evalsha": (RELEASE, "key:__rand_int__", VALUE), "evalsha-hot": (RELEASE, "key:hot", VALUE),
+           "limiter": (LIMIT, "rate:__rand_int__", "60000", "10")}
 # MSET of ten random keys: anywhere, or with one hash tag and so in one group.
 PREFIXES = {"mset-spread": "", "mset-tagged": "{tag}"}
-VALUE = "x" * 64  # what redis-benchmark writes with -d 64
 TICK = os.sysconf("SC_CLK_TCK")
 
 
@@ -78,9 +90,10 @@ class Contender:
         if test in SCRIPTS:
             self.run(["-t", "set"], 16, clients, 200000)
             connection = Connection("127.0.0.1", self.port)
-            digest = connection.call([b"SCRIPT", b"LOAD", RELEASE])[1:].decode()
+            script, *arguments = SCRIPTS[test]
+            digest = connection.call([b"SCRIPT", b"LOAD", script])[1:].decode()
             connection.close()
-            command = ["evalsha", digest, "1", SCRIPTS[test], VALUE]
+            command = ["evalsha", digest, "1", *arguments]
         if test in PREFIXES:
             command = ["mset"] + [PREFIXES[test] + "key:__rand_int__", VALUE] * 10
         before = self.cpu_seconds()

@@ -6,6 +6,7 @@ import sys
 import time
 
 import commands
+import libraries
 import scripts
 import servers
 import values
@@ -34,6 +35,8 @@ def arguments():
     parser.add_argument("--edges", action="store_true",
                         help="the worst numbers at every position of every command, instead of chance")
     parser.add_argument("--scripts", action="store_true", help="the scripts of scripts.txt instead of commands")
+    parser.add_argument("--libraries", action="store_true",
+                        help="random calls of cjson, cmsgpack, struct and bit in scripts; --commands of each")
     parser.add_argument("--events", action="store_true", help="compare keyspace notifications, too")
     parser.add_argument("--self-test", action="store_true",
                         help="redis-server against itself (must agree) and against an odd one (must not)")
@@ -66,6 +69,8 @@ def run_mode(title, reference, nodes, resp, options, revive):
     at most one per signature. `revive`: see Runner."""
     if options.scripts:
         return [None] * scripts.compare(title, reference, nodes[0], resp)
+    if options.libraries:
+        return [None] * libraries.compare(title, reference, nodes[0], options.commands, options.seed)
     started, played, failures = time.monotonic(), 0, {}
     try:
         known = known_commands(nodes[0])
