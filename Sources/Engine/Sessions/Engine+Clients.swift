@@ -216,7 +216,7 @@ extension Engine {
         let lasted = sessions[index].softLimitSince.map { now.boot - $0 } ?? .seconds(0)
         let isOver =
             (limit.hardBytes > 0 && bytes > limit.hardBytes)
-            || (isAboveSoft && lasted > .seconds(Int64(limit.softSeconds)))
+            || (isAboveSoft && lasted > .seconds(Int64(min(limit.softSeconds, Int(Int32.max)))))
         guard isOver else { return }
         node.drop(&sessions[index], reason: .outputLimit)
     }
