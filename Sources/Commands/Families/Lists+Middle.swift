@@ -44,7 +44,7 @@ extension Lists {
         guard let (handle, list) = context.list(request[1], orElse: Missing.zero) else {
             return .done
         }
-        guard context.mayLookAt(list.count) else { return .done }
+        guard context.maySearch(list, for: request[3], upToMatch: Int(limit)) else { return .done }
         let removed = list.remove(equalTo: request[3], limit: Int(limit))
         if removed > 0 { context.note(.list, "lrem", request[1]) }
         context.removeIfEmpty(handle, request[1])
@@ -60,7 +60,7 @@ extension Lists {
             return .done
         }
         guard let list = context.list(request[1], orElse: Missing.zero)?.value else { return .done }
-        guard context.mayLookAt(list.count) else { return .done }
+        guard context.maySearch(list, for: request[3], upToMatch: 1) else { return .done }
         let inserted = list.insert(request[4], beside: request[3], after: after)
         if inserted { context.note(.list, "linsert", request[1]) }
         context.reply.integer(inserted ? Int64(list.count) : -1)
@@ -73,7 +73,11 @@ extension Lists {
         let found = context.list(request[1]) {
             if options.maximum == nil { $0.reply.null() } else { $0.reply.emptyArray() }
         }
-        guard let list = found?.value, context.mayLookAt(list.count) else { return .done }
+        guard let list = found?.value,
+            context.maySearch(
+                list, for: request[2], upToMatch: options.maximum == nil ? options.rank : 0,
+                comparisons: options.comparisons)
+        else { return .done }
         guard let maximum = options.maximum else {
             var first: Int?
             list.indices(
@@ -92,6 +96,26 @@ extension Lists {
         }
         context.reply.closeArray(mark, count: count)
         return .done
+    }
+}
+
+extension CommandContext {
+    /// `mayLookAt` for a search that ends at a match. A match near the end where it begins is cheap, as in a queue. To
+    /// notice that, this searches a sixteenth of a long list in advance.
+    ///
+    /// - Parameters:
+    ///   - rank: of the last match that is wanted, negative from the back; 0 for all.
+    ///   - comparisons: after so many elements the search ends anyway; 0 for no limit.
+    fileprivate mutating func maySearch(
+        _ list: ListValue, for element: Span<UInt8>, upToMatch rank: Int, comparisons: Int = 0
+    ) -> Bool {
+        var effort = comparisons > 0 ? min(comparisons, list.count) : list.count
+        if mode == .apply, rank != 0, effort > 1024, lookedAt <= Self.lookedAtMax {
+            list.indices(of: element, rank: rank, maximum: 1, comparisons: effort / 16) {
+                effort = rank > 0 ? $0 + 1 : list.count - $0
+            }
+        }
+        return mayLookAt(effort)
     }
 }
 
