@@ -18,5 +18,6 @@ public func invariant(
 public func invariantFailed(_ message: String, file: StaticString = #fileID, line: UInt = #line)
     -> Never
 {
+    CrashContext.note(failure: "\(message) (\(file):\(line))")
     fatalError("invariant broken: \(message)", file: file, line: line)
 }

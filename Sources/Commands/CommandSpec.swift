@@ -82,6 +82,7 @@ public struct CommandSpec: Sendable {
         guard let handler else { invariantFailed("\(name) has no handler") }
         let written = context.reply.bytes.count
         context.pastDue = false
+        if context.mode == .apply { CrashContext.note(command: name) }
         let outcome = handler(&context, request)
         guard context.pastDue || outcome == .needsTime else { return .done }
         invariant(context.mode == .read, "a logged command asked for another time")

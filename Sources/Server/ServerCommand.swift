@@ -83,6 +83,7 @@ public enum ServerCommand {
         }
         let sink = try LogSink(path: configuration.logfile, level: .init(configuration.loglevel))
         defer { sink.flush(within: ServerLimits.logPartingTime) }
+        skein_report_crashes(configuration.logfile)
         let log = Logger(sink)
         for warning in configuration.warnings { log.warning("configuration \(warning)") }
         let host = try NodeHost.start(configuration, file: file, sink: sink)

@@ -48,3 +48,15 @@ int skein_allocate(int descriptor, int64_t count);
 /// them in memory, behind the environment: it finds nothing once a preloaded library has moved that.
 int skein_argument_count(void);
 const char *skein_argument(int index);
+
+/// Makes a fatal signal or a trap write one line to the log, with what this thread was applying. Call it on the loop's
+/// thread. `logfile` is a path, or empty for standard output.
+void skein_report_crashes(const char *logfile);
+
+/// What the calling thread is applying; `index` is 0 between entries. `position` counts an entry's commands from 1.
+void skein_note_entry(uint32_t group, uint64_t index);
+void skein_note_position(uint64_t position);
+/// `name` must be a string literal.
+void skein_note_command(const uint8_t *name);
+/// Why the process is about to trap. The text is copied.
+void skein_note_failure(const char *reason);
