@@ -21,6 +21,7 @@ public struct CommandContext: ~Copyable {
     public var keyspace: Keyspace
     /// The group's scripts and functions. Only logged commands change them.
     public var scripts = ScriptRegistry()
+    public var allocation = AllocationBudget()
     public var reply = ReplyWriter()
 
     // Per command.

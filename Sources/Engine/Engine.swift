@@ -190,6 +190,7 @@ public struct Engine: ~Copyable {
     public mutating func update(_ facts: HostFacts, now: ClockReading) {
         node.diagnostics.update(facts, now: now.boot)
         node.scripts.limitMemory(toShareOf: facts.memoryBytes)
+        node.noteProcessMemory(facts.memoryBytes)
         boundSilentOutput(now: now)
         closeIdle(now: now)
     }

@@ -62,7 +62,7 @@ public struct RedirectAddress: Equatable, Sendable {
 }
 
 /// The first frame on a link, in both directions. Sent again when `mayLackEntries`, `knownGaps`,
-/// `logSpace`, `redirects`, `events` or `maxMemory` has changed.
+/// `logSpace`, `redirects`, `events`, `maxMemory` or `processBytes` has changed.
 public struct Hello: Equatable, Sendable {
     /// The versions of the peer protocol and of log entries that this program speaks. The cluster's
     /// version (`ClusterMap.clusterVersion`) is the newest one that all members speak, and
@@ -77,7 +77,7 @@ public struct Hello: Equatable, Sendable {
     public static let versions: ClosedRange<UInt32> = 1...6
     /// Until the first release, the formats of frames and entries change without a new version. This number does, and
     /// builds in which it differs refuse each other.
-    public static let formatRevision: UInt64 = 1
+    public static let formatRevision: UInt64 = 2
     /// How precisely this machine's processor computes INCRBYFLOAT, in bits: see `LongDouble`.
     public static let floatBits = UInt8(LongDouble.significandBitCount)
     /// How many earlier starts of its node a hello lists.
@@ -130,6 +130,8 @@ public struct Hello: Equatable, Sendable {
     public var redirects: RedirectAddress
     /// `maxmemory` in bytes; 0 for no limit, and from a program that does not send it.
     public var maxMemory = 0
+    /// The memory that the process can have, in bytes; 0 if that is not known, and for a witness.
+    public var processBytes = 0
 
     public init(
         name: String, node: UInt16, storeID: StoreID, boot: UInt64, membership: Membership,
@@ -213,6 +215,7 @@ public struct Hello: Equatable, Sendable {
         bytes.append(lengthPrefixed: Array(redirects.hostname.utf8).span)
         bytes.append(varint: UInt64(maxMemory))
         bytes.append(varint: formatRevision)
+        bytes.append(varint: UInt64(processBytes))
     }
 
     /// Reads the body of a hello frame. Ignores fields that a newer version has appended.
@@ -272,6 +275,8 @@ public struct Hello: Equatable, Sendable {
         maxMemory = Int(clamping: try reader.readVarint())
         guard reader.remaining > 0 else { return }
         formatRevision = try reader.readVarint()
+        guard reader.remaining > 0 else { return }
+        processBytes = Int(clamping: try reader.readVarint())
     }
 
     private static func text(_ bytes: Span<UInt8>) throws(DecodeError) -> String {

@@ -7,6 +7,8 @@ public final class RemoteCalls {
         public let command: [[UInt8]]
         public let database: Int
         public let version: RESPVersion
+        /// The script has written before, or has the flag `allow-oom`.
+        public let ignoresMaxMemory: Bool
     }
 
     let isRemote: (Request, CommandSpec) -> Bool

@@ -23,6 +23,8 @@ public struct ScriptCall {
     public var growthError: String?
     /// Whether the script's calls are traced for MONITOR.
     public var isMonitored = false
+    /// The script has the flag `allow-oom`.
+    private(set) var allowsOOM = false
 
     public init() {}
 
@@ -30,7 +32,7 @@ public struct ScriptCall {
     func allowing(_ flags: ScriptFlags) -> ScriptCall {
         guard flags.contains(.allowOOM) else { return self }
         var copy = self
-        copy.growthError = nil
+        (copy.growthError, copy.allowsOOM) = (nil, true)
         return copy
     }
 }

@@ -19,6 +19,8 @@ struct ScriptCommands: ~Copyable {
     private var reply = ReplyWriter()
     private var ranges: [ArgumentRange] = []
     private var hasWritten = false
+    /// Whether the current command may write even beyond `maxmemory`.
+    private var ignoresMaxMemory = false
     /// Elements that the write commands have examined. Replicas count the same.
     private var lookedAt = 0
 
@@ -127,6 +129,7 @@ struct ScriptCommands: ~Copyable {
         case .unknown, .unknownSubcommand:
             return refuse("Unknown Redis command called from script")
         }
+        ignoresMaxMemory = hasWritten || call.allowsOOM
         if let error = refusal(of: spec, request) {
             calls.countRejected(spec)
             return refuse(error)
@@ -167,7 +170,8 @@ struct ScriptCommands: ~Copyable {
     private mutating func ask(_ remote: RemoteCalls, _ request: Request) -> Result {
         guard let answer = remote.reply.take() else {
             remote.question = RemoteCalls.Question(
-                command: request.copied, database: database, version: reply.version)
+                command: request.copied, database: database, version: reply.version,
+                ignoresMaxMemory: ignoresMaxMemory)
             return .waits
         }
         reply.bytes.append(answer)
@@ -213,7 +217,10 @@ struct ScriptCommands: ~Copyable {
         context.random = SeededGenerator(seed: seed)
         context.lookedAt = spec.isWrite ? lookedAt : 0
         context.isInScript = true
+        context.allocation.hasRefused = false
         let outcome = spec.run(&context, request)
+        // As with the script's own memory, it must not be left half done.
+        if context.allocation.hasRefused { stopReason = AllocationBudget.error.description }
         context.isInScript = false
         cost += Int64(context.lookedAt - (spec.isWrite ? lookedAt : 0))
         if spec.isWrite { lookedAt = context.lookedAt }

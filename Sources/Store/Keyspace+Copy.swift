@@ -25,9 +25,41 @@ extension Keyspace {
         let item = item(of: handle)
         return item.elementCount + item.treeBytes / 64
     }
+
+    /// Roughly the memory of a key's value, in bytes. Unlike `bytes(of:)` it depends only on the
+    /// content, so all replicas agree on it. O(n) for large collections.
+    public func logicalBytes(_ handle: KeyHandle) -> Int {
+        kind(of: handle) == .string ? string(handle).count : item(of: handle).logicalBytes
+    }
 }
 
+// The same for collections that have no key yet.
+extension ListValue { public var logicalBytes: Int { place.item.logicalBytes } }
+extension HashValue { public var logicalBytes: Int { place.item.logicalBytes } }
+extension SetValue { public var logicalBytes: Int { place.item.logicalBytes } }
+extension SortedSetValue { public var logicalBytes: Int { place.item.logicalBytes } }
+extension StreamValue { public var logicalBytes: Int { place.item.logicalBytes } }
+
 extension Item {
+    /// What an element takes in a tree besides its bytes, with half-full nodes.
+    private static let elementOverheadBytes = 24
+
+    fileprivate var logicalBytes: Int {
+        switch form {
+        case .listPack, .hashPack, .sortedSetPack: return pack.byteCount
+        case .intset: return 8 * elementCount
+        case .sortedSetTrees:
+            var bytes = 0
+            unsafe sortedSetTrees.pointee.byMember.forEach(in: 0..<elementCount) { _, key, _ in
+                bytes += key.count + Self.elementOverheadBytes
+                return true
+            }
+            // Each member is in two trees.
+            return 2 * bytes
+        default: return treeBytes + elementCount * Self.elementOverheadBytes
+        }
+    }
+
     /// Bytes of the elements in trees; 0 for small collections.
     fileprivate var treeBytes: Int {
         var bytes = 0

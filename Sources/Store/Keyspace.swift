@@ -228,6 +228,15 @@ public struct Keyspace: ~Copyable {
         return core.reclaim(budget: budget) || hasChores
     }
 
+    /// Frees about so many bytes of removed data, if there are that many. Call it before allocating as
+    /// much: garbage then cannot pile up within a turn, and the work is in proportion to the
+    /// allocation's.
+    public mutating func reclaim(bytes: Int) {
+        let target = garbageBytes - bytes
+        var steps = bytes / 4096
+        while steps > 0, garbageBytes > target, core.reclaim(budget: 64) { steps -= 1 }
+    }
+
     /// Whether `reclaim` has something to do.
     public var hasChores: Bool {
         for database in 0..<Self.databaseCount

@@ -8,6 +8,9 @@ struct DumpReader: ~Escapable {
     private var expansionLeft: Int
     private(set) var elementsLeft: Int
 
+    /// The error beyond `expansionMax`.
+    static let tooExpanded = DecodeError.invalid("compressed string")
+
     @_lifetime(copy bytes)
     init(_ bytes: Span<UInt8>, expansionMax: Int = Strings.bytesMax, elementsMax: Int = .max) {
         reader = ByteReader(bytes)
@@ -76,7 +79,7 @@ struct DumpReader: ~Escapable {
         case .encoded(3):
             let compressed = try readLength()
             let length = try readLength()
-            guard length <= expansionLeft else { throw .invalid("compressed string") }
+            guard length <= expansionLeft else { throw Self.tooExpanded }
             expansionLeft -= length
             try LZF.expand(try reader.readBytes(compressed), count: length, into: &text)
         case .encoded: throw .invalid("string")

@@ -16,12 +16,13 @@ enum RestoredValue {
     /// - Parameters:
     ///   - elementsLeft: how many elements it may have, and afterwards how many fewer were read. A
     ///     short payload can hold many, because its strings may be compressed.
+    ///   - expansionMax: the bytes that its compressed strings may have when they are expanded.
     ///   - ahead: how far log time is ahead of the time of day.
     init(
         _ payload: Span<UInt8>, order: SipHash, limits: EncodingLimits, ahead: Int64,
-        elementsLeft: inout Int
+        expansionMax: Int, elementsLeft: inout Int
     ) throws(DecodeError) {
-        var reader = DumpReader(payload, elementsMax: elementsLeft)
+        var reader = DumpReader(payload, expansionMax: expansionMax, elementsMax: elementsLeft)
         defer { elementsLeft = reader.elementsLeft }
         guard let type = DumpFormat.ValueType(rawValue: try reader.readByte()) else {
             throw .invalid("type")

@@ -124,6 +124,10 @@ enum Bitmaps {
             }
             let count = source.map { context.keyspace.string($0).count } ?? 0
             guard context.mayLookAt(bytes: max(count, result.count)) else { return .done }
+            guard count <= context.scratchBytesMax else {
+                context.refuseAllocation()
+                return .done
+            }
             func add(_ bytes: Span<UInt8>) {
                 if let operation, position > 3 {
                     Bits.combine(&result, operation, bytes)
@@ -136,6 +140,7 @@ enum Bitmaps {
         if operation == nil { Bits.invert(&result) }
         let count = result.count
         if count > 0 {
+            guard context.mayStore(count, at: request[2]) else { return .done }
             let owner = SharedBytes(result.take())
             context.noteIfNew(request[2])
             context.keyspace.set(
@@ -189,11 +194,13 @@ extension CommandContext {
     }
 
     /// Changes a string in place, after adding zeros until it has `count` bytes. Creates it if it is
-    /// missing. If the key has another type, writes the error reply and returns nil.
+    /// missing. If the key has another type, or there is no memory, writes the error reply and returns nil.
     mutating func editString<R>(
         _ key: Span<UInt8>, atLeast count: Int, _ body: (inout MutableSpan<UInt8>) -> R
     ) -> R? {
         var found = find(key, .string)
+        if case .refused = found { return nil }
+        guard mayExtend(found, to: count) else { return nil }
         if case .missing = found {
             noteIfNew(key)
             keyspace.set(key, in: database, to: Span(), as: .raw)

@@ -66,6 +66,7 @@ extension Geo {
             _ = result.set(hits.member(hit), score: score, limits: context.keyspace.limits)
         }
         if !result.isEmpty {
+            guard context.mayStore(result.logicalBytes, at: request[target]) else { return .done }
             context.noteIfNew(request[target])
             context.keyspace.set(request[target], in: context.database, to: result)
             context.note(

@@ -46,6 +46,7 @@ enum HyperLogLogs {
         for (register, value) in union.registers.enumerated() where value > 0 {
             _ = log.raise(register, to: value)
         }
+        guard context.mayStore(log.bytes.count, at: request[1]) else { return .done }
         context.store(log, at: request[1])
         context.reply.ok()
         return .done

@@ -32,6 +32,8 @@ extension Keys {
             return context.copied(false)
         }
         guard context.mayLookAt(context.keyspace.copyingEffort(source)) else { return .done }
+        let bytes = context.keyspace.logicalBytes(source)
+        guard context.mayStore(bytes, at: request[2], in: database) else { return .done }
         context.keyspace.copy(source, to: request[2], in: database)
         context.events?.add(.new, "new", request[2], in: database)
         context.events?.add(.generic, "copy_to", request[2], in: database)

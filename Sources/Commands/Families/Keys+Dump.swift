@@ -41,14 +41,22 @@ extension Keys {
         // To insert an element takes longer than to look at one.
         let most = (CommandContext.lookedAtMax - context.lookedAt) / 4
         var left = most
-        let value = try? RestoredValue(
-            payload, order: context.keyspace.order, limits: context.keyspace.limits,
-            ahead: context.keyspace.ahead, elementsLeft: &left)
+        let expansionMax = min(Strings.bytesMax, context.scratchBytesMax)
+        let result = Result { () throws(DecodeError) in
+            try RestoredValue(
+                payload, order: context.keyspace.order, limits: context.keyspace.limits,
+                ahead: context.keyspace.ahead, expansionMax: expansionMax, elementsLeft: &left)
+        }
         context.lookedAt += 4 * (most - max(0, left))
-        guard let value else {
-            context.reply.error("ERR Bad data format")
+        guard case .success(let value) = result else {
+            if case .failure(DumpReader.tooExpanded) = result, expansionMax < Strings.bytesMax {
+                context.refuseAllocation()
+            } else {
+                context.reply.error("ERR Bad data format")
+            }
             return .done
         }
+        guard context.mayStore(value.logicalBytes, at: request[1]) else { return .done }
         context.reply.ok()
         // As in Redis, a time too far in the future wraps around to the past.
         let expiry = life &+ (options.isAbsolute ? context.keyspace.ahead : context.now)
@@ -116,6 +124,19 @@ extension CommandContext {
         case .set(let set): keyspace.set(key, in: database, to: set)
         case .sortedSet(let set): keyspace.set(key, in: database, to: set)
         case .stream(let stream): keyspace.set(key, in: database, to: stream)
+        }
+    }
+}
+
+extension RestoredValue {
+    fileprivate var logicalBytes: Int {
+        switch self {
+        case .string(let text): text.count
+        case .list(let list): list.logicalBytes
+        case .hash(let hash): hash.logicalBytes
+        case .set(let set): set.logicalBytes
+        case .sortedSet(let set): set.logicalBytes
+        case .stream(let stream): stream.logicalBytes
         }
     }
 }

@@ -84,11 +84,11 @@ extension SortedSets {
         if count == 0 {
             context.removeTarget(request[1])
         } else {
-            let limits = context.keyspace.limits
+            let packed = result.packed(
+                order: context.keyspace.order, limits: context.keyspace.limits)
+            guard context.mayStore(packed.logicalBytes, at: request[1]) else { return .done }
             context.noteIfNew(request[1])
-            context.keyspace.set(
-                request[1], in: context.database,
-                to: result.packed(order: context.keyspace.order, limits: limits))
+            context.keyspace.set(request[1], in: context.database, to: packed)
             context.note(.sortedSet, command, request[1])
         }
         context.reply.integer(Int64(count))

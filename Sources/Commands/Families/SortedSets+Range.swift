@@ -63,6 +63,7 @@ extension SortedSets {
         if result.isEmpty {
             context.removeTarget(request[1])
         } else {
+            guard context.mayStore(result.logicalBytes, at: request[1]) else { return .done }
             context.noteIfNew(request[1])
             context.keyspace.set(request[1], in: context.database, to: result)
             context.note(.sortedSet, "zrangestore", request[1])

@@ -40,10 +40,7 @@ enum Sorting {
             var elements = context.sortedElements(request[1], &options)
         else { return .done }
         if !options.keepsOrder {
-            if let error = context.weigh(&elements, options) {
-                context.reply.error(error)
-                return .done
-            }
+            guard context.weigh(&elements, options) else { return .done }
             elements.sort(options)
         }
         let range = options.range(of: elements.count)
@@ -66,19 +63,21 @@ enum Sorting {
             return .done
         }
         let list = ListValue()
-        var room = copiedBytesMax
+        var room = context.sortBytesMax
         for index in range {
             if patterns.isEmpty { list.pushLast(elements[index]) }
             for pattern in patterns {
                 let value = context.value(of: pattern, elements[index], &room) ?? []
+                if pattern.isElement { room -= value.count }
                 guard room >= 0 else {
-                    context.reply.error(tooLong)
+                    context.refuseLongSort()
                     return .done
                 }
                 list.pushLast(value.span)
             }
         }
         if count > 0 {
+            guard context.mayStore(list.logicalBytes, at: request[store]) else { return .done }
             context.noteIfNew(request[store])
             context.keyspace.set(request[store], in: context.database, to: list)
             context.note(.list, "sortstore", request[store])
@@ -242,17 +241,27 @@ extension CommandContext {
     /// How much more than a lookup it takes to sort an element among millions.
     private static let sortingEffort = 7
 
-    /// Finds out by what each element is sorted. Returns the error if that is impossible.
-    fileprivate mutating func weigh(
-        _ elements: inout SortElements, _ options: SortOptions
-    ) -> StaticString? {
+    /// Bytes of values that a SORT may copy now.
+    fileprivate var sortBytesMax: Int { min(Sorting.copiedBytesMax, scratchBytesMax) }
+
+    fileprivate mutating func refuseLongSort() {
+        guard sortBytesMax == Sorting.copiedBytesMax else { return refuseAllocation() }
+        reply.error(Sorting.tooLong)
+    }
+
+    /// Finds out by what each element is sorted. If that is impossible, writes the error reply and returns false.
+    fileprivate mutating func weigh(_ elements: inout SortElements, _ options: SortOptions) -> Bool
+    {
         var isNumeric = true
-        var room = Sorting.copiedBytesMax
+        var room = sortBytesMax
         for index in 0..<elements.count {
             let weight: [UInt8]?
             if let pattern = options.weight {
                 weight = value(of: pattern, elements[index], &room)
-                if room < 0 { return Sorting.tooLong }
+                guard room >= 0 else {
+                    refuseLongSort()
+                    return false
+                }
             } else {
                 weight = options.isText ? nil : elements[index].copied
             }
@@ -265,6 +274,7 @@ extension CommandContext {
                 isNumeric = false
             }
         }
-        return isNumeric ? nil : "ERR One or more scores can't be converted into double"
+        if !isNumeric { reply.error("ERR One or more scores can't be converted into double") }
+        return isNumeric
     }
 }

@@ -27,6 +27,11 @@ extension Strings {
         }
         // A cell takes much less time than an element of a collection.
         guard context.mayLookAt(cells / 16) else { return .done }
+        // Two rows of the table, the copies, and a bit for each cell.
+        guard 9 * (counts[0] + counts[1]) + cells / 8 <= context.scratchBytesMax else {
+            context.refuseAllocation()
+            return .done
+        }
         let texts = keys.map { $0.map { context.keyspace.copyString($0) } ?? [] }
         let common = CommonSubsequence(texts[0], texts[1], withPath: !options.wantsLength)
         if options.wantsRanges {

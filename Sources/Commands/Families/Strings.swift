@@ -149,6 +149,7 @@ enum Strings {
             context.reply.error(ErrorText.stringTooLong)
             return .done
         }
+        guard context.mayExtend(found, to: Int(offset) + value.count) else { return .done }
         if case .missing = found {
             context.noteIfNew(request[1])
             context.keyspace.set(request[1], in: context.database, to: Span(), as: .raw)

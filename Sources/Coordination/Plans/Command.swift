@@ -19,6 +19,8 @@ struct Command {
     let version: RESPVersion
     /// See `CommandContext.isInScript`.
     var isInScript = false
+    /// See `Operation.ignoresMaxMemory`.
+    var ignoresMaxMemory: Bool
 
     init(_ request: Request, database: Int, version: RESPVersion) {
         guard case .found(let spec) = CommandTable.resolve(request) else {
@@ -27,6 +29,7 @@ struct Command {
         var keys: [Int] = []
         spec.keys.forEachKey(of: request) { keys.append($0) }
         words = request.copied
+        ignoresMaxMemory = !spec.flags.contains(.denyoom)
         (self.spec, self.keys, self.database, self.version) = (spec, keys, database, version)
     }
 
@@ -52,10 +55,9 @@ struct Command {
     /// This command, or other words in its database, for a group. Without `use` it is answered and takes effect.
     func call(_ use: Operation.Use? = nil, _ words: [Word]? = nil, in group: GroupID) -> Call {
         let use = use ?? (spec.isWrite ? .write : .ask)
-        return Call(
-            group: group,
-            operation: Operation(use, database: database, version: version, isInScript: isInScript),
-            words: words ?? self.words)
+        var operation = Operation(use, database: database, version: version, isInScript: isInScript)
+        operation.ignoresMaxMemory = ignoresMaxMemory
+        return Call(group: group, operation: operation, words: words ?? self.words)
     }
 
     /// This XREAD or XREADGROUP for the stream at one position alone.

@@ -104,7 +104,11 @@ final class KeyCopies {
             to: restorations + [command.words] + written.map { [word("DUMP"), $0.name] },
             like: command)
         for (key, value) in zip(written, replies.suffix(written.count)) { values[key] = value }
-        if !written.isEmpty { writes.append(command.call(.writeBlindly, in: call.group)) }
+        if !written.isEmpty {
+            var operation = call.operation
+            operation.use = .writeBlindly
+            writes.append(Call(group: call.group, operation: operation, words: call.words))
+        }
         return replies[restorations.count]
     }
 }

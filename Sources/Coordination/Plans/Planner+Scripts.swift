@@ -173,6 +173,7 @@ extension Planner {
         var called = Command(
             question.command, database: question.database, version: question.version)
         called.isInScript = true
+        if question.ignoresMaxMemory { called.ignoresMaxMemory = true }
         return copies.shorten(plan(called)).then { reply in
             remote.answer(reply)
             return resume(command, remote, copies)

@@ -44,6 +44,7 @@ extension NodeState {
             redirects: ownRedirects, versions: roster.versions)
         hello.zone = me.zone
         hello.maxMemory = me.maxMemory
+        hello.processBytes = room.announcedBytes
         // Older nodes would count on it for keys. This way they refuse it, and so does a cluster that may still have some.
         if me.witness { hello.oldestVersion = ClusterMap.witnessVersion }
         hello.events = me.notifiedEvents.allLetters

@@ -139,6 +139,7 @@ struct Peers: ~Copyable {
         all[at].hello?.redirects = hello.redirects
         all[at].hello?.events = hello.events
         all[at].hello?.maxMemory = hello.maxMemory
+        all[at].hello?.processBytes = hello.processBytes
     }
 
     /// A link has closed. Returns whether it was the peer's current one.

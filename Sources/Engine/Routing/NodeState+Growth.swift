@@ -1,12 +1,13 @@
 internal import Bytes
 internal import Commands
 internal import Configuration
+internal import PeerProtocol
 internal import RESP
 internal import Raft
 internal import Replication
 internal import Store
 
-/// Growth that a leader refuses: `maxmemory` with `noeviction`, when its keys take more, and a disk
+/// Growth that a leader refuses: when its keys take more than `maxmemory` or than the smallest node has, and on a disk
 /// that is nearly full. As in Redis, it refuses the commands with the flag `denyoom`. Reads, and
 /// commands that remove data, continue.
 ///
@@ -29,10 +30,32 @@ extension NodeState {
         }
     }
 
-    /// Checks the limits. Once per turn is enough, since a turn's commands add little.
+    /// Checks the limits. Once per turn is enough: most commands add no more than their arguments, and `AllocationBudget`
+    /// bounds the others.
     mutating func checkGrowth(now: ClockReading) {
-        let isOver =
-            configuration.maxMemory > 0 && keyBytes - removedBytes > configuration.maxMemory
-        room.refuseGrowth(room.hasBeenShort(now: now.boot) ? .disk : isOver ? .memory : nil)
+        var memory = MemoryLimits(
+            keyBytes: keyBytes - removedBytes,
+            on: .init(
+                processBytes: diagnostics.host.memoryBytes, maxMemory: configuration.maxMemory))
+        for at in peers.indices {
+            memory.add(
+                .init(
+                    processBytes: peers[at].hello?.processBytes ?? 0,
+                    maxMemory: peers[at].hello?.maxMemory ?? 0))
+        }
+        memory.divide(among: replicas.ids.count - 1)
+        room.memoryShare = memory.share
+        room.refuseGrowth(
+            room.hasBeenShort(now: now.boot) ? .disk : memory.isExceeded ? .memory : nil)
+    }
+
+    /// Tells the peers if the memory that this process can have has changed much.
+    mutating func noteProcessMemory(_ bytes: Int) {
+        guard !configuration.witness, abs(bytes - room.announcedBytes) > room.announcedBytes / 8
+        else {
+            return
+        }
+        room.announcedBytes = bytes
+        sendHelloAgain()
     }
 }

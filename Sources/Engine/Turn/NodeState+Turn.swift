@@ -11,7 +11,8 @@ extension NodeState {
     /// The moment of an event, for the replicas.
     func moment(_ now: ClockReading) -> Moment {
         Moment(
-            now: now.boot, clock: clusterClock.time(at: now.boot), ahead: ahead, liveness: liveness)
+            now: now.boot, clock: clusterClock.time(at: now.boot), ahead: ahead, liveness: liveness,
+            memory: room.memoryShare)
     }
 
     mutating func endTurn(now: ClockReading) {

@@ -9,11 +9,28 @@ public struct Moment {
     /// How far the cluster clock is ahead of the date, in milliseconds.
     public let ahead: Int64
     public let liveness: PairLiveness
+    /// Nil if nothing is known that limits memory.
+    public let memory: MemoryShare?
 
-    public init(now: Instant, clock: Int64?, ahead: Int64, liveness: PairLiveness) {
+    public init(
+        now: Instant, clock: Int64?, ahead: Int64, liveness: PairLiveness,
+        memory: MemoryShare? = nil
+    ) {
+        self.memory = memory
         self.now = now
         self.clock = clock
         self.ahead = ahead
         self.liveness = liveness
     }
+}
+
+/// One group's share of the free memory, in bytes: see `AllocationBudget.Ceilings`.
+public struct MemoryShare: Equatable, Sendable {
+    /// More than any machine has, and far from overflow.
+    public static let unlimited = 1 << 50
+
+    public let soft: Int
+    public let hard: Int
+
+    public init(soft: Int, hard: Int) { (self.soft, self.hard) = (soft, hard) }
 }

@@ -1,6 +1,7 @@
 internal import Bytes
 internal import Commands
 internal import RESP
+internal import Raft
 
 /// Why a leader refuses commands that add data. The log holds this in place of their arguments.
 public enum GrowthRefusal: UInt8 {
@@ -21,12 +22,20 @@ public enum GrowthRefusal: UInt8 {
     }
 
     private static let discarded = "EXECABORT Transaction discarded because of: "
-    private static let outOfMemory = "OOM command not allowed when used memory > 'maxmemory'."
+    private static let outOfMemory = AllocationBudget.error.description
     private static let diskFull =
         "MISCONF Errors writing to the AOF file: No space left on device"
 }
 
 extension Replica {
+    /// The ceilings for an entry that is proposed now.
+    func ceilings(_ moment: Moment) -> AllocationBudget.Ceilings? {
+        guard let share = moment.memory else { return nil }
+        let reserved = state.transactions.parts.values.reduce(0) { $0 + $1.reservedBytes }
+        return state.context.allocation.ceilings(
+            inTerm: core.term, soft: share.soft - reserved, hard: share.hard - reserved)
+    }
+
     /// A copy of the run in which every command is marked that must not add data now.
     func refusingGrowth(
         _ run: Span<UInt8>, _ reason: GrowthRefusal
@@ -116,7 +125,9 @@ extension TransactionStep {
         guard step.action == .stage else { return false }
         var adds = false
         Operation.forEach(in: bytes.extracting(rest)) { operation, _, spec, _ in
-            if operation.use.isKept, spec.flags.contains(.denyoom) { adds = true }
+            if operation.use.isKept, !operation.ignoresMaxMemory, spec.flags.contains(.denyoom) {
+                adds = true
+            }
         }
         return adds
     }
@@ -133,6 +144,32 @@ extension LoggedTransaction {
             else { continue }
             if spec.flags.contains(.denyoom) { return true }
         }
+        return false
+    }
+}
+
+extension LoggedTransaction {
+    /// Whether a transaction may begin, as far as its allocations can be predicted. If not, writes the error reply.
+    static func admit(_ request: Request, _ context: inout CommandContext) -> Bool {
+        guard context.allocation.ceilings != nil else { return true }
+        var sizes: [[UInt8]: Int] = [:]
+        var growth = 0
+        let database = context.database
+        defer { context.database = database }
+        forEachCommand(of: request, database: database, withConditions: false) {
+            command, _, selected in
+            context.database = selected
+            guard let (position, before, after) = context.predictedGrowth(of: command),
+                after > before
+            else { return }
+            let key = [UInt8(selected)] + command[position].copied
+            let known = sizes[key] ?? before
+            growth += max(0, after - known)
+            sizes[key] = max(known, after)
+        }
+        let isBeyondMaxMemory = context.allocation.isBeyondSoftCeiling && addsData(request)
+        guard isBeyondMaxMemory || growth > context.allocation.available else { return true }
+        context.reply.error(text: GrowthRefusal.transactionMemory.error)
         return false
     }
 }

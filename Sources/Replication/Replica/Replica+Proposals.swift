@@ -98,7 +98,8 @@ extension Replica {
         if written.isRecording { recordWrites(at: time, now: moment.now) }
         var payload = proposals.payload.take()
         invariant(payload.isEmpty, "an entry begins with the rest of another")
-        CommandPayload.appendHeader(time: time, seed: random.next(), to: &payload)
+        CommandPayload.appendHeader(
+            time: time, seed: random.next(), ceilings: ceilings(moment), to: &payload)
         payload.append(proposals.runs.readable)
         proposals.runs.removeAll(keepingCapacityUpTo: 1 << 20)
         let isTaken = propose(.commands, payload.readable, moment)

@@ -1,9 +1,11 @@
 internal import Bytes
+internal import Commands
 internal import Raft
 
 /// The log entries of a batch with scripts, which are proposed together when the batch is complete.
 struct BatchEntries: ~Copyable {
     private let time: LogTime
+    private let ceilings: AllocationBudget.Ceilings?
     /// Of commands in one entry, unless a single one is longer.
     private let entryBytes: Int
     private var seeds: SeededGenerator
@@ -18,7 +20,8 @@ struct BatchEntries: ~Copyable {
     private var header: RunHeader?
     private var commands = ByteBuffer()
 
-    init(time: LogTime, entryBytes: Int, seed: UInt64) {
+    init(time: LogTime, ceilings: AllocationBudget.Ceilings?, entryBytes: Int, seed: UInt64) {
+        self.ceilings = ceilings
         self.time = time
         self.entryBytes = entryBytes
         seeds = SeededGenerator(seed: seed)
@@ -29,7 +32,7 @@ struct BatchEntries: ~Copyable {
         if payload.count + commands.count + bytes > entryBytes { closeEntry() }
         if payload.isEmpty {
             seed = seeds.next()
-            CommandPayload.appendHeader(time: time, seed: seed, to: &payload)
+            CommandPayload.appendHeader(time: time, seed: seed, ceilings: ceilings, to: &payload)
         }
         return CommandPayload.random(seed: seed, ordinal: ordinal + 1)
     }

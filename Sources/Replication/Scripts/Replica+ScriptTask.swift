@@ -55,6 +55,8 @@ extension Replica {
         swap(&arguments, &task.arguments)
         defer { swap(&arguments, &task.arguments) }
         state.context.mode = .apply
+        state.context.allocation.enforcement = .hard
+        defer { state.context.allocation.enforcement = .both }
         state.context.prepare(task.flags, database: task.database)
         var decoder = ArgumentDecoder()
         guard (try? decoder.decode(arguments.readable)) != nil else {
@@ -94,7 +96,7 @@ extension Replica {
         return nil
     }
 
-    /// Begins the array of replies. False if the conditions of WATCH are not met.
+    /// Begins the array of replies. False if the conditions of WATCH are not met, or there is no memory.
     private mutating func beginTransaction(_ request: Request, _ task: inout ScriptTask) -> Bool {
         task.first = LoggedTransaction.firstCommand(of: request)
         task.next = task.first
@@ -102,6 +104,7 @@ extension Replica {
             state.context.reply.nullArray()
             return false
         }
+        guard LoggedTransaction.admit(request, &state.context) else { return false }
         state.context.reply.array(request.count - task.next)
         return true
     }
@@ -150,7 +153,8 @@ extension Replica {
         call.remote = task.remote
         if task.remote == nil { call.slots = state.slots ?? .all }
         call.time = (state.context.keyspace.logTime - state.context.keyspace.ahead) * 1000
-        call.growthError = proposals.refusal?.error
+        let isFull = state.context.allocation.isBeyondSoftCeiling
+        call.growthError = (proposals.refusal ?? (isFull ? .memory : nil))?.error
         call.isMonitored = task.flags.contains(.monitored)
         if task.isTransaction { task.effects.place = task.next - 1 - task.first }
         do {

@@ -27,7 +27,7 @@ extension Replica {
             batch = open
         } else {
             guard isSettled, let time = logTime(at: moment) else { return .waiting }
-            batch = beginBatch(at: time)
+            batch = beginBatch(at: time, ceilings: ceilings(moment))
         }
         var instructions = scriptInstructions
         defer { scriptInstructions = instructions }
@@ -45,13 +45,17 @@ extension Replica {
         return finish(batch, moment)
     }
 
-    private mutating func beginBatch(at time: LogTime) -> ScriptBatch {
+    private mutating func beginBatch(at time: LogTime, ceilings: AllocationBudget.Ceilings?)
+        -> ScriptBatch
+    {
         var runs = proposals.runs.take()
         proposals.hasScripts = false
         let queuedAt = proposals.queuedAt.take()
         // Only what is applied is an event.
         proposals.events = state.context.events
         state.context.events = nil
+        let allocation = state.context.allocation
+        state.context.allocation.beginEntry(with: ceilings)
         state.context.keyspace.beginTrial()
         state.context.keyspace.logTime = max(time.time, proposals.newestTime)
         state.context.keyspace.ahead = time.ahead
@@ -60,15 +64,17 @@ extension Replica {
         return ScriptBatch(
             time: time, queuedAt: queuedAt, runs: runs.take(), scriptsLeft: scripts,
             entries: BatchEntries(
-                time: time, entryBytes: ReplicationLimits.batchEntryBytes, seed: random.next()),
-            scripts: state.context.scripts)
+                time: time, ceilings: ceilings, entryBytes: ReplicationLimits.batchEntryBytes,
+                seed: random.next()),
+            scripts: state.context.scripts, allocation: allocation)
     }
 
     /// Takes the trial back.
-    private mutating func endTrial(_ scripts: ScriptRegistry) {
+    private mutating func endTrial(of batch: borrowing ScriptBatch) {
         state.context.keyspace.endTrial()
         state.context.events = proposals.events.take()
-        state.context.scripts.restore(scripts)
+        state.context.scripts.restore(batch.scripts)
+        state.context.allocation = batch.allocation
         guard proposals.abandonsImage else { return }
         proposals.abandonsImage = false
         abandonImage()
@@ -76,7 +82,7 @@ extension Replica {
 
     /// Proposes a batch as a whole. What is left of it waits for the next one.
     private mutating func finish(_ batch: consuming ScriptBatch, _ moment: Moment) -> RunsOutcome {
-        endTrial(batch.scripts)
+        endTrial(of: batch)
         batch.entries.closeEntry()
         var rest = batch.rest()
         rest.append(proposals.runs.readable)
@@ -117,7 +123,7 @@ extension Replica {
         guard let batch = proposals.batch.take() else { return }
         proposals.killedReply = nil
         if machine.isRunning { machine.abandon() }
-        endTrial(batch.scripts)
+        endTrial(of: batch)
     }
 
     // MARK: The commands of a batch

@@ -26,8 +26,9 @@ struct ScriptBatch: ~Copyable {
     var task: ScriptTask?
     /// The client sessions of SKEIN.ONCE that have sent one of the scripts.
     var onceSessions: [OnceSession] = []
-    /// The registry as it was before.
+    /// What the trial changes besides the keys, as it was before.
     let scripts: ScriptRegistry
+    let allocation: AllocationBudget
 
     /// The next command's header and number; nil at the end of the batch.
     mutating func nextHeader(_ table: borrowing DeduplicationTable) throws(DecodeError)

@@ -109,6 +109,9 @@ extension ReplicatedState {
         // Nobody gets the replies to the effects.
         swap(&effectReplies, &context.reply)
         defer { swap(&effectReplies, &context.reply) }
+        // The leader has charged them.
+        context.allocation.enforcement = .none
+        defer { context.allocation.enforcement = .both }
         var digest: UInt32 = 0
         for _ in 0..<head.count { try applyEffect(&reader, &digest) }
         if digest != head.digest { differingRuns += 1 }

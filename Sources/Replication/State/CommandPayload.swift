@@ -1,10 +1,12 @@
 public import Bytes
 internal import Cluster
+internal import Commands
 internal import Store
 
 /// The payload of an entry of kind `commands`, and of a forward frame.
 ///
-///     payload:  u8 format version (3) | log time (`LogTime`) | u64 seed | run ...
+///     payload:  u8 format version (3 or 4) | log time (`LogTime`) | u64 seed | [ceilings] | run ...
+///     ceilings: term | soft | hard                                   (`AllocationBudget`; only in version 4)
 ///     run:      origin node | origin boot | answered | first number | count | command ...
 ///     answered: floor | count of ranges | (gap | length) ...         (`NumberSet`)
 ///     command:  u8 kind | u8 flags | u8 database | slots | after | length | arguments
@@ -33,17 +35,33 @@ internal import Store
 ///   its reply is that error. Instead of arguments it has a `GrowthRefusal`, followed by the
 ///   reference if the command is large.
 /// - 16: the command does not count as a use of its keys.
-/// - 32: on reads: the command is WATCH. On waiters: the client has waited before.
+/// - 32: on reads: the command is WATCH. On waiters: the client has waited before. With 128: the origin has monitors.
 /// - 64: the leader found the watched keys of this transaction unchanged. Without this flag, a
 ///   transaction that begins with WATCH changes nothing, and its reply is nil. On waiters: it only peeks.
 /// - 128: the command runs scripts. The leader executes it, and logs a `ScriptRun` instead.
 enum CommandPayload {
     static let version: UInt8 = 3
+    private static let versionWithCeilings: UInt8 = 4
 
-    static func appendHeader(time: LogTime, seed: UInt64, to bytes: inout ByteBuffer) {
-        bytes.append(version)
+    static func appendHeader(
+        time: LogTime, seed: UInt64, ceilings: AllocationBudget.Ceilings? = nil,
+        to bytes: inout ByteBuffer
+    ) {
+        bytes.append(ceilings == nil ? version : versionWithCeilings)
         time.encode(into: &bytes)
         bytes.append(littleEndian: seed)
+        ceilings?.encode(into: &bytes)
+    }
+
+    static func readHeader(
+        from reader: inout ByteReader
+    ) throws(DecodeError) -> (time: LogTime, seed: UInt64, ceilings: AllocationBudget.Ceilings?) {
+        var rest = reader
+        let hasCeilings = try rest.read(UInt8.self) == versionWithCeilings
+        if hasCeilings { _ = try reader.read(UInt8.self) } else { try reader.expectVersion() }
+        let time = try LogTime(from: &reader)
+        let seed: UInt64 = try reader.read()
+        return (time, seed, hasCeilings ? try AllocationBudget.Ceilings(from: &reader) : nil)
     }
 
     /// The generator of a command: `ordinal` is its place in an entry with this seed, from 1 on.

@@ -107,6 +107,9 @@ public enum LoggedTransaction {
             context.reply.nullArray()
             return .complete
         }
+        guard admit(request, &context) else { return .complete }
+        context.allocation.enforcement = .hard
+        defer { context.allocation.enforcement = .both }
         context.reply.array(request.count - first)
         // Each command gets its own random seed: if its reply is cut, it may stop early on some
         // replicas.

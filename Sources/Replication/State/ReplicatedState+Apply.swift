@@ -15,6 +15,8 @@ extension ReplicatedState {
     ) {
         invariant(index == applied + 1, "entry \(index) applied behind \(applied)")
         applied = index
+        CrashContext.note(entry: index, ofGroup: group.raw)
+        defer { CrashContext.note(entry: 0, ofGroup: 0) }
         context.events?.entry = index
         guard version == EntryRecord.formatVersion, let kind = EntryKind(rawValue: kind) else {
             failure =
@@ -101,9 +103,9 @@ extension ReplicatedState {
         _ payload: Span<UInt8>, _ delivery: inout Delivery
     ) throws(DecodeError) {
         var reader = ByteReader(payload)
-        try reader.expectVersion()
-        advance(to: try LogTime(from: &reader))
-        let seed: UInt64 = try reader.read()
+        let (time, seed, ceilings) = try CommandPayload.readHeader(from: &reader)
+        advance(to: time)
+        context.allocation.beginEntry(with: ceilings)
         var ordinal: UInt64 = 0
         while reader.remaining > 0 {
             let run = try RunHeader(from: &reader)
@@ -119,6 +121,7 @@ extension ReplicatedState {
                 let command = try LoggedCommand(from: &reader)
                 let number = run.first + UInt64(offset)
                 ordinal += 1
+                CrashContext.note(position: ordinal)
                 let isOwn = run.origin == delivery.here
                 if isOwn {
                     delivery.placed.meet(number)

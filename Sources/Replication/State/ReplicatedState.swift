@@ -96,7 +96,9 @@ public struct ReplicatedState: ~Copyable {
             var bytes = ByteBuffer()
             encode(part, into: &bytes)
             hash.feed(bytes.readable)
-        case .keyspace: hash.feed(context.keyspace.stateHash())
+        case .keyspace:
+            hash.feed(context.keyspace.stateHash())
+            if context.allocation.count > 0 { hash.feed(context.allocation.count) }
         }
     }
 
@@ -207,6 +209,7 @@ public struct ReplicatedState: ~Copyable {
         case .keyspace:
             if context.keyspace.isImaging { context.keyspace.abandonImage() }
             context.keyspace.reset()
+            context.allocation = AllocationBudget()
         }
     }
 }

@@ -8,7 +8,8 @@ internal import Store
 ///
 ///     u32 length of the head | head | bytes of unfinished large commands | image of the keyspace
 ///     head: u8 version | varint group | cluster map, length first | deduplication table |
-///           large commands | client sessions | scripts | u16 last slot | transactions | lock queue | returned commands
+///           large commands | client sessions | scripts | u16 last slot | transactions | lock queue | returned commands |
+///           [term | count, of the `AllocationBudget`, unless that count is 0]
 ///
 /// The head is small enough to be copied at once: its size is limited by
 /// `ReplicationLimits.keptReplyBytesMax` per node, by `once-max-size`, and by `stagedBytesMax`.
@@ -55,6 +56,10 @@ public struct StateImage: ~Copyable {
         head.append(varint: UInt64(state.group.raw))
         for part in ReplicatedState.Part.allCases where version.has(part) {
             state.encode(part, into: &head)
+        }
+        if state.context.allocation.count > 0 {
+            head.append(varint: state.context.allocation.term)
+            head.append(varint: UInt64(state.context.allocation.count))
         }
         head.overwrite(littleEndian: UInt32(head.count - 4), at: 0)
         state.context.keyspace.beginImage()
@@ -164,6 +169,11 @@ public struct StateImageLoader: ~Copyable {
         guard try reader.readVarint() == UInt64(state.group.raw) else { throw .invalid("group") }
         for part in ReplicatedState.Part.allCases where version.has(part) {
             missing += try state.decode(part, &reader)
+        }
+        if reader.remaining > 0 {
+            let (term, count) = (try reader.readVarint(), try reader.readVarint())
+            guard count > 0, count < 1 << 62 else { throw .invalid("allocated bytes") }
+            state.context.allocation = AllocationBudget(term: term, count: Int(count))
         }
         guard reader.remaining == 0 else { throw .invalid("length") }
     }

@@ -30,9 +30,12 @@ public struct Operation {
     public var version: RESPVersion
     /// See `CommandContext.isInScript`.
     public var isInScript: Bool
+    /// Redis would execute the client's command beyond `maxmemory`: this is a part of RENAME, or a script's later write.
+    public var ignoresMaxMemory = false
 
-    /// In the byte of the version.
+    // In the byte of the version.
     private static let scriptBit: UInt8 = 0x80
+    private static let memoryBit: UInt8 = 0x40
 
     public init(_ use: Use, database: Int, version: RESPVersion, isInScript: Bool = false) {
         (self.use, self.database, self.version) = (use, database, version)
@@ -43,7 +46,9 @@ public struct Operation {
     public func encode(into bytes: inout ByteBuffer) {
         bytes.append(use.rawValue)
         bytes.append(UInt8(database))
-        bytes.append(version.rawValue | (isInScript ? Self.scriptBit : 0))
+        bytes.append(
+            version.rawValue | (isInScript ? Self.scriptBit : 0)
+                | (ignoresMaxMemory ? Self.memoryBit : 0))
     }
 
     private static let headBytes = 3
@@ -75,7 +80,7 @@ public struct Operation {
         while start < list.count {
             guard start + headBytes < list.count, let use = Use(rawValue: list[start]),
                 list[start + 1] < Keyspace.databaseCount,
-                let version = RESPVersion(rawValue: list[start + 2] & ~scriptBit)
+                let version = RESPVersion(rawValue: list[start + 2] & ~(scriptBit | memoryBit))
             else { return false }
             let arguments = list.extracting(start + headBytes..<list.count)
             guard let length = try? decoder.decode(arguments) else { return false }
@@ -83,9 +88,10 @@ public struct Operation {
             guard case .found(let spec) = CommandTable.resolve(request), case .some = spec.handler
             else { return false }
             let end = start + headBytes + length
-            let operation = Operation(
+            var operation = Operation(
                 use, database: Int(list[start + 1]), version: version,
                 isInScript: list[start + 2] & scriptBit != 0)
+            operation.ignoresMaxMemory = list[start + 2] & memoryBit != 0
             body(operation, request, spec, start..<end)
             start = end
         }

@@ -95,8 +95,15 @@ extension ReplicatedState {
             if mark.matches(operation, command) { mark.isReached = true }
         }
         guard !isWatching || context.areWatchedUnchanged else { return answer(.changed) }
+        let start = context.reply.bytes.count
         context.reply.array(answers)
-        if answers > 0 { tryOut(operations, all, behind: part) }
+        if answers > 0 {
+            guard let growth = tryOut(operations, all, behind: part) else {
+                context.reply.bytes.truncate(to: start)
+                return context.refuseAllocation()
+            }
+            part.reservedBytes += growth
+        }
         guard kept > 0 else { return }
         if kept == all.count, part.writes.isEmpty {
             (part.writes, part.circumstances) = (operations.copied, all)
@@ -126,14 +133,19 @@ extension ReplicatedState {
     }
 
     /// Executes the part's writes and then the operations, appends the replies to these, and takes all changes back.
+    ///
+    /// - Returns: the bytes that the operations have allocated, which stay counted; nil if one was refused for memory.
     private mutating func tryOut(
         _ operations: Span<UInt8>, _ circumstances: [Circumstances],
         behind part: TransactionTable.Part
-    ) {
+    ) -> Int? {
         let events = context.events.take()
         context.keyspace.beginTrial()
         // The bound on work must stop the same writes at the commit, where the reads are missing.
+        let counted = context.allocation.count
         var effort = (writes: executeWrites(of: part), reads: 0)
+        (context.allocation.count, context.allocation.hasRefused) = (counted, false)
+        defer { context.allocation.enforcement = .both }
         var next = 0
         Operation.forEach(in: operations) { operation, command, spec, _ in
             defer { next += 1 }
@@ -142,6 +154,7 @@ extension ReplicatedState {
             if operation.use == .copy, !mayCopy(command[1], in: operation.database) {
                 return context.reply.error("NOCOPY")
             }
+            context.allocation.enforcement = operation.ignoresMaxMemory ? .hard : .both
             context.lookedAt = operation.use.isKept ? effort.writes : effort.reads
             execute(
                 operation, command, spec, circumstances[next], of: part,
@@ -154,6 +167,11 @@ extension ReplicatedState {
         }
         context.keyspace.endTrial()
         context.events = events
+        guard !context.allocation.hasRefused else {
+            context.allocation.count = counted
+            return nil
+        }
+        return context.allocation.count - counted
     }
 
     private mutating func mayCopy(_ key: Span<UInt8>, in database: Int) -> Bool {
@@ -193,6 +211,9 @@ extension ReplicatedState {
     /// Returns the number of elements that they have looked at.
     private mutating func executeWrites(of part: TransactionTable.Part) -> Int {
         context.lookedAt = 0
+        // They were admitted when they were staged.
+        context.allocation.enforcement = .none
+        defer { context.allocation.enforcement = .both }
         var next = 0
         let writes = part.writes
         Operation.forEach(in: writes.span) { operation, command, spec, _ in

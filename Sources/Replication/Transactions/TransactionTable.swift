@@ -26,6 +26,8 @@ struct TransactionTable {
         /// The staged writes, as a list of `Operation`, and what each of them is executed with.
         var writes: [UInt8] = []
         var circumstances: [Circumstances] = []
+        /// What the writes will allocate at the commit. A leader leaves that free. Not replicated state.
+        var reservedBytes = 0
 
         var byteCount: Int { writes.count + 16 * (keys.count + circumstances.count) + 64 }
     }

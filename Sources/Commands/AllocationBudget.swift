@@ -1,0 +1,169 @@
+public import Bytes
+public import RESP
+internal import Store
+
+/// Bounds what logged commands allocate beyond their arguments: SETRANGE, SETBIT, COPY, the STORE commands and their like.
+///
+/// A few bytes of such commands can ask for gigabytes, on every replica and again at every start. The leader cannot
+/// know how much before they are applied, and replicas must not look at their own memory. So:
+///
+/// 1. Each replica counts the logical bytes by which these commands have grown the keys. The count is replicated state.
+/// 2. Each entry carries ceilings for that count: the count that the leader had applied, plus the group's share of the memory
+///    that was free then. Entries in flight thus share one allowance.
+/// 3. A command that would pass a ceiling gets -OOM and changes nothing, on all replicas alike.
+///
+/// The count does not fall when keys are deleted. Free memory rises instead, and with it the next ceiling. Each term counts
+/// from 0, so that a new leader need not have applied the log to know the count.
+public struct AllocationBudget: Sendable {
+    /// What an entry allows.
+    public struct Ceilings: Equatable, Sendable {
+        public var term: UInt64
+        /// From `maxmemory`. As in Redis, a command may cross it, but not begin beyond it.
+        public var soft: Int
+        /// From the memory that the smallest node has. Nothing may cross it.
+        public var hard: Int
+
+        public init(term: UInt64, soft: Int, hard: Int) {
+            (self.term, self.soft, self.hard) = (term, soft, hard)
+        }
+
+        public func encode(into bytes: inout ByteBuffer) {
+            bytes.append(varint: term)
+            bytes.append(varint: UInt64(soft))
+            bytes.append(varint: UInt64(hard))
+        }
+
+        public init(from reader: inout ByteReader) throws(DecodeError) {
+            term = try reader.readVarint()
+            soft = Int(clamping: try reader.readVarint())
+            hard = Int(clamping: try reader.readVarint())
+        }
+    }
+
+    /// Which ceilings stop a command.
+    public enum Enforcement: Sendable {
+        case both
+        /// Within a transaction or script, which `maxmemory` must not stop halfway.
+        case hard
+        /// For writes that were admitted earlier: a script's effects, and a commit.
+        case none
+    }
+
+    public static let error: StaticString =
+        "OOM command not allowed when used memory > 'maxmemory'."
+
+    /// The term of `count`, and the bytes counted in it. These two are replicated state.
+    public private(set) var term: UInt64 = 0
+    public var count = 0
+    /// Of the current entry; nil if it has none. Then nothing is counted or refused.
+    public private(set) var ceilings: Ceilings?
+    public var enforcement = Enforcement.both
+    /// Set when a command is refused. Callers that must fail as a whole reset and read it.
+    public var hasRefused = false
+
+    public init(term: UInt64 = 0, count: Int = 0) { (self.term, self.count) = (term, count) }
+
+    /// The ceilings that let the count grow by so many bytes from now on.
+    public func ceilings(inTerm term: UInt64, soft: Int, hard: Int) -> Ceilings {
+        let base = term == self.term ? count : 0
+        return Ceilings(term: term, soft: base + max(0, soft), hard: base + max(0, hard))
+    }
+
+    public mutating func beginEntry(with ceilings: Ceilings?) {
+        self.ceilings = ceilings
+        if let ceilings, ceilings.term != term { (term, count) = (ceilings.term, 0) }
+    }
+
+    /// Whether commands that are still in flight have used up what `maxmemory` left.
+    public var isBeyondSoftCeiling: Bool { ceilings.map { count > $0.soft } ?? false }
+
+    /// The most that a command can allocate now, in bytes.
+    public var available: Int {
+        guard let ceilings, enforcement != .none else { return .max }
+        return max(0, ceilings.hard - count)
+    }
+
+    /// Counts an allocation that takes the place of `replaced` bytes, or refuses it.
+    fileprivate mutating func admit(_ bytes: Int, replacing replaced: Int) -> Bool {
+        let growth = max(0, bytes - replaced)
+        guard bytes <= available, growth == 0 || enforcement != .both || !isBeyondSoftCeiling else {
+            return false
+        }
+        count += growth
+        return true
+    }
+}
+
+extension CommandContext {
+    /// Smaller values are not worth measuring the one that they replace.
+    private static let creditedBytesMin = 4096
+
+    /// Charges a logged command for bytes that it is about to add to the keys. If they are refused, this writes the error
+    /// reply, and the command must end without having changed anything. Handles stay valid.
+    mutating func mayAllocate(_ bytes: Int, replacing replaced: Int = 0) -> Bool {
+        guard bytes > 0, allocation.ceilings != nil else { return true }
+        guard allocation.admit(bytes, replacing: replaced) else {
+            refuseAllocation()
+            return false
+        }
+        keyspace.reclaim(bytes: bytes)
+        return true
+    }
+
+    /// The same for a value that will replace that of a key.
+    ///
+    /// - Parameter bytes: evaluated only if needed, because it may walk a collection.
+    mutating func mayStore(
+        _ bytes: @autoclosure () -> Int, at key: Span<UInt8>, in database: Int? = nil
+    ) -> Bool {
+        guard allocation.ceilings != nil else { return true }
+        let bytes = bytes()
+        var replaced = 0
+        if bytes >= Self.creditedBytesMin,
+            let old = keyspace.locate(key, in: database ?? self.database), !keyspace.isDead(old)
+        {
+            replaced = keyspace.logicalBytes(old)
+            lookedAt += replaced / 64
+        }
+        return mayAllocate(bytes, replacing: replaced)
+    }
+
+    /// The same for a string that will have at least `count` bytes.
+    mutating func mayExtend(_ string: Found, to count: Int) -> Bool {
+        guard case .found(let handle) = string else { return mayAllocate(count) }
+        return mayAllocate(count - keyspace.string(handle).count)
+    }
+
+    /// The most temporary memory that a command may take, in bytes. A little is allowed even if the keys must not grow.
+    var scratchBytesMax: Int { mode == .apply ? max(allocation.available, 4 << 20) : .max }
+
+    public mutating func refuseAllocation() {
+        allocation.hasRefused = true
+        reply.error(AllocationBudget.error)
+    }
+}
+
+extension CommandContext {
+    /// Predicts what a command of a transaction will allocate, from its arguments and the keys as they are before the
+    /// transaction. So a transaction that cannot fit is refused before it begins.
+    ///
+    /// - Returns: the key that grows, its size now, and its size afterwards, in bytes; nil if the command is not predicted.
+    public func predictedGrowth(
+        of request: Request
+    ) -> (key: Int, before: Int, after: Int)? {
+        func size(ofKeyAt position: Int) -> Int {
+            // Strings only: a collection would have to be walked.
+            guard let handle = keyspace.locate(request[position], in: database),
+                keyspace.kind(of: handle) == .string, !keyspace.isDead(handle)
+            else { return 0 }
+            return keyspace.string(handle).count
+        }
+        guard request.count >= 3 else { return nil }
+        if request.matches(0, "copy") { return (2, size(ofKeyAt: 2), size(ofKeyAt: 1)) }
+        let unit = request.matches(0, "setrange") ? 1 : request.matches(0, "setbit") ? 8 : 0
+        guard unit > 0, let offset = request.integer(at: 2), offset >= 0,
+            Int(offset) / unit < Strings.bytesMax
+        else { return nil }
+        return (1, size(ofKeyAt: 1), Int(offset) / unit + 1)
+    }
+}

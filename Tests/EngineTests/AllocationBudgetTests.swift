@@ -1,0 +1,164 @@
+import Bytes
+import Configuration
+import Testing
+
+@testable import Engine
+
+/// Short commands that allocate much.
+@Suite struct AllocationBudgetTests {
+    private static let refusal = "-OOM command not allowed when used memory > 'maxmemory'."
+    private static let discarded = "-EXECABORT Transaction discarded because of: OOM"
+
+    /// Three nodes, of which only one follower is small: it has 6 MB for keys.
+    private static func clusterWithSmallNode(groups: Int = 1) throws -> EngineCluster {
+        let cluster = try EngineCluster.formed(groups: groups)
+        let small = cluster.follower()
+        for node in 0..<3 {
+            var facts = HostFacts()
+            facts.memoryBytes = node == small ? 24 << 20 : 1 << 34
+            cluster.nodes[node].process!.engine.node.diagnostics.update(
+                facts, now: Instant(nanoseconds: 0))
+            cluster.nodes[node].process!.engine.node.noteProcessMemory(facts.memoryBytes)
+        }
+        cluster.run(milliseconds: 50)
+        return cluster
+    }
+
+    private func replies(_ text: String, on cluster: EngineCluster) throws -> [String] {
+        let client = try cluster.open(cluster.leader()!)
+        cluster.send(text, client)
+        cluster.run(milliseconds: 300)
+        return cluster.output(client).split(separator: "\r\n").map(String.init)
+    }
+
+    @Test func `one pipeline cannot run past maxmemory`() throws {
+        let cluster = try EngineCluster.formed { $0.maxMemory = 320_000 }
+        let all = try replies((0..<60).map { "SETRANGE k\($0) 200000 x\r\n" }.joined(), on: cluster)
+        #expect(all == [":200001", ":200001"] + Array(repeating: Self.refusal, count: 58))
+        #expect(try replies("DBSIZE\r\nDEL k0 k1\r\n", on: cluster) == [":2", ":2"])
+        #expect(try replies("SETRANGE k0 200000 x\r\n", on: cluster) == [":200001"])
+        #expect(cluster.run(until: cluster.isConverged))
+    }
+
+    @Test func `a pipeline of scripts or transactions cannot either`() throws {
+        for wrap: (Int) -> String in [
+            {
+                command(
+                    "EVAL", "return redis.call('setrange', KEYS[1], 200000, 'x')", "1", "k\($0)")
+            },
+            { "MULTI\r\nSETRANGE k\($0) 200000 x\r\nEXEC\r\n" },
+        ] {
+            let cluster = try EngineCluster.formed { $0.maxMemory = 320_000 }
+            let all = try replies((0..<20).map(wrap).joined(), on: cluster)
+            // The tables take memory, too, so there may be no room for a second one.
+            let admitted = 20 - all.count { $0.contains("OOM") }
+            #expect((1...2).contains(admitted))
+            #expect(try replies("DBSIZE\r\n", on: cluster) == [":\(admitted)"])
+            #expect(cluster.run(until: cluster.isConverged))
+        }
+    }
+
+    @Test func `overwritten values are freed within a batch, and are not charged`() throws {
+        var configuration = Configuration()
+        configuration.maxMemory = 8 << 20
+        let node = try SingleNode(configuration)
+        let client = try node.open()
+        #expect(node.ask("SETRANGE a 2000000 x\r\n", client) == ":2000001\r\n")
+        node.isDiskFast = false
+        node.send(String(repeating: "COPY a b REPLACE\r\n", count: 50), client)
+        node.turn()
+        // This applies them. The end of the turn would free the garbage.
+        node.makeDurable()
+        let held = node.engine.node.keyBytes
+        #expect((4_000_000..<9_000_000).contains(held))
+        node.isDiskFast = true
+        #expect(node.ask("", client) == String(repeating: ":1\r\n", count: 50))
+    }
+
+    @Test(arguments: [1, 4])
+    func `the smallest node's memory is the limit, without maxmemory`(groups: Int) throws {
+        let cluster = try Self.clusterWithSmallNode(groups: groups)
+        for text in [
+            "SETBIT a 4294967295 1", "SETRANGE a 500000000 x", "BITFIELD a SET u8 4000000000 1",
+        ] {
+            #expect(try replies(text + "\r\n", on: cluster) == [Self.refusal], "\(text)")
+        }
+        let script = "redis.call('set', 'b', 1) redis.pcall('setbit', 'a', 4e9, 1) return 1"
+        #expect(try replies(command("EVAL", script, "2", "a", "b"), on: cluster) == [Self.refusal])
+        let many = (0..<9).map { "SETRANGE {a}\($0) 400000 x\r\n" }.joined()
+        let whole = try replies("MULTI\r\nSET b 1\r\n" + many + "EXEC\r\n", on: cluster)
+        #expect(whole.last?.hasPrefix(Self.discarded) == true, "\(whole)")
+        #expect(try replies("DBSIZE\r\nSETBIT a 800000 1\r\n", on: cluster) == [":0", ":0"])
+        #expect(cluster.run(until: cluster.isConverged))
+    }
+
+    @Test(arguments: [
+        "COPY set #", "COPY text #", "BITOP NOT # text", "SUNIONSTORE # set", "ZUNIONSTORE # 1 set",
+        "ZRANGESTORE # sorted 0 -1", "SORT set ALPHA STORE #",
+    ])
+    func `every command that copies a value is charged`(pattern: String) throws {
+        let cluster = try Self.clusterWithSmallNode()
+        let filling = """
+            for i = 1, 20 do
+                redis.call('sadd', 'set', i .. ('x'):rep(1e4)) redis.call('zadd', 'sorted', i, i .. ('x'):rep(1e4))
+            end
+            return redis.call('setrange', 'text', 2e5, 'x')
+            """
+        #expect(try replies(command("EVAL", filling, "0"), on: cluster) == [":200001"])
+        let copies = (0..<100).map { number in
+            pattern.split(separator: " ").map { $0 == "#" ? "k\(number)" : $0 }.joined(
+                separator: " ") + "\r\n"
+        }
+        let all = try replies(copies.joined(), on: cluster)
+        #expect((3...30).contains(all.count { $0 != Self.refusal }) && all.count == 100)
+        #expect(cluster.run(until: cluster.isConverged))
+    }
+
+    @Test func `the count of allocated bytes survives a snapshot`() throws {
+        let cluster = try EngineCluster.formed { $0.maxMemory = 1 << 20 }
+        #expect(try replies("SETRANGE a 5000 x\r\n", on: cluster) == [":5001"])
+        let follower = cluster.follower()
+        #expect(cluster.ask("BGSAVE\r\n", try cluster.open(follower)).hasPrefix("+"))
+        cluster.run(milliseconds: 1000)
+        cluster.stop(follower)
+        try cluster.start(follower)
+        #expect(cluster.run(until: cluster.isConverged))
+    }
+
+    @Test func `beyond maxmemory, commands over several groups that Redis allows still work`()
+        throws
+    {
+        let cluster = try EngineCluster.formed(nodes: 1, groups: 4)
+        let setUp = "RPUSH a 1 2 3\r\nSADD {a}s m\r\nSET {a}t v\r\nCONFIG SET maxmemory 1\r\n"
+        #expect(try replies(setUp, on: cluster) == [":3", ":1", "+OK", "+OK"])
+        for (text, reply) in [
+            (
+                command(
+                    "EVAL", "return redis.call('rpush', 'b', redis.call('lpop', 'a'))", "2", "a",
+                    "b"), ":1"
+            ),
+            (
+                command(
+                    "EVAL", "#!lua flags=allow-oom\nreturn redis.call('rpush', 'b', 1)", "2", "a",
+                    "b"), ":2"
+            ),
+            ("RENAME {a}t c\r\n", "+OK"), ("SMOVE {a}s d m\r\n", ":1"),
+            (command("EVAL", "return redis.call('rpush', 'b', 1)", "2", "a", "b"), Self.refusal),
+            ("MSET a 1 b 2\r\n", Self.refusal),
+        ] {
+            #expect(try replies(text, on: cluster) == [reply], "\(text)")
+        }
+    }
+
+    @Test func `a search that ends at the head of a long list is charged little`() throws {
+        let node = try SingleNode()
+        let client = try node.open()
+        let push = "RPUSH l" + String(repeating: " x", count: 10_000) + "\r\n"
+        for _ in 0..<7 { _ = node.ask(push, client) }
+        // Together they would examine 70 million elements if each searched the whole list.
+        let removals = String(repeating: "LREM l 1 x\r\n", count: 1000)
+        _ = node.ask("MULTI\r\n" + removals, client)
+        #expect(
+            node.ask("EXEC\r\n", client) == "*1000\r\n" + String(repeating: ":1\r\n", count: 1000))
+    }
+}
