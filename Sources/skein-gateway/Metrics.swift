@@ -144,25 +144,6 @@ struct Metrics {
                 "redis_connected_slave_lag_seconds", "Seconds since the follower last kept up",
                 facts.number("lag"), labels)
         }
-        guard node["role"] == "slave" else { return }
-        let master: Exposition.Labels = [
-            "master_host": node["master_host"], "master_port": node["master_port"],
-        ]
-        output.gauge(
-            "redis_master_link_up", "Whether the node is connected to the leader",
-            node["master_link_status"] == "up" ? 1 : 0, master)
-        output.gauge(
-            "redis_master_last_io_seconds_ago", "Seconds since the leader was heard of; -1: never",
-            node.number("master_last_io_seconds_ago"), master)
-        output.gauge(
-            "redis_slave_repl_offset", "Entries of the first data group that the node has",
-            node.number("slave_repl_offset"), master)
-        output.gauge(
-            "redis_slave_info", "The leader that the node follows, as labels", 1,
-            [
-                "master_host": node["master_host"], "master_port": node["master_port"],
-                "read_only": node["slave_read_only"],
-            ])
     }
 
     // MARK: As etcd, by group

@@ -78,7 +78,7 @@ class Cluster:
     def leader(self):
         """The index of the node that leads the data group."""
         for number, port in enumerate(self.ports):
-            if b"role:master" in call(port, "INFO", "replication"):
+            if b"raft_role:leader" in call(port, "INFO", "replication"):
                 return number
         sys.exit("bench: nobody leads")
 

@@ -55,7 +55,7 @@ final class ExampleCluster: Sendable {
     func leader() throws -> Int? {
         let status = try shell(
             "'\(Self.root)/scripts/cluster' status --dir '\(folder)' --base-port \(base)")
-        return (1...3).first { status.output.contains("port \(base + $0 - 1), master") }
+        return (1...3).first { status.output.contains("port \(base + $0 - 1), leader") }
     }
 }
 

@@ -38,7 +38,7 @@ class Nodes:
 
     def leader(self):
         while True:
-            found = re.search(r"node (\d): .* master", self.run("status"))
+            found = re.search(r"node (\d): .* leader", self.run("status"))
             if found:
                 return found.group(1)
             time.sleep(0.1)

@@ -75,7 +75,7 @@ class Skein:
 
     def nodes(self):
         addresses = [("127.0.0.1", self.base + i) for i in range(self.count)]
-        leading = [address for address in addresses if role(address) == "master"]
+        leading = [address for address in addresses if is_leader(address)]
         return [address for address in addresses if address not in leading] + leading
 
     def revive(self):
@@ -96,11 +96,11 @@ class Skein:
         shutil.rmtree(self.dir, ignore_errors=True)
 
 
-def role(address):
+def is_leader(address):
     connection = Connection(*address)
     text = connection.call([b"INFO", b"replication"])
     connection.close()
-    return "master" if b"role:master" in text else "slave"
+    return b"raft_role:leader" in text
 
 
 def wait_until_answering(port, seconds=20):

@@ -130,11 +130,13 @@ import Testing
         #expect(cluster.ask("PING\r\n", listener).contains(message))
     }
 
-    @Test func `only the leader of the first group calls itself the master`() throws {
+    @Test func `every node is a master, and the Raft role has its own field`() throws {
         let cluster = try EngineCluster(nodes: 4, groups: 4, seed: 1) { $0.replicationFactor = 1 }
         cluster.run(milliseconds: 3000)
         let roles = try (0..<4).map { cluster.ask("INFO replication\r\n", try cluster.open($0)) }
-        #expect(roles.count { $0.contains("role:master") } == 1)
+        #expect(roles.allSatisfy { $0.contains("\r\nrole:master\r\n") }, "\(roles)")
+        #expect(roles.count { $0.contains("\r\nraft_role:leader\r\n") } == 1)
+        #expect(roles.count { $0.contains("\r\nraft_role:none\r\n") } == 3)
     }
 
     @Test func `a removed node lets its clients go, and names no master`() throws {

@@ -42,9 +42,9 @@ extension ProcessTests {
             #expect(leaders.count == 1)
             for follower in cluster.followers() {
                 let text = try follower.client().call("INFO", "replication").string ?? ""
-                #expect(text.contains("role:slave"))
-                #expect(text.contains("master_host:127.0.0.1"))
-                #expect(text.contains("master_port:\(leaders[0].port)"))
+                #expect(text.contains("raft_role:follower"))
+                #expect(text.contains("raft_leader_host:127.0.0.1"))
+                #expect(text.contains("raft_leader_port:\(leaders[0].port)"))
             }
         }
 

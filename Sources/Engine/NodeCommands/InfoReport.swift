@@ -215,7 +215,8 @@ enum InfoReport {
         ]
     }
 
-    /// In Redis's terms, the leader of the first data group is the master.
+    /// Every node takes writes, so every node is a master, as in ROLE and HELLO: clients refuse any other
+    /// node. The remaining fields describe the first data group.
     private static func replication(_ node: borrowing NodeState, _ now: ClockReading) -> [String] {
         let first = node.routes.ids.data.first
         let group = first.flatMap { node.replicas.contains($0) ? $0 : nil }
@@ -223,9 +224,9 @@ enum InfoReport {
             group == nil ? node.leader(of: $0) : node.replicas[$0].core.leader
         }
         let commit = group.map { node.replicas[$0].core.commit } ?? 0
-        var lines: [String] = []
+        var lines = ["role:master"]
         if let group, node.replicas[group].isLeader {
-            lines.append("role:master")
+            lines.append("raft_role:leader")
             let followers = node.replicas[group].followersWithKeys
             lines.append(
                 "connected_slaves:\(followers.count { node.peers.isLinked($0.id) })")
@@ -240,20 +241,9 @@ enum InfoReport {
             }
         } else {
             let peer = leader.flatMap { id in node.peers.all.first { $0.id == id } }
-            let heard = leader.flatMap { node.liveness.lastHeard(from: $0) }
-            lines.append("role:slave")
-            lines.append("master_host:\(peer?.hello?.clientHost ?? peer?.host ?? "")")
-            lines.append("master_port:\(peer?.hello?.clientPort ?? 0)")
-            lines.append(
-                "master_link_status:\(leader.map { node.peers.isLinked($0) } ?? false ? "up" : "down")"
-            )
-            lines.append(
-                "master_last_io_seconds_ago:\(heard.map { (now.boot - $0).milliseconds / 1000 } ?? -1)"
-            )
-            lines.append("master_sync_in_progress:0")
-            lines.append("slave_repl_offset:\(commit)")
-            lines.append("slave_priority:100")
-            lines.append("slave_read_only:0")
+            lines.append("raft_role:\(group == nil ? "none" : "follower")")
+            lines.append("raft_leader_host:\(peer?.hello?.clientHost ?? peer?.host ?? "")")
+            lines.append("raft_leader_port:\(peer?.hello?.clientPort ?? 0)")
             lines.append("connected_slaves:0")
         }
         let id = node.map.map(ClusterReport.replicationID)

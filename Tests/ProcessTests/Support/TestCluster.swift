@@ -99,14 +99,14 @@ final class TestCluster {
         return false
     }
 
-    /// The node that reports `role:master`; nil if there is none.
+    /// The node that reports `raft_role:leader`; nil if there is none.
     func leader() -> NodeProcess? {
         nodes.first { $0.isRunning && isLeader($0) }
     }
 
     func isLeader(_ node: NodeProcess) -> Bool {
         let text = try? node.client(timeout: .seconds(2)).call("INFO", "replication").string
-        return text?.contains("role:master") ?? false
+        return text?.contains("raft_role:leader") ?? false
     }
 
     func followers() -> [NodeProcess] {
