@@ -11,6 +11,8 @@ public struct LivenessPing: Equatable, Sendable {
     public var sequence: UInt64
     /// The sender's priority as a leader; the highest is preferred. Only a hint.
     public var priority = LivenessPing.usualPriority
+    /// The sender is still loading its snapshots, and would be unable to serve as a leader.
+    public var isLoading = false
 
     /// The priority of a node that sets none.
     public static let usualPriority = 100
@@ -18,8 +20,9 @@ public struct LivenessPing: Equatable, Sendable {
     public static let priorityMax = 1000
 
     /// Bytes of the encoding:
-    /// `u8 1 | u8 version | u16 sender | u32 priority + 1, or 0 | u64 boot, time, sequence`.
+    /// `u8 1 | u8 version | u16 sender | u16 priority + 1, or 0 | u16 flags | u64 boot, time, sequence`.
     public static let encodedBytes = 32
+    fileprivate static let loadingFlag: UInt32 = 1 << 16
 
     public init(sender: NodeID, boot: UInt64, sendTime: Instant, sequence: UInt64) {
         self.sender = sender
@@ -83,7 +86,8 @@ public enum LivenessMessage: Equatable, Sendable {
     public func encode(into buffer: inout ByteBuffer) {
         switch self {
         case .ping(let ping):
-            Self.encodeHead(1, ping.sender, UInt32(ping.priority + 1), into: &buffer)
+            let flags = ping.isLoading ? LivenessPing.loadingFlag : 0
+            Self.encodeHead(1, ping.sender, UInt32(ping.priority + 1) | flags, into: &buffer)
             buffer.append(littleEndian: ping.boot)
             buffer.append(littleEndian: ping.sendTime.nanoseconds)
             buffer.append(littleEndian: ping.sequence)
@@ -127,7 +131,9 @@ public enum LivenessMessage: Equatable, Sendable {
             var ping = LivenessPing(
                 sender: sender, boot: try reader.read(),
                 sendTime: Instant(nanoseconds: try reader.read()), sequence: try reader.read())
-            if extra > 0 { ping.priority = min(Int(extra) - 1, LivenessPing.priorityMax) }
+            let priority = Int(extra & 0xFFFF)
+            if priority > 0 { ping.priority = min(priority - 1, LivenessPing.priorityMax) }
+            ping.isLoading = extra & LivenessPing.loadingFlag != 0
             message = .ping(ping)
         case 2:
             var pong = LivenessPong(

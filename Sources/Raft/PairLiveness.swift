@@ -136,6 +136,7 @@ public final class PairLiveness: Sendable {
     public let diskStallLimit: Interval
 
     private let ownPriority = Atomic(LivenessPing.usualPriority)
+    private let ownLoading = Atomic(false)
     private let state: Mutex<State>
 
     struct State: Sendable {
@@ -171,6 +172,8 @@ public final class PairLiveness: Sendable {
         var dates: PeerDates?
         /// Its leader priority, from its pings.
         var priority = LivenessPing.usualPriority
+        /// Whether its newest ping said that it is loading.
+        var isLoading = false
         /// When the peer link went down; nil while it is up or was never reported.
         var linkDownSince: Instant?
         /// From a ping until its pong; statistics only.
@@ -233,6 +236,19 @@ public final class PairLiveness: Sendable {
         }
     }
 
+    /// Whether this node is still loading its snapshots; sent in its pings.
+    public var isLoading: Bool {
+        get { ownLoading.load(ordering: .relaxed) }
+        set { ownLoading.store(newValue, ordering: .relaxed) }
+    }
+
+    /// Whether `peer` was loading its snapshots when it sent its newest ping.
+    public func isLoading(_ peer: NodeID) -> Bool {
+        state.withLock { state in
+            state.position(of: peer).map { state.peers[$0].isLoading } ?? false
+        }
+    }
+
     /// How long `peer` took to answer pings.
     public func roundTrips(to peer: NodeID) -> LatencyHistogram {
         state.withLock { state in
@@ -245,6 +261,7 @@ public final class PairLiveness: Sendable {
     public func ping(to peer: NodeID, now: Instant) -> LivenessPing? {
         guard var ping = plainPing(to: peer, now: now) else { return nil }
         ping.priority = priority
+        ping.isLoading = isLoading
         return ping
     }
 
@@ -343,6 +360,7 @@ public final class PairLiveness: Sendable {
             else { return nil }
             if let known = state.peers[at].boot, ping.boot < known { return nil }
             state.peers[at].priority = ping.priority
+            state.peers[at].isLoading = ping.isLoading
             if state.peers[at].boot != ping.boot {
                 if state.peers[at].boot != nil {
                     // L3 (c): the process that got the promises is dead, and its leases with it.

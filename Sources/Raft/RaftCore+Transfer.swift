@@ -29,6 +29,8 @@ extension RaftCore {
             guard members.voters.contains(follower.id), follower.vouchesForLog else { continue }
             // A node that this one does not hear from could not win.
             guard liveness.isUp(follower.id, now: now) else { continue }
+            // Its log may be complete, but the group would stand still until it has its state.
+            guard !liveness.isLoading(follower.id) else { continue }
             if let best, follower.match <= best.match { continue }
             best = follower
         }

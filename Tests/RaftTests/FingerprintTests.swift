@@ -8,11 +8,11 @@ import Testing
     @Test func `a new field is added to the fingerprint, or left out on purpose`() {
         // If a size differs, check whether `RaftCore+Fingerprint.swift` must encode the new field,
         // then update it here. `witnesses` is left out: no model has any. So is `doubtsLeader`: none sleeps.
-        // And `skippedUpTo`: none prefers a snapshot.
+        // And `skippedUpTo`: none prefers a snapshot. And `isLoading`: none loads one.
         #expect(MemoryLayout<RaftCore>.size == 1026)
         #expect(MemoryLayout<Progress>.size == 225)
         #expect(MemoryLayout<Durability>.size == 104)
-        #expect(MemoryLayout<PairLiveness.Peer>.size == 304)
+        #expect(MemoryLayout<PairLiveness.Peer>.size == 312)
     }
 
     @Test func `the same state later has the same fingerprint, another state has another`() {

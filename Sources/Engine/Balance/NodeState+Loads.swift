@@ -124,7 +124,9 @@ extension NodeState {
 
     var prioritiesOfHealthyNodes: [UInt16: Int] {
         var priorities: [UInt16: Int] = [:]
-        if room.onDisk == .ample { priorities[id.raw] = configuration.leaderPriority }
+        if room.onDisk == .ample, !snapshots.isLoading {
+            priorities[id.raw] = configuration.leaderPriority
+        }
         for peer in peers.all where peer.watch.wellSince != nil {
             priorities[peer.id.raw] = liveness.priority(of: peer.id)
         }

@@ -251,6 +251,7 @@ extension NodeState {
             if hasPlacements { self.configuration.replicationFactor = map.replicationFactor }
             arrangeGroups(now: now)
         }
+        liveness.isLoading = self.snapshots.isLoading
         log(
             .notice,
             "start node=\(beginning.me.name) boot=\(identity.boot) membership=\(standing.membership)"

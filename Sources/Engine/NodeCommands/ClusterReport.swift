@@ -100,12 +100,15 @@ enum ClusterReport {
                 }
             }
             let isComplete = voting == groups && !recipients.contains(member.id)
+            let isLoading =
+                raft == node.id
+                ? node.snapshots.isLoading : isLinked(member, node) && node.liveness.isLoading(raft)
             let state =
-                member.isLeaving
-                ? "leaving"
-                : member.isDrained
-                    ? holdsKeys(member, node) ? "draining" : "drained"
-                    : isComplete ? "member" : known > 0 ? "catching-up" : "joining"
+                if member.isLeaving { "leaving" } else if member.isDrained {
+                    holdsKeys(member, node) ? "draining" : "drained"
+                } else if isLoading { "loading" } else {
+                    isComplete ? "member" : known > 0 ? "catching-up" : "joining"
+                }
             lines.append(
                 Line(
                     texts: [

@@ -65,13 +65,13 @@ extension NodeState {
     }
 
     /// A peer is healthy if it answers over the same link as before, has room on its disk, lacks no
-    /// entry that it acknowledged, and has a clock that agrees with this node's.
+    /// entry that it acknowledged, has a clock that agrees with this node's, and has loaded its data.
     private mutating func watchHealth(_ at: Int, now: Instant) {
         let peer = peers[at]
         let isWell =
             peers.isLinked(peer.id) && liveness.isUp(peer.id, now: now)
             && peer.space == .ample && peer.hello?.mayLackEntries == false
-            && !peer.watch.clockDisagrees
+            && !peer.watch.clockDisagrees && !liveness.isLoading(peer.id)
         peers.noteHealth(at, isWell: isWell, now: now)
     }
 

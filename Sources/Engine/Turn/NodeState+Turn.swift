@@ -57,6 +57,7 @@ extension NodeState {
         reclaim(now: now)
         watchPeers(now: now)
         proceedSnapshots(now: now)
+        if liveness.isLoading != snapshots.isLoading { liveness.isLoading = snapshots.isLoading }
         if shutdown.hasBegun, standing.membership != .empty {
             considerExit(now: now)
         }

@@ -32,6 +32,8 @@ final class ClusterNode {
     var isDiskFast = true
     /// A paused node runs no turns, and its liveness thread stops too.
     var isPaused = false
+    /// While this is set, the snapshot thread reports nothing: a node that starts keeps loading.
+    var isSnapshotThreadStalled = false
 
     init(index: Int, seed: UInt64, configuration: Configuration) {
         self.index = index

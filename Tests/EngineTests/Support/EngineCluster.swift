@@ -184,7 +184,7 @@ final class EngineCluster {
         process.liveness.stampLoop(now: now.boot)
         let isDiskDone = node.isDiskFast && !process.undurable.isEmpty
         return process.hasEvents || process.engine.hasMoreWork || isDiskDone
-            || !process.snapshotEvents.isEmpty
+            || !process.snapshotEvents.isEmpty && !node.isSnapshotThreadStalled
             || process.engine.nextDeadline <= now.boot
     }
 
@@ -211,8 +211,8 @@ final class EngineCluster {
         process.liveness.stampLoop(now: now.boot)
         process.hasEvents = false
         process.turns += 1
-        let events = process.snapshotEvents
-        process.snapshotEvents = []
+        let events = node.isSnapshotThreadStalled ? [] : process.snapshotEvents
+        process.snapshotEvents.removeFirst(events.count)
         for event in events { process.engine.snapshotMoved(event, now: now) }
         if process.engine.hasMoreWork || process.engine.nextDeadline <= now.boot {
             process.engine.tick(now: now)
