@@ -391,7 +391,7 @@ paths:
     get:
       operationId: readyz
       tags: [state]
-      summary: Whether the node answers and reaches a leader
+      summary: Whether the node has loaded, belongs to the cluster and can route
       responses:
         '200':
           description: Done
@@ -404,7 +404,7 @@ paths:
     get:
       operationId: health
       tags: [state]
-      summary: The same as /readyz
+      summary: Whether all groups of the cluster serve, as the node sees it
       responses:
         '200':
           description: Done
@@ -532,7 +532,7 @@ components:
       type: object
       required: [status]
       properties:
-        status: { enum: [ok, success] }
+        status: { enum: [ok, degraded, success] }
     Error:
       type: object
       required: [error]

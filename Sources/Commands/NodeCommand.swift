@@ -14,6 +14,7 @@ public enum NodeCommand: Sendable {
     case info, debug, monitor, backgroundSave, lastSave
     case nodes, meet, forget, transfer
     case groups, split, drain, balance
+    case health
     case snapshot(SnapshotRequest)
     case snapshotHelp
     case subscribe(TopicKind), unsubscribe(TopicKind)

@@ -2,8 +2,10 @@ internal import NIOConcurrencyHelpers
 
 /// What the server says of its commands: whether they may be sent again.
 final class CommandFacts: Sendable {
-    /// SKEIN.READY works before the client has logged in, and COMMAND does not.
-    private let known = NIOLockedValueBox<[String: Repetition]>(["SKEIN.READY": .harmless])
+    /// These work before the client has logged in, and COMMAND does not.
+    private let known = NIOLockedValueBox<[String: Repetition]>([
+        "SKEIN.READY": .harmless, "SKEIN.HEALTH": .harmless,
+    ])
 
     func repetition(of name: String) -> Repetition? { known.withLockedValue { $0[name] } }
 

@@ -131,5 +131,11 @@ extension Metrics {
             "eventloop_duration_max", "skein_eventloop_duration_max_seconds",
             "The longest turn of the event loop", scale: 1e-6),
         Row("raft_num_nodes", "skein_nodes", "Nodes of the cluster"),
+        Row(
+            "raft_unavailable_groups", "skein_unavailable_groups",
+            "Groups without a leader that the node reaches"),
+        Row(
+            "raft_degraded_groups", "skein_degraded_groups", "Groups that serve, but lack a replica"
+        ),
     ]
 }

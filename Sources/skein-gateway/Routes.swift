@@ -31,7 +31,7 @@ struct Routes: Sendable {
         }
         router.get("/livez") { _, _ in Response.json(["status": "ok"]) }
         router.get("/readyz") { _, _ in try await ready() }
-        router.get("/health") { _, _ in try await ready() }
+        router.get("/health") { _, _ in try await health() }
     }
 
     private func write(_ request: Request) async throws {
@@ -177,10 +177,18 @@ struct Routes: Sendable {
 
     // MARK: State
 
-    /// Whether this node answers, and reaches a leader.
+    /// Whether this node has loaded, belongs to the cluster and can route.
     private func ready() async throws -> Response {
         try await clients.anonymous.node.command("SKEIN.READY")
         return .json(["status": "ok"])
+    }
+
+    /// Whether all groups of the cluster serve, as this node sees it.
+    private func health() async throws -> Response {
+        let verdict = try await clients.anonymous.node.command("SKEIN.HEALTH").string ?? ""
+        if verdict == "healthy" { return .json(["status": "ok"]) }
+        if verdict == "degraded" { return .json(["status": "degraded"]) }
+        throw Failure(.serviceUnavailable, "some groups are unavailable: run 'skein status'")
     }
 
     private struct Stats: Encodable {

@@ -48,6 +48,7 @@ struct HTTPTests {
         // What a browser sends for a page of somebody else.
         #expect(http.ask("/api/get?key=b", "-H 'Origin: http://example.com'").hasPrefix("403 "))
         #expect(http.ask("/api/get?key=b", "-H 'Host: example.com'").hasPrefix("403 "))
+        waitUntil { http.ask("/health") == #"200 {"status":"ok"}"# }
         #expect(http.ask("/health") == #"200 {"status":"ok"}"#)
         #expect(http.ask("/api/stats").contains(#""node":"n1""#))
     }

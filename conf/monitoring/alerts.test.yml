@@ -59,6 +59,25 @@ tests:
           - {labels: '{alertname="etcdInsufficientMembers"}', value: 1}
           - {labels: '{alertname="etcdNoLeader",instance="n1"}', value: 1}
 
+  - name: one node is cut off, then groups lose their majority although most nodes are up
+    interval: 1m
+    input_series:
+      - {series: 'etcd_server_has_leader{job="skein",instance="n1",group="0"}', values: "1x40"}
+      - {series: 'etcd_server_has_leader{job="skein",instance="n2",group="0"}', values: "1x40"}
+      - {series: 'skein_unavailable_groups{job="skein",instance="n1"}', values: "0x20 7x19"}
+      - {series: 'skein_unavailable_groups{job="skein",instance="n2"}', values: "17x40"}
+      - {series: 'skein_unavailable_groups{job="skein",instance="joining"}', values: "0x40"}
+      - {series: 'skein_degraded_groups{job="skein",instance="n1"}', values: "9x40"}
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 19m
+        exp_samples: [{labels: '{alertname="SkeinGroupsDegraded"}', value: 1}]
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 39m
+        exp_samples:
+          - {labels: '{alertname="SkeinGroupsDegraded"}', value: 1}
+          - {labels: '{alertname="SkeinGroupsUnavailable"}', value: 1}
+
   - name: no gateway answers
     interval: 1m
     input_series:

@@ -83,6 +83,26 @@ groups:
           summary: "Only {{ $value }} nodes of {{ $labels.job }} are up"
           description: "That is no majority: the cluster executes no writes."
 
+      # By the node that sees the fewest: one that is cut off sees them all. Nodes that wait to join have no group 0.
+      - alert: SkeinGroupsUnavailable
+        expr: |
+          min without (instance) (
+            skein_unavailable_groups{job=~".*skein.*"} and on (job, instance) etcd_server_has_leader{group="0"}
+          ) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} groups of {{ $labels.job }} are unavailable"
+          description: "Commands on their keys get -CLUSTERDOWN, though the nodes may be ready. Run 'skein status'."
+
+      - alert: SkeinGroupsDegraded
+        expr: max without (instance) (skein_degraded_groups{job=~".*skein.*"}) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} groups of {{ $labels.job }} lack a replica"
+          description: "The next failure may make them unavailable. Run 'skein status'."
+
       - alert: etcdNoLeader
         expr: etcd_server_has_leader{job=~".*skein.*"} == 0
         for: 1m

@@ -288,6 +288,9 @@ extension Engine {
         case .balance:
             let plan = ClusterReport.plan(node)
             return reply(index) { ClusterReport.write(plan, to: &$0) }
+        case .health:
+            let verdict = ClusterHealth(node, now: now.boot).verdict
+            return reply(index) { $0.bulk(verdict.rawValue) }
         case .snapshot(let command): return snapshot(index, command, request, spec, now: now)
         case .snapshotHelp:
             return reply(index) {

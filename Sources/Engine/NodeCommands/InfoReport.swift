@@ -302,6 +302,7 @@ enum InfoReport {
     }
 
     private static func raft(_ node: borrowing NodeState, _ now: ClockReading) -> [String] {
+        let health = ClusterHealth(node, now: now.boot)
         var lines = [
             "raft_node_id:\(node.id.raw)", "raft_node_name:\(node.configuration.nodeName)",
             "raft_membership:\(node.standing.muteReason == nil ? "\(node.standing.membership)" : "mute")",
@@ -310,6 +311,9 @@ enum InfoReport {
             "raft_groups:\(node.replicas.ids.count)",
             "raft_groups_awake:\(node.replicas.awake.count)",
             "raft_num_nodes:\(node.roster.stayingCount)",
+            "raft_health:\(health.verdict.rawValue)",
+            "raft_unavailable_groups:\(health.unavailableCount)",
+            "raft_degraded_groups:\(health.degradedCount)",
         ]
         for group in node.replicas.ids {
             let leader = node.replicas[group].core.leader.map { node.name(of: $0) } ?? "none"

@@ -141,7 +141,7 @@ extension NodeState {
         guard case .found(let spec) = resolution else {
             // Whoever upgrades a cluster waits until each new node is ready.
             if version < 2, request.matches(0, "skein.ready"), session.transaction == nil {
-                return answerInPlace(&session, nil) { $0.ok() }
+                return replyWhetherReady(&session, nil, now: now)
             }
             if Self.isHTTP(request) { return refuseHTTP(&session) }
             var spec: CommandSpec?
@@ -184,6 +184,7 @@ extension NodeState {
             diagnostics.commands.step(spec.id)
             return answerInPlace(&session, nil) { $0.simple("QUEUED") }
         }
+        if spec.id == Self.readyID { return replyWhetherReady(&session, spec, now: now) }
         if snapshots.isLoading, !spec.flags.contains(.loading) {
             return answerInPlace(&session, spec, isRejection: true) { $0.error(Self.loadingError) }
         }
@@ -208,6 +209,21 @@ extension NodeState {
                 &session, request, spec, keysOf: request, spec, now: now, mayRead: mayRead)
         case .container: invariantFailed("\(spec.name) was found without a subcommand")
         }
+    }
+
+    private static let readyID = CommandTable.all.first { $0.name.description == "skein.ready" }!.id
+
+    /// SKEIN.READY
+    private mutating func replyWhetherReady(
+        _ session: inout Session, _ spec: CommandSpec?, now: ClockReading
+    ) -> Step {
+        if snapshots.isLoading {
+            return answerInPlace(&session, spec, isRejection: true) { $0.error(Self.loadingError) }
+        }
+        guard let reason = whyNotReady(now: now.boot) else {
+            return answerInPlace(&session, spec) { $0.ok() }
+        }
+        return answerInPlace(&session, spec) { $0.error(text: "CLUSTERDOWN \(reason)") }
     }
 
     static let loadingError: StaticString = "LOADING Redis is loading the dataset in memory"
