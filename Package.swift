@@ -152,7 +152,8 @@ let package = Package(
         .executableTarget(
             name: "skein-server", dependencies: ["Server"], swiftSettings: common),
         .executableTarget(
-            name: "skein-admin", dependencies: ["Server", arguments], swiftSettings: common),
+            name: "skein-admin", dependencies: ["Server", "Engine", arguments],
+            swiftSettings: common),
         .target(name: "Skein", dependencies: client, swiftSettings: common),
         .executableTarget(
             name: "skein-sim", dependencies: ["Simulator", arguments], swiftSettings: common),

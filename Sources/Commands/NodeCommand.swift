@@ -15,6 +15,7 @@ public enum NodeCommand: Sendable {
     case nodes, meet, forget, transfer
     case groups, split, drain, balance
     case health
+    case status
     case snapshot(SnapshotRequest)
     case snapshotHelp
     case subscribe(TopicKind), unsubscribe(TopicKind)

@@ -28,13 +28,14 @@ struct Node: ParsableCommand {
             }
         }
 
-        func connect() throws -> NodeConnection {
+        func connect(seconds: Int = 15) throws -> NodeConnection {
             let place = NodePlace(host)
             if let port, let other = place?.port, port != other {
                 throw ConnectionError("--host says port \(other), --port \(port)")
             }
             return try NodeConnection(
-                host: place?.host ?? host, port: place?.port ?? port ?? 6379, password: password)
+                host: place?.host ?? host, port: place?.port ?? port ?? 6379, password: password,
+                seconds: seconds)
         }
 
         /// Connects to another member at the address that the cluster reports; nil if it does not

@@ -4,6 +4,11 @@ import Glibc
 struct ConnectionError: Error, CustomStringConvertible {
     let description: String
     init(_ description: String) { self.description = description }
+
+    /// Whether the node refused the password, or its absence. Trying again would not help.
+    var isAboutPassword: Bool {
+        ["NOAUTH", "WRONGPASS", "AUTH"].contains(where: description.hasPrefix)
+    }
 }
 
 /// The replies of a node that these commands use.
@@ -26,7 +31,7 @@ enum NodeReply {
 
 /// A map in a reply: names, each followed by its value.
 struct ReplyFields {
-    private var fields: [String: String] = [:]
+    private(set) var fields: [String: String] = [:]
 
     init(_ reply: NodeReply) {
         guard case .list(let parts) = reply else { return }

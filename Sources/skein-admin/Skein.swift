@@ -8,7 +8,7 @@ struct Skein: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "skein", abstract: "Administers Skein nodes and their data directories.",
         subcommands: [
-            Node.self, Group.self, Balance.self, Backup.self, Restore.self, Check.self,
+            Status.self, Node.self, Group.self, Balance.self, Backup.self, Restore.self, Check.self,
             Recover.self,
         ])
 

@@ -116,7 +116,7 @@ spec:
   replicas: 3
   # All at once: the cluster is founded when all members are up, and no node serves before.
   podManagementPolicy: Parallel
-  # A node has caught up when it is ready. Let it stay so for a moment before the next one is restarted.
+  # Let a node stay ready for a moment before the next one is restarted.
   minReadySeconds: 5
   selector:
     matchLabels:
@@ -134,8 +134,8 @@ spec:
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
-      # Five seconds for preStop, three for the node, the rest for slow disks.
-      terminationGracePeriodSeconds: 40
+      # Beyond stopWaitSeconds: five seconds for preStop, three for the node, the rest for slow disks.
+      terminationGracePeriodSeconds: 340
       securityContext:
         fsGroup: 1000
         fsGroupChangePolicy: OnRootMismatch
@@ -207,8 +207,9 @@ spec:
           lifecycle:
             preStop:
               exec:
+                # A node that is ready may still be catching up, so wait until the cluster can spare this one.
                 # Meanwhile the service stops to send it clients.
-                command: [sleep, "5"]
+                command: [sh, -c, "skein status --wait --timeout 300; sleep 5"]
           securityContext:
             allowPrivilegeEscalation: false
             capabilities:

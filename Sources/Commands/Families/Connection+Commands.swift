@@ -163,6 +163,9 @@ enum Connection {
         CommandSpec(
             "skein.balance", arity: 1, [.loading, .stale], [.slow],
             scope: .node(.balance), tips: [.nondeterministicOutput]),
+        CommandSpec(
+            "skein.status", arity: 1, [.loading, .stale], [.slow],
+            scope: .node(.status), tips: [.nondeterministicOutput]),
         CommandSpec("skein.snapshot", arity: -2, [], [.slow], scope: .container),
         CommandSpec(
             "skein.snapshot|sync", arity: 3, [.admin, .noMulti], [.admin, .slow, .dangerous],

@@ -288,6 +288,9 @@ extension Engine {
         case .balance:
             let plan = ClusterReport.plan(node)
             return reply(index) { ClusterReport.write(plan, to: &$0) }
+        case .status:
+            let lines = StatusReport.lines(node, now: now.boot)
+            return reply(index) { ClusterReport.write(lines, to: &$0) }
         case .health:
             let verdict = ClusterHealth(node, now: now.boot).verdict
             return reply(index) { $0.bulk(verdict.rawValue) }

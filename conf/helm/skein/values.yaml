@@ -93,12 +93,15 @@ livenessProbe:
   periodSeconds: 10
   timeoutSeconds: 10
   failureThreshold: 6
-# Whether the node reaches a leader and has caught up. Only then clients are sent to it, and only then the next node is
-# restarted.
+# Whether the node has loaded, belongs to the cluster and can route. Only then clients are sent to it, and only then the
+# next node is restarted.
 readinessProbe:
   periodSeconds: 5
   timeoutSeconds: 6
   failureThreshold: 2
+
+# Before a node stops, it waits so long at most for the cluster to be healthy (skein status --wait).
+stopWaitSeconds: 300
 
 metrics:
   # For the Prometheus Operator

@@ -10,7 +10,7 @@ spec:
   replicas: {{ .Values.replicaCount }}
   # All at once: the cluster is founded when all members are up, and no node serves before.
   podManagementPolicy: Parallel
-  # A node has caught up when it is ready. Let it stay so for a moment before the next one is restarted.
+  # Let a node stay ready for a moment before the next one is restarted.
   minReadySeconds: 5
   selector:
     matchLabels:
@@ -31,8 +31,8 @@ spec:
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
-      # Five seconds for preStop, three for the node, the rest for slow disks.
-      terminationGracePeriodSeconds: 40
+      # Beyond stopWaitSeconds: five seconds for preStop, three for the node, the rest for slow disks.
+      terminationGracePeriodSeconds: {{ add 40 .Values.stopWaitSeconds }}
       securityContext:
         {{- toYaml .Values.podSecurityContext | nindent 8 }}
       {{- with .Values.imagePullSecrets }}
@@ -105,8 +105,9 @@ spec:
           lifecycle:
             preStop:
               exec:
+                # A node that is ready may still be catching up, so wait until the cluster can spare this one.
                 # Meanwhile the service stops to send it clients.
-                command: [sleep, "5"]
+                command: [sh, -c, "skein status --wait --timeout {{ .Values.stopWaitSeconds }}; sleep 5"]
           securityContext:
             {{- toYaml .Values.securityContext | nindent 12 }}
           {{- with .Values.resources }}
