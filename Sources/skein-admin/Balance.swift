@@ -19,7 +19,18 @@ struct Balance: ParsableCommand {
             guard case .list(let steps) = try connection.call(["SKEIN.BALANCE"]) else {
                 throw ConnectionError("the server there is not a Skein node")
             }
-            guard !steps.isEmpty else { return print("every group is where it belongs") }
+            let groups = try GroupLine.all(through: connection)
+            let health = try connection.call(["SKEIN.HEALTH"]).string
+            if health != "healthy" {
+                let unwell = groups.count { !$0.isWell }
+                print(
+                    "the cluster is \(health), and \(unwell) of \(groups.count) groups need attention: see 'skein status'"
+                )
+            }
+            guard !steps.isEmpty else {
+                return print(
+                    health == "healthy" ? "every group is where it belongs" : "no move is planned")
+            }
             print("GROUP  WHAT     FROM    TO      BYTES        RATE     REASON")
             let columns = [
                 ("group", 7), ("what", 9), ("from", 8), ("to", 8), ("bytes", 13), ("rate", 9),

@@ -17,13 +17,17 @@ struct Group: ParsableCommand {
 
         func run() throws {
             try member.run { connection in
-                print("GROUP  SLOTS        STATE      LEADER  NODES")
+                print("GROUP  SLOTS        STATE        LEADER  NODES          DOWN")
                 for group in try GroupLine.all(through: connection) {
                     let slots = "\(group.first)-\(group.last)"
+                    let state =
+                        group.isWell || group.state == "new" && group.health == "degraded"
+                        ? group.state : group.health
                     let leader = group.leader == 0 ? "-" : "\(group.leader)"
                     print(
-                        pad("\(group.number)", 7) + pad(slots, 13) + pad(group.state, 11)
-                            + pad(leader, 8) + group.nodes)
+                        pad("\(group.number)", 7) + pad(slots, 13) + pad(state, 13)
+                            + pad(leader, 8) + pad(group.nodes, 15)
+                            + (group.down.isEmpty ? "-" : group.down))
                 }
             }
         }
@@ -85,12 +89,17 @@ struct Group: ParsableCommand {
 struct GroupLine {
     let number, first, last, leader: Int
     let state, nodes: String
+    /// As the node that was asked sees it, and the voters that it does not hear. Empty from an older node.
+    let health, down: String
+
+    var isWell: Bool { health == "ok" || health.isEmpty }
 
     private init(_ reply: NodeReply) {
         let fields = ReplyFields(reply)
         (number, leader) = (fields.integer("number"), fields.integer("leader"))
         (first, last) = (fields.integer("first-slot"), fields.integer("last-slot"))
         (state, nodes) = (fields["state"], fields["nodes"])
+        (health, down) = (fields["health"], fields["down"])
     }
 
     static func all(through node: NodeConnection) throws -> [GroupLine] {

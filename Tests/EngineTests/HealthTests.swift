@@ -46,6 +46,21 @@ extension EngineCluster {
         #expect(try ask("SKEIN.HEALTH", others[0], cluster).contains("healthy"))
     }
 
+    @Test func `a node without a replica does not list a leader that has died`() throws {
+        let (cluster, holders) = try EngineCluster.spread(groups: 1)
+        let asked = try #require(cluster.nodes.indices.first { !holders.contains($0) })
+        let leader = try #require(cluster.leader())
+        // Their links stay open.
+        for node in [leader, try #require(holders.first { $0 != leader })] {
+            cluster.nodes[node].isPaused = true
+        }
+        cluster.run(milliseconds: 2500)
+        let group = try #require(try cluster.table("SKEIN.GROUPS", asked).first)
+        #expect(group["health"] == "no-majority" && group["leader"] == "0")
+        let node = try cluster.table("SKEIN.NODES", asked)[leader]
+        #expect(node["link"] == "down" && node["leads"] == "")
+    }
+
     @Test func `a node that is cut off is not ready`() throws {
         let cluster = try EngineCluster.formed()
         let node = try #require(cluster.leader())

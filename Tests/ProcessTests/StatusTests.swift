@@ -43,6 +43,18 @@ extension ProcessTests {
             #expect(
                 (report["nodes"] as? [[String: Any]])?.count { $0["state"] as? String == "down" }
                     == 2)
+            let rows = try tool("group list", member).output.split(separator: "\n").map {
+                $0.split(separator: " ")
+            }
+            let lost = rows.filter { $0[4].hasPrefix("1,2,") }
+            #expect(
+                !lost.isEmpty && lost.allSatisfy { $0[2] == "no-majority" && $0[3] == "-" },
+                "\(rows)")
+            #expect(rows.allSatisfy { $0[3] != "1" && $0[3] != "2" }, "\(rows)")
+            let balance = try tool("balance", member).output
+            #expect(
+                balance.contains("is unavailable") && !balance.contains("where it belongs"),
+                "\(balance)")
             #expect(try member.client().call("SKEIN.READY") == .simple("OK"))
 
             // The system group goes, too.

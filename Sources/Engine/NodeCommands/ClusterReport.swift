@@ -81,13 +81,16 @@ enum ClusterReport {
         return (groups, voting, known)
     }
 
-    static func nodeList(_ node: borrowing NodeState) -> [Line] {
+    static func nodeList(_ node: borrowing NodeState, now: Instant) -> [Line] {
         var lines: [Line] = []
+        let (health, reached) = (ClusterHealth(node, now: now), node.reachedNodes(now: now))
         let conditions = node.conditions
         let recipients = node.map.map { PlacementPlanner.recipients($0, conditions) } ?? []
         for member in node.map?.members ?? [] {
             let raft = NodeID(member.id)
-            let led = node.routes.ids.filter { node.leader(of: $0) == raft }
+            let led = node.routes.ids.filter {
+                node.leader(of: $0) == raft && health.groups[$0]?.state.isAvailable == true
+            }
             let (groups, voting, known) = places(of: raft, node)
             // Known only for groups that this node leads.
             var lag: Int?
@@ -102,7 +105,7 @@ enum ClusterReport {
             let isComplete = voting == groups && !recipients.contains(member.id)
             let isLoading =
                 raft == node.id
-                ? node.snapshots.isLoading : isLinked(member, node) && node.liveness.isLoading(raft)
+                ? node.snapshots.isLoading : reached.contains(raft) && node.liveness.isLoading(raft)
             let state =
                 if member.isLeaving { "leaving" } else if member.isDrained {
                     holdsKeys(member, node) ? "draining" : "drained"
@@ -117,7 +120,7 @@ enum ClusterReport {
                         (
                             "link",
                             member.id == node.id.raw
-                                ? "myself" : isLinked(member, node) ? "up" : "down"
+                                ? "myself" : reached.contains(raft) ? "up" : "down"
                         ), ("leads", led.map { "\($0.raw)" }.joined(separator: ",")),
                         ("lag", lag.map(String.init) ?? ""),
                         ("witness", member.isWitness ? "yes" : "no"),
@@ -189,8 +192,9 @@ enum ClusterReport {
     }
 
     /// The groups that hold keys, in the order of their slots.
-    static func groupList(_ node: borrowing NodeState) -> [Line] {
+    static func groupList(_ node: borrowing NodeState, now: Instant) -> [Line] {
         guard let map = node.map else { return [] }
+        let health = ClusterHealth(node, now: now)
         return map.groups.map { group in
             let isMoving = group.placement?.isMoving ?? false
             let state =
@@ -198,14 +202,18 @@ enum ClusterReport {
                 ? "new" : map.isSplitting(group.id) ? "splitting" : isMoving ? "moving" : "settled"
             let nodes = group.placement?.voters ?? map.members.map(\.id)
             let load = node.loads.reports[group.id]?.load ?? GroupLoad()
+            let seen = health.groups[GroupID(group.id)]
+            let leader = seen?.state.isAvailable == true ? node.leader(of: GroupID(group.id)) : nil
             return Line(
                 texts: [
                     ("state", state), ("nodes", nodes.map { "\($0)" }.joined(separator: ",")),
+                    ("health", seen?.state.rawValue ?? "unknown"),
+                    ("down", (seen?.down ?? []).map { "\($0.raw)" }.joined(separator: ",")),
                 ],
                 numbers: [
                     ("number", Int(group.id)), ("first-slot", Int(group.slots.first.raw)),
                     ("last-slot", Int(group.slots.last.raw)),
-                    ("leader", Int(node.leader(of: GroupID(group.id))?.raw ?? 0)),
+                    ("leader", Int(leader?.raw ?? 0)),
                     ("bytes", load.bytes), ("rate", load.rate),
                 ])
         }

@@ -275,13 +275,13 @@ extension Engine {
             let saved = node.snapshots.lastSaved
             return reply(index) { $0.integer(saved) }
         case .nodes:
-            let nodes = ClusterReport.nodeList(node)
+            let nodes = ClusterReport.nodeList(node, now: now.boot)
             return reply(index) { ClusterReport.write(nodes, to: &$0) }
         case .meet: return meet(index, request, now: now)
         case .forget: return forget(index, request, at: 1, now: now)
         case .transfer: return transfer(index, request, now: now)
         case .groups:
-            let groups = ClusterReport.groupList(node)
+            let groups = ClusterReport.groupList(node, now: now.boot)
             return reply(index) { ClusterReport.write(groups, to: &$0) }
         case .split: return split(index, request, now: now)
         case .drain: return drain(index, request, now: now)
