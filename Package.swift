@@ -1,6 +1,7 @@
 // swift-tools-version: 6.2
 // One target per layer; an import upward does not compile. `docs/architecture.md` draws the arrows
 // and `scripts/check` compares them with this file.
+import Foundation
 import PackageDescription
 
 /// SKEIN_CI=1 turns every warning into an error, in C targets too.
@@ -275,7 +276,11 @@ let parts: [String: Set] = [
     "Store": Set(package.targets.map(\.name)).subtracting(["Skein", "ClientTests"]),
 ]
 // Other packages get the library alone: the names of all other targets would have to differ from theirs.
-let isDependency = Context.packageDirectory.contains("/checkouts/")
+// SwiftPM puts a dependency directly into `checkouts`, as a clone that borrows the objects of its own repository cache.
+let isDependency =
+    Context.packageDirectory.split(separator: "/").dropLast().last == "checkouts"
+    && FileManager.default.fileExists(
+        atPath: Context.packageDirectory + "/.git/objects/info/alternates")
 let part = isDependency ? "Client" : Context.environment["SKEIN_ONLY"] ?? ""
 if let kept = parts[part] {
     package.targets.removeAll { !kept.contains($0.name) }
