@@ -228,7 +228,8 @@ extension Configuration {
 
     /// Whether a node with an empty data directory founds a one-node cluster without contacting
     /// anybody. Never configure a member of a larger cluster this way: if it lost its directory it
-    /// would serve an empty cluster under the old name. Such a member is refused.
+    /// would serve an empty cluster under the old name. The engine refuses such a member, so
+    /// the server sets `join` for it.
     public var foundsAlone: Bool { members.count == 1 && !join }
 
     /// The largest number of founding members.

@@ -114,19 +114,12 @@ public final class NodeHost {
 
     /// Lets a node that has run alone take others in. This blocks the loop for one sync.
     func prepareGrowth() {
-        let text = """
-
-            # Added by skein-server when other nodes joined. Without it, this node would found a second cluster if it
-            # lost its data directory.
-            join yes
-
-            """
         var listeners: [TCPListener] = []
         do {
             listeners = try bind.listen(
                 port: UInt16(engine.configuration.peerPort),
                 backlog: engine.configuration.tcpBacklog, on: loop)
-            try TextFile.append(text, to: configurationFile)
+            try TextFile.append(Self.joinDirective, to: configurationFile)
             cluster.add(listeners)
             engine.growthPrepared(problem: nil)
         } catch {

@@ -25,7 +25,7 @@ struct NodePlaces {
     let bind: BindAddresses
     let clientListeners: [TCPListener]
     let redirectListeners: [TCPListener]
-    let clusterListeners: [TCPListener]
+    private(set) var clusterListeners: [TCPListener]
 
     /// The directory is locked first, so that a second process on it changes nothing and reports
     /// that the directory is in use. The ports come next, because reading the log may take long.
@@ -57,6 +57,16 @@ struct NodePlaces {
                 : try bind.listen(port: UInt16(configuration.peerPort), backlog: backlog, on: loop)
         } catch { throw NodeStartError(error) }
     }
+
+    /// Opens the port for peers after all: the directory has shown that the node is not alone.
+    mutating func listenForPeers(_ configuration: Configuration, on loop: Loop)
+        throws(NodeStartError)
+    {
+        do throws(UVError) {
+            clusterListeners = try bind.listen(
+                port: UInt16(configuration.peerPort), backlog: configuration.tcpBacklog, on: loop)
+        } catch { throw NodeStartError(error) }
+    }
 }
 
 extension NodeHost {
@@ -82,9 +92,15 @@ extension NodeHost {
         _ configuration: Configuration, file: String, sink: LogSink, on loop: Loop
     ) throws(NodeStartError) -> NodeHost {
         let log = Logger(sink)
-        let places = try NodePlaces(configuration, on: loop)
+        var configuration = configuration
+        var places = try NodePlaces(configuration, on: loop)
         var random = SystemRandomNumberGenerator()
         let recovered = try recover(places.directory, configuration, salt: random.next(), sink)
+        let lacksJoin = configuration.foundsAlone && Engine.hasPeers(in: recovered.nodeRecords)
+        if lacksJoin {
+            configuration.join = true
+            try places.listenForPeers(configuration, on: loop)
+        }
         let snapshots = try listSnapshots(places.directory, configuration, log)
         let now = SystemClock.reading()
         let liveness: PairLiveness
@@ -98,10 +114,36 @@ extension NodeHost {
                 liveness: liveness)
             if !engine.isUnderRepair { try? places.directory.removeSetAside() }
         } catch { throw NodeStartError(error, in: configuration.dir) }
+        if lacksJoin { recordJoin(in: file, log) }
         do throws(UVError) {
             return try NodeHost(
                 configuration, file: file, sink: sink, loop, places, liveness, engine)
         } catch { throw NodeStartError(error) }
+    }
+
+    /// What is appended to the configuration file of a member that would otherwise found a cluster alone.
+    static let joinDirective = """
+
+        # Added by skein-server because this node's cluster has other nodes. Without it, this node would found a second
+        # cluster if it lost its data directory.
+        join yes
+
+        """
+
+    /// Keeps a member that was started without `join` from founding a cluster if it loses its directory, or warns of that.
+    private static func recordJoin(in file: String, _ log: Logger) {
+        var problem = "there is no configuration file"
+        if !file.isEmpty {
+            do {
+                try TextFile.append(joinDirective, to: file)
+                return log.notice("configuration-changed file=\(file) added=\"join yes\"")
+            } catch { problem = "\(error)" }
+        }
+        log.warning(
+            """
+            join-not-recorded reason="\(problem)" effect="if this node loses its data directory, it founds a second \
+            cluster: start it with 'join yes'"
+            """)
     }
 
     /// The usable snapshots. Damaged ones are logged and left for 'skein check'.

@@ -131,6 +131,7 @@ public enum ServerCommand {
 
         conf/skein.conf explains every directive. --check-config reads everything, says what is
         wrong with file, line and reason, and exits: 0 when the node would start with it.
+        It does not look at the data directory: 'skein check' does.
         SIGTERM and SIGINT stop the node cleanly (the second one at once), SIGHUP opens the
         logfile anew.
         """

@@ -105,6 +105,30 @@ extension ProcessTests {
             #expect(try founder.client().call("GET", "a") == .text("1"))
         }
 
+        @Test func `a node that has joined starts without --join, and never founds a cluster`()
+            throws
+        {
+            let cluster = try TestCluster.running()
+            let member = cluster.nodes[0]
+            #expect(try member.client().call("SET", "a", "1") == .simple("OK"))
+            let node = try cluster.addNode(through: member)
+            #expect(becomesWell(4, through: member))
+            node.stop()
+            // As if it had been given on the command line.
+            try mustRun("sed -i '/^join /d' '\(node.configuration.path)'")
+            #expect(
+                try shell("'\(Binary.path)' '\(node.configuration.path)' --check-config").code == 0)
+            for losesData in [false, true] {
+                if losesData { try node.loseData() }
+                try node.start()
+                let serves = eventually(within: .seconds(30)) {
+                    try node.client().call("GET", "a") == .text("1")
+                }
+                #expect(serves, "\(node.log.suffix(1000))")
+                node.stop()
+            }
+        }
+
         @Test func `a group that was split off and has no snapshot yet is no damage`() throws {
             let cluster = try TestCluster.running(nodes: 1)
             let node = cluster.nodes[0]

@@ -99,6 +99,14 @@ extension Engine {
         }
         return history.admitted?.count ?? 0
     }
+
+    /// Whether a node's own records hold a cluster map with other nodes, including those that are leaving.
+    public static func hasPeers(in records: [[UInt8]]) -> Bool {
+        guard let bytes = (try? NodeHistory(records))?.map,
+            let map = try? ClusterMap(decoding: bytes.span)
+        else { return false }
+        return map.members.count > 1
+    }
 }
 
 /// Validates the directory and the configuration before anything starts.
