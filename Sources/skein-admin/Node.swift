@@ -1,4 +1,5 @@
 import ArgumentParser
+import Engine
 import Glibc
 
 /// `skein node`: the nodes of a running cluster.
@@ -136,19 +137,54 @@ struct Node: ParsableCommand {
         func run() throws {
             try member.run { connection in
                 let found = try NodeLine.named(node, through: connection)
+                warnOfFewerCopies(without: found, try NodeStatus(asking: connection))
+                // A node closes its clients' connections when it is removed, so another one must tell.
+                let observer =
+                    try found.link != "myself"
+                    ? nil
+                    : NodeLine.all(through: connection).filter { $0.link == "up" }.compactMap {
+                        member.connect(to: $0)
+                    }.first
+                complain("removing \(found.name) (\(found.number))")
                 try connection.call(["SKEIN.FORGET", "\(found.number)"])
-                for _ in 0..<max(0, wait * 2) {
-                    let lines = try NodeLine.all(through: connection)
-                    if !lines.contains(where: { $0.number == found.number }) {
-                        print("\(found.name) (\(found.number)) is no member any more")
-                        return
-                    }
-                    usleep(500_000)
+                try follow(found, through: observer ?? connection)
+            }
+        }
+
+        private func warnOfFewerCopies(without node: NodeLine, _ status: NodeStatus) {
+            let withKeys = status.members.filter(\.flags.isEmpty)
+            let left = withKeys.count { $0.number != node.number }
+            guard left > 0, left < withKeys.count, left < status.replicationFactor else { return }
+            complain(
+                "warning: without \(node.name), each key has \(left == 1 ? "1 copy" : "\(left) copies"), "
+                    + "though replication-factor is \(status.replicationFactor)")
+        }
+
+        /// Prints what the removal waits for, whenever that changes.
+        private func follow(_ node: NodeLine, through connection: NodeConnection) throws {
+            var told = ""
+            for _ in 0..<max(0, wait * 2) {
+                let lines = try NodeLine.all(through: connection)
+                guard lines.contains(where: { $0.number == node.number }) else {
+                    return print("\(node.name) (\(node.number)) is no member any more")
                 }
-                if wait > 0 {
-                    throw ConnectionError(
-                        "still a member after \(wait) seconds: are enough of the others up?")
+                let held = try GroupLine.all(through: connection).count {
+                    $0.nodes.split(separator: ",").contains("\(node.number)")
                 }
+                let down = lines.filter {
+                    $0.link == "down" && $0.number > 0 && $0.number != node.number
+                }
+                let text =
+                    "\(node.name) is still in "
+                    + (held == 0 ? "the system group" : held == 1 ? "1 group" : "\(held) groups")
+                    + (down.isEmpty ? "" : "; down: " + down.map(\.name).joined(separator: ", "))
+                if text != told { complain("waiting: \(text)") }
+                told = text
+                usleep(500_000)
+            }
+            if wait > 0 {
+                throw ConnectionError(
+                    "not removed after \(wait) seconds, and the cluster keeps trying: \(told)")
             }
         }
     }

@@ -71,6 +71,29 @@ extension ProcessTests {
             #expect(again.code == 0 && again.output.contains("safe to stop"), "\(again.output)")
         }
 
+        @Test func `removing a node warns of fewer copies, and says what it waits for`() throws {
+            let cluster = try TestCluster.running(directives: ["replication-factor 3"])
+            let member = cluster.nodes[0]
+            cluster.nodes[1].kill()
+            #expect(eventually(within: .seconds(15)) { try tool("status", member).code == 1 })
+            // Those that stay have no majority without n2.
+            let stuck = try tool("node remove n3 --wait 2", member)
+            #expect(
+                stuck.code == 1 && stuck.output.contains("each key has 2 copies"), "\(stuck.output)"
+            )
+            #expect(
+                stuck.output.contains("waiting: n3 is still in 1 group; down: n2"),
+                "\(stuck.output)")
+            try cluster.nodes[1].start()
+            #expect(
+                eventually(within: .seconds(60)) {
+                    try tool("status", member).output.contains("2 of 2 nodes up")
+                })
+            // Through the node that goes.
+            let last = try tool("node remove n2", cluster.nodes[1])
+            #expect(last.code == 0 && last.output.contains("each key has 1 copy"), "\(last.output)")
+        }
+
         @Test func `a wrong password is not waited for`() throws {
             let cluster = try TestCluster.running(nodes: 1)
             let node = cluster.nodes[0]

@@ -149,7 +149,8 @@ public struct NodeStatus {
     public let reason: String
     public private(set) var members: [Member] = []
     let state: String
-    let mapVersion, replicationFactor, replicasPossible: Int
+    public let replicationFactor: Int
+    let mapVersion, replicasPossible: Int
     private(set) var groups: [Group] = []
     private(set) var replicas: [Int: Replica] = [:]
 
