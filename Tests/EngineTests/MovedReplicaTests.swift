@@ -34,6 +34,23 @@ import Testing
         cluster.run(milliseconds: 200)
     }
 
+    @Test func `a replica that returns after a restart is not reported as lost`() throws {
+        let cluster = try formed()
+        let client = try cluster.open(1)
+        #expect(cluster.expect("+OK\r\n+OK\r\n", to: "SET a 1\r\nSKEIN.DRAIN 1\r\n", client) == nil)
+        try #require(cluster.run(seconds: 60) { self.isSettled(cluster, on: [1, 2, 3]) })
+        cluster.run(milliseconds: 500)
+        cluster.stop(0)
+        try cluster.start(0)
+        cluster.run(milliseconds: 1500)
+        #expect(
+            cluster.expect("+OK\r\n+OK\r\n", to: "SKEIN.DRAIN 1 OFF\r\nSKEIN.DRAIN 4\r\n", client)
+                == nil)
+        try #require(cluster.run(seconds: 60) { self.isSettled(cluster, on: [0, 1, 2]) })
+        #expect(cluster.lines.contains { $0.hasPrefix("n1 replica-returns") })
+        #expect(!cluster.lines.contains { $0.contains("state-lost") })
+    }
+
     @Test func `a node passes reads on until its new replica has the keys`() throws {
         let cluster = try formed()
         let client = try cluster.open(3)

@@ -71,12 +71,18 @@ extension NodeState {
         snapshots.add(group, found.stored, isInherited: found.isInherited)
         if let usable = found.usable {
             beginLoading(usable, into: group, isAtStart: true, now: now)
-        } else if recovered.takeReturn(to: group) {
+        } else if recovered.takeReturn(to: group) || firstIndex > 1 && isArriving(in: group) {
             replicas[group].requireSnapshot(now: now.boot)
             log(.notice, "replica-returns group=\(group)")
         } else if firstIndex > 1 {
             lackState(group, "no snapshot of it was found", now: now)
         }
+    }
+
+    /// Whether the node is to get a replica of a group in which it does not vote. After a restart, only this tells a replica
+    /// that was dropped, whose log begins behind its removal, from one whose snapshots are lost.
+    private func isArriving(in group: GroupID) -> Bool {
+        map?.placement(of: group.raw)?.voters.contains(id.raw) == false
     }
 
     /// The consensus of a replica, as its log left it.
