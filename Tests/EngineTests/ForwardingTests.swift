@@ -27,8 +27,8 @@ import Testing
     private func countUp(
         on cluster: EngineCluster, through node: Int, perStep: Int = 7, steps: Int = 60,
         seconds: Double = 15, fault: (Int) throws -> Void
-    ) rethrows {
-        guard let client = try? cluster.open(node) else { return }
+    ) throws {
+        let client = try cluster.open(node)
         var answer = ""
         for step in 0..<steps {
             cluster.send(String(repeating: command("INCR", "c"), count: perStep), client)
@@ -47,7 +47,7 @@ import Testing
     @Test func `each increment counts once when the leader dies`() throws {
         let cluster = try EngineCluster.formed()
         let leader = cluster.leader()!
-        countUp(on: cluster, through: cluster.follower()) { step in
+        try countUp(on: cluster, through: cluster.follower()) { step in
             if step == 20 { cluster.stop(leader) }
         }
         try cluster.start(leader)
@@ -57,7 +57,7 @@ import Testing
     @Test func `each increment counts once when the leader pauses and resumes`() throws {
         let cluster = try EngineCluster.formed()
         let leader = cluster.leader()!
-        countUp(on: cluster, through: cluster.follower(), steps: 400) { step in
+        try countUp(on: cluster, through: cluster.follower(), steps: 400) { step in
             if step == 20 { cluster.nodes[leader].isPaused = true }
             if step == 250 { cluster.nodes[leader].isPaused = false }
         }
@@ -67,7 +67,7 @@ import Testing
     @Test func `each increment counts once when the link breaks again and again`() throws {
         let cluster = try EngineCluster.formed()
         let (leader, node) = (cluster.leader()!, cluster.follower())
-        countUp(on: cluster, through: node, steps: 200) { step in
+        try countUp(on: cluster, through: node, steps: 200) { step in
             if step % 9 == 5 { cluster.breakWires(leader, node) }
         }
         #expect(cluster.run(until: cluster.isConverged))
@@ -76,7 +76,7 @@ import Testing
     @Test func `each increment counts once when replies are lost with their link`() throws {
         let cluster = try EngineCluster.formed()
         let (leader, node) = (cluster.leader()!, cluster.follower())
-        countUp(on: cluster, through: node, steps: 100) { step in
+        try countUp(on: cluster, through: node, steps: 100) { step in
             if step == 20 { cluster.hold(from: leader, to: node) }
             if step == 40 {
                 cluster.breakWires(leader, node)
@@ -92,7 +92,7 @@ import Testing
         let leader = cluster.leader()!
         // The client uses the leader itself. What it proposed without a quorum is lost or kept,
         // never both.
-        countUp(on: cluster, through: leader, steps: 600, seconds: 20) { step in
+        try countUp(on: cluster, through: leader, steps: 600, seconds: 20) { step in
             if step == 20 { cluster.isolate(leader) }
             if step == 250 { cluster.heal() }
             if step == 400, let other = cluster.leader(), other != leader { cluster.isolate(other) }
@@ -105,7 +105,7 @@ import Testing
         let cluster = try EngineCluster.formed()
         let (leader, node) = (cluster.leader()!, cluster.follower())
         let others = cluster.nodes.indices.filter { $0 != leader }
-        countUp(on: cluster, through: node, steps: 300) { step in
+        try countUp(on: cluster, through: node, steps: 300) { step in
             for other in others { cluster.nodes[other].isDiskFast = step > 240 || step % 60 == 0 }
         }
     }

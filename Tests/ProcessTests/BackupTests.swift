@@ -114,6 +114,7 @@ extension ProcessTests {
             let before = writingClient(port: old.nodes[0].port, prefix: "before")
             usleep(300_000)
             let known = before.stopAndJoin()
+            #expect(!known.isEmpty)
             let during = (0..<3).map {
                 writingClient(port: old.nodes[$0].port, prefix: "during\($0)")
             }
@@ -363,8 +364,9 @@ extension ProcessTests {
                 try client.call("SKEIN.SNAPSHOT", "READ", "1", "5", "1", "0", "2000000").isError)
         }
 
-        @Test func `a backup to a full disk fails and leaves no files`() throws {
-            guard let kind = SmallDisk.kinds.first else { return }
+        @Test(.enabled(if: !SmallDisk.kinds.isEmpty, "small file systems cannot be mounted here"))
+        func `a backup to a full disk fails and leaves no files`() throws {
+            let kind = try #require(SmallDisk.kinds.first)
             let cluster = try TestCluster.running(nodes: 1)
             _ = try load(cluster.nodes[0], megabytes: 12)
             try FileManager.default.createDirectory(

@@ -60,6 +60,7 @@ extension ProcessTests {
             }
             record("logs cut and repaired", "\(repaired) of \(Self.rounds)")
             #expect(repaired > 0)
+            #expect(!acknowledged.isEmpty)
             for node in cluster.nodes { #expect(try missing(acknowledged, through: node) == []) }
             // Now every node must start from its own files.
             for node in cluster.nodes { node.kill() }
@@ -94,6 +95,7 @@ extension ProcessTests {
                 acknowledged += writers.flatMap { $0.stopAndJoin() }
             }
             record("acknowledged around the kills", "\(acknowledged.count)")
+            #expect(!acknowledged.isEmpty)
             for node in cluster.nodes {
                 #expect(try missing(acknowledged, through: node) == [])
                 #expect(!node.log.contains("log-damaged"), "a kill was taken for damage")

@@ -415,7 +415,10 @@ import Testing
                 opens: .init(segment: 1, capacity: 1 << 50), mustSync: false,
                 bytes: ByteBuffer([UInt8](repeating: 1, count: 512))))
         #expect(events.wait { $0.contains { if case .full = $0 { true } else { false } } })
-        guard case .full(let error) = events.all.first else { return }
+        guard case .full(let error) = events.all.first else {
+            Issue.record("the first event is not the full disk")
+            return thread.stop()
+        }
         #expect(error.isOutOfSpace)
         thread.stop()
         #expect(events.all.count == 1)
