@@ -8,7 +8,7 @@ extension HTTPTests {
     private static let ownAddress = (try? shell("hostname -I").output)?
         .split(whereSeparator: \.isWhitespace).first { !$0.contains(":") }.map(String.init)
 
-    @Test(.enabled(if: ownAddress != nil, "this machine has no address but loopback ones"))
+    @Test(.enabled(if: ownAddress != nil, "not applicable: only loopback addresses"))
     func `protected-mode of the node holds for the gateway's callers`() throws {
         let cluster = try ExampleCluster()
         let http = try GatewayProcess(cluster.nodes[0], "--bind", "0.0.0.0")

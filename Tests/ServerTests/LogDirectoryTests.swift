@@ -40,7 +40,7 @@ import WAL
         }
     }
 
-    @Test(.enabled(if: geteuid() != 0, "root may write everywhere"))
+    @Test(.enabled(if: geteuid() != 0, "not applicable: root may write everywhere"))
     func `a directory without permission to write is refused`() throws {
         let base = TemporaryDirectory()
         chmod(base.path, 0o500)

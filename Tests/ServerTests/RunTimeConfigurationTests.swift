@@ -66,7 +66,7 @@ import UV
         return nil
     }()
 
-    @Test(.enabled(if: ownAddress != nil, "this machine has no address but loopback ones"))
+    @Test(.enabled(if: ownAddress != nil, "not applicable: only loopback addresses"))
     func `protected-mode holds for connections from then on`() throws {
         let node = try start("bind *")
         let host = try #require(Self.ownAddress)
