@@ -318,6 +318,24 @@ import Testing
         #expect(cluster.expect(Self.popped("k", "1"), to: "", next) == nil)
     }
 
+    @Test(arguments: ["BLPOP k 0", "BLPOP k 2.5"])
+    func `a waiter of a silent node gets nothing until the node returns`(wait: String) throws {
+        let cluster = try EngineCluster.formed()
+        let node = cluster.follower()
+        let other = cluster.nodes.indices.first { $0 != node && $0 != cluster.leader() }!
+        let (silent, next) = (try cluster.open(node), try cluster.open(other))
+        for client in [silent, next] { block(wait, client, cluster) }
+        cluster.nodes[node].isPaused = true
+        cluster.run(milliseconds: 1500)
+        let writer = try cluster.open(other)
+        #expect(cluster.expect(":2\r\n:1\r\n", to: "RPUSH k 1 2\r\nLLEN k\r\n", writer) == nil)
+        #expect(cluster.expect(Self.popped("k", "1"), to: "", next) == nil)
+        cluster.run(milliseconds: 1500)
+        #expect(cluster.expect(":1\r\n", to: "LLEN k\r\n", writer) == nil)
+        cluster.nodes[node].isPaused = false
+        #expect(cluster.expect(Self.popped("k", "2"), to: "", silent, seconds: 1) == nil)
+    }
+
     /// The answer of a leader that was deposed without knowing it would be wrong: the list has an element
     /// all the time.
     @Test func `a timeout misses no element that was there before`() throws {

@@ -93,7 +93,7 @@ extension Replica {
         // the peers.
         guard let time = logTime(at: moment) else { return .waiting }
         let hasCommands = !proposals.runs.isEmpty
-        let named = waiters.isEmpty ? [] : nameWaiters()
+        let named = waiters.isEmpty ? [] : nameWaiters(moment)
         guard !proposals.runs.isEmpty else { return .proposed }
         if written.isRecording { recordWrites(at: time, now: moment.now) }
         var payload = proposals.payload.take()

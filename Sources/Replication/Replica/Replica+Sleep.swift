@@ -26,7 +26,7 @@ extension Replica {
 
     /// Clients that only wait for an element need nothing until an entry comes.
     private var hasBusyWaiters: Bool {
-        waiters.hasDue || hasWaitersToCheck || !waiters.ending.isEmpty
+        waiters.hasDue || hasWaitersToCheck || !waiters.ending.isEmpty || waiters.hasSilentClients
     }
 
     /// Whether `takeEvents` has something to tell.

@@ -18,6 +18,7 @@ extension Replica {
         var reader = ByteReader(news)
         let epoch = try reader.readVarint()
         waiters.answered(try NumberSet(from: &reader), by: origin, epoch: epoch)
+        waiters.heard(from: origin.node, now: now)
         while reader.remaining > 0 {
             guard let kind = WaiterNews(rawValue: try reader.read()) else {
                 throw .invalid("waiter")
@@ -107,6 +108,7 @@ extension Replica {
     /// Finds the waiters that the next entry must name, and ends waits.
     mutating func lookAfterWaiters(_ moment: Moment) {
         removeServed()
+        updateSilentNodes(moment)
         if !delivery.lockedOut.isEmpty || !waiters.lockedOut.isEmpty { checkLockedOut() }
         while let subject = waiters.takeCheck(applied: state.applied) {
             switch subject {
@@ -116,6 +118,16 @@ extension Replica {
         }
         // From the back, where `remove` looks first.
         for id in waiters.ending.reversed() { proceed(toEnd: id, moment) }
+    }
+
+    /// A node is silent after an election timeout without a heartbeat. News count as a sign of life, too: a node
+    /// whose disk stalls sends no heartbeats, but its clients must still be able to time out.
+    private mutating func updateSilentNodes(_ moment: Moment) {
+        let here = delivery.here.node
+        waiters.updateSilentNodes(lastIndex: core.lastIndex) { node, heardAt in
+            node == here || moment.now < heardAt + moment.liveness.promise
+                || moment.liveness.isUp(NodeID(node), now: moment.now)
+        }
     }
 
     private mutating func check(queue: UInt64) {
@@ -291,8 +303,9 @@ extension Replica {
     // MARK: Entries
 
     /// Puts the waiters in front of the next entry's commands that these may serve. Returns who they are.
-    mutating func nameWaiters() -> [WaiterID] {
+    mutating func nameWaiters(_ moment: Moment) -> [WaiterID] {
         removeServed()
+        updateSilentNodes(moment)
         var runs = ByteBuffer()
         swap(&runs, &proposals.runs)
         do throws(DecodeError) {

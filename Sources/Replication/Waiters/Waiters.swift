@@ -10,6 +10,9 @@ internal import Raft
 /// or there was no room. So the leader checks again when everything proposed until then is applied
 /// (`Check`), and makes an entry for those who would get something.
 ///
+/// Clients of a silent node keep their places but are skipped: an element given to them would be lost if the
+/// node never returns.
+///
 /// Nothing here iterates over a dictionary: the order would differ between runs.
 struct Waiters: ~Copyable {
     /// The order of service: who has waited longer comes first.
@@ -36,6 +39,8 @@ struct Waiters: ~Copyable {
         var named: LogIndex = 0
         var namedFor: UInt64 = 0
         var end: End?
+        /// It was due while its node was silent, and is due again when the node returns.
+        var isDeferred = false
         var hasWaited: Bool {
             command[LoggedCommand.flagsOffset] & LoggedCommand.Flags.hasWaited.rawValue != 0
         }
@@ -92,6 +97,10 @@ struct Waiters: ~Copyable {
     private(set) var lockedOut: Set<WaiterID> = []
     /// The waiters of each node that need no answer, so that none of them comes back.
     private var answered: [(origin: Origin, epoch: UInt64, numbers: NumberSet, nextRange: Int)] = []
+    /// The nodes that have sent news, and when each last did.
+    private var lastNews: [(node: UInt16, at: Instant)] = []
+    /// The nodes whose clients are skipped.
+    private var silent: [UInt16] = []
 
     init(term: Term = 0) { self.term = term }
 
@@ -215,6 +224,50 @@ struct Waiters: ~Copyable {
         waiters[id]?.isFixed = true
     }
 
+    // MARK: Silent nodes
+
+    mutating func heard(from node: UInt16, now: Instant) {
+        lastNews.removeAll { $0.node == node }
+        lastNews.append((node, now))
+    }
+
+    /// Whether some waiters are skipped, so that the leader must notice when their node returns.
+    var hasSilentClients: Bool {
+        !silent.isEmpty && waiters.keys.contains { silent.contains($0.origin.node) }
+    }
+
+    /// Decides which nodes are silent, and looks again at the clients of those that have returned.
+    ///
+    /// - Parameter isAlive: gets a node, and when it last sent news.
+    mutating func updateSilentNodes(lastIndex: LogIndex, isAlive: (UInt16, Instant) -> Bool) {
+        for at in lastNews.indices {
+            let (node, heardAt) = lastNews[at]
+            if !isAlive(node, heardAt) {
+                if !silent.contains(node) { silent.append(node) }
+            } else if let position = silent.firstIndex(of: node) {
+                silent.remove(at: position)
+                resume(node, after: max(lastIndex, checks.last?.index ?? 0))
+            }
+        }
+    }
+
+    private mutating func resume(_ node: UInt16, after index: LogIndex) {
+        var checked: Set<UInt64> = []
+        for id in inOrder() where id.origin.node == node {
+            guard let waiter = waiters[id] else { continue }
+            if waiter.isDeferred { due.append(id) }
+            waiters[id]?.isDeferred = false
+            for queue in waiter.queues where checked.insert(queue).inserted {
+                checks.append(Check(index: index, subject: .queue(queue)))
+            }
+        }
+    }
+
+    /// Whether a waiter may be given the next element.
+    private func isEligible(_ id: WaiterID) -> Bool {
+        waiters[id]?.end == nil && !silent.contains(id.origin.node)
+    }
+
     // MARK: Ends
 
     mutating func end(_ id: WaiterID) {
@@ -249,16 +302,16 @@ struct Waiters: ~Copyable {
         checks.first.map { $0.index <= applied } ?? false
     }
 
-    /// The first waiter of a queue that does not end.
+    /// The first waiter of a queue that may be given an element.
     func first(in queue: UInt64) -> WaiterID? {
-        queues[queue]?.waiters.first { waiters[$0.id]?.end == nil }?.id
+        queues[queue]?.waiters.first { isEligible($0.id) }?.id
     }
 
     func isShared(_ queue: UInt64) -> Bool { queues[queue]?.isShared ?? false }
 
-    /// The waiters of a queue that do not end.
+    /// The waiters of a queue that may be given an element.
     func all(in queue: UInt64) -> [WaiterID] {
-        (queues[queue]?.waiters ?? []).map(\.id).filter { waiters[$0]?.end == nil }
+        (queues[queue]?.waiters ?? []).map(\.id).filter { isEligible($0) }
     }
 
     /// Checks everybody after entry `index`, which may fill any key.
@@ -316,7 +369,9 @@ struct Waiters: ~Copyable {
         var bytes = 0
         var later: [WaiterID] = []
         for id in due {
-            if bytes < limit {
+            if silent.contains(id.origin.node) {
+                waiters[id]?.isDeferred = true
+            } else if bytes < limit {
                 name(id, for: 0, in: index, &chosen, &bytes)
                 // It may get nothing, and must then hear that it waits.
                 if waiters[id]?.hasWaited == false {
@@ -357,7 +412,7 @@ struct Waiters: ~Copyable {
         checks.append(Check(index: index, subject: .queue(name)))
         for (_, id) in queue.waiters {
             guard left > 0, bytes < limit else { return }
-            guard let waiter = waiters[id], waiter.end == nil else { continue }
+            guard let waiter = waiters[id], isEligible(id) else { continue }
             // Another key may serve it first. Then the next one gets this key's element.
             let isElsewhere = waiter.named > applied && waiter.namedFor != name
             self.name(id, for: name, in: index, &chosen, &bytes)

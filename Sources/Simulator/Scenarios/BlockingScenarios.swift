@@ -15,6 +15,10 @@ extension Scenario {
             "waiters-leader-dies",
             "the leader dies between a push and the answers: the next leader serves the same clients",
             play: waitersLeaderDies),
+        Scenario(
+            "waiters-silent-node",
+            "a follower freezes with its links open: its clients get no elements until it returns",
+            play: waitersSilentNode),
     ]
 
     private static func element(_ reply: Reply?) -> Int64? {
@@ -62,6 +66,34 @@ extension Scenario {
             for client in 3...4 { _ = try stage.awaitReplies(client) }
             stage.met("pushes in quick succession")
         }
+    }
+
+    private static func waitersSilentNode(_ stage: Stage) throws(ScenarioError) {
+        let leader = try stage.waitForLeader()
+        let others = stage.others(than: leader)
+        try stage.connect(1, to: others[0])
+        try stage.connect(2, to: others[1])
+        try stage.connect(3, to: leader)
+        // The client of the node that freezes is first in line.
+        for client in 1...2 {
+            stage.send(client, ClientCommand("BLPOP", "k", "0"))
+            stage.pass(.milliseconds(100))
+        }
+        stage.freeze(others[0])
+        stage.pass(.seconds(2))
+        try stage.require(stage.leader() == leader, "the leader changed")
+        try stage.call(3, ClientCommand("RPUSH", "k", "1", "2"))
+        stage.pass(.milliseconds(200))
+        try stage.expect(
+            element(stage.replies(2).first) == 1, "the live client did not get the first element")
+        let length = try stage.call(3, ClientCommand("LLEN", "k"))
+        try stage.expect(length == .integer(1), "an element went to the frozen node")
+        try stage.require(
+            stage.simulation.clients[1].state == .waiting, "the frozen node's client is gone")
+        stage.thaw(others[0])
+        let reply = try stage.awaitReplies(1, within: .seconds(3)).first
+        try stage.expect(element(reply) == 2, "after the thaw: \(reply?.summary ?? "-")")
+        stage.met("waiters that were skipped while their node was frozen")
     }
 
     private static func waitersLeaderDies(_ stage: Stage) throws(ScenarioError) {
