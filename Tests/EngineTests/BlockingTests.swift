@@ -239,6 +239,26 @@ import Testing
         #expect(cluster.expect(Self.popped("k", "1"), to: "", next) == nil)
     }
 
+    /// The host cannot see the end of a connection that it does not read.
+    @Test(arguments: [(1, true), (1, false), (4, true)])
+    func `a blocked client is read on, however much it has sent`(groups: Int, atOnce: Bool) throws {
+        let cluster = try EngineCluster.formed(groups: groups)
+        let client = try cluster.open(cluster.follower())
+        cluster.send("BLPOP a b 0\r\n", client)
+        if !atOnce { cluster.run(milliseconds: 50) }
+        let echo = command("ECHO", String(repeating: "x", count: 1000))
+        cluster.send(String(repeating: echo, count: 1100), client)
+        cluster.run(milliseconds: 100)
+        #expect(cluster.nodes[client.node].process?.paused.isEmpty == true)
+        cluster.nodes[client.node].process?.engine.inputEnded(client.session, now: cluster.now)
+        cluster.nodes[client.node].process?.hasEvents = true
+        cluster.run(milliseconds: 100)
+        let writer = try cluster.open(0)
+        #expect(cluster.expect(":1\r\n", to: "RPUSH a 1\r\n", writer) == nil)
+        cluster.run(milliseconds: 100)
+        #expect(cluster.expect(":1\r\n", to: "LLEN a\r\n", writer) == nil)
+    }
+
     @Test func `an idle wait costs no log entry and no turn`() throws {
         /// What happens in twenty seconds while so many clients wait.
         func idle(_ waiters: Int) throws -> (entries: UInt64, turns: Int) {

@@ -73,7 +73,15 @@ extension NodeState {
     ) {
         switch status {
         case .skipped: return sendSkippedAgain(group, sequence, now: now)
-        case .waits: return routes[group].noteWaiting(sequence, reply)
+        case .waits:
+            routes[group].noteWaiting(sequence, reply)
+            // Its socket must be read again: see `pauseOrResume`.
+            if let id = routes[group].blocked[sequence]?.session,
+                let index = sessions.index(of: id), sessions[index].isPaused
+            {
+                sessions.markReady(index)
+            }
+            return
         case .unserved:
             guard let reply = unservedReply(group, sequence, reply) else { return }
             return deliver(

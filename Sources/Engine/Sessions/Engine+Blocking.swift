@@ -133,6 +133,15 @@ extension Engine {
             of: job, with: end == .unblocked ? BlockedClients.unblockedReply : nil)
     }
 
+    /// Whether the client's blocking command has found nothing, so that it may wait for any length of time.
+    func waitsForElement(_ index: Int) -> Bool {
+        switch sessions[index].wait {
+        case .elements(let group, let number): node.routes[group].blocked[number]?.hasWaited == true
+        case .coordinatedElements: true
+        default: false
+        }
+    }
+
     /// The client has closed its side of the connection, so it may be gone. It gets what is there, but
     /// nothing that comes later.
     mutating func stopWaiting(_ index: Int, now: ClockReading) {

@@ -244,6 +244,9 @@ extension Engine {
     }
 
     /// Stops reading from a session that cannot continue and has enough input buffered.
+    ///
+    /// A client that waits for an element is read on, up to `client-query-buffer-limit`, as in Redis. The end of its
+    /// connection arrives behind its requests, and until that is seen it would be given elements.
     mutating func pauseOrResume(_ index: Int) {
         let waits =
             sessions[index].wait != .nothing || sessions[index].blockedSince != nil
@@ -251,6 +254,7 @@ extension Engine {
         let isFull =
             waits && !sessions[index].parser.isBig
             && sessions[index].input.count > EngineLimits.heldInputBytesMax
+            && !waitsForElement(index)
         guard isFull != sessions[index].isPaused, !sessions[index].inputHasEnded else { return }
         sessions[index].isPaused = isFull
         if isFull {
