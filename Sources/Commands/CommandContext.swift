@@ -58,6 +58,8 @@ public struct CommandContext: ~Copyable {
     public var argumentOwner: SharedBytes?
     /// What logged commands do to keys; nil while nobody wants to know.
     public var events: KeyspaceEvents?
+    /// Which watched keys they change; nil unless this replica leads and WATCH is in use.
+    public var changes: ChangeFeed?
     /// Elements that the logged command or its whole transaction has examined; see `mayLookAt`.
     public var lookedAt = 0
     private let addressOnly = AddressOnly()

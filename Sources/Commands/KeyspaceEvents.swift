@@ -57,11 +57,18 @@ public final class KeyspaceEvents {
     }
 }
 
-// Handlers note each event where Redis does. Without a list that costs a comparison.
+// Handlers note each event where Redis does. WATCH relies on that: a command that changes a key's value or expiry
+// must call `note` or `noteChange`. While nobody listens that costs two comparisons.
 extension CommandContext {
     @inline(__always)
     mutating func note(_ kind: KeyspaceEvents.Kind, _ name: StaticString, _ key: Span<UInt8>) {
         if let events { events.add(kind, name, key, in: database) }
+        noteChange(of: key, in: database)
+    }
+
+    @inline(__always)
+    func noteChange(of key: Span<UInt8>, in database: Int) {
+        if let changes { changes.noteChange(of: key, in: database, isTrial: keyspace.isInTrial) }
     }
 
     /// Call this before a key is set that may be missing.

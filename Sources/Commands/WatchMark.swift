@@ -1,7 +1,8 @@
 internal import Bytes
 public import RESP
+internal import Store
 
-/// The condition that EXEC carries for each WATCH: nobody has written the keys since.
+/// The condition that EXEC carries for each WATCH: nobody has changed the keys since.
 ///
 /// It is logged in front of a transaction's commands as `WATCH mark key [key ...]`.
 public struct WatchMark: Equatable, Sendable {
@@ -12,6 +13,10 @@ public struct WatchMark: Equatable, Sendable {
     /// When the first of the keys or a field of them expires, in milliseconds of log time; `.max` if
     /// none does.
     public var dueAt: Int64
+    /// The database of the keys.
+    public var database = 0
+    /// Whether one of the keys exists. Otherwise a flush does not change them.
+    public var anyKeyExists = true
 
     public init(term: UInt64, index: UInt64, dueAt: Int64 = .max) {
         self.term = term
@@ -19,18 +24,24 @@ public struct WatchMark: Equatable, Sendable {
         self.dueAt = dueAt
     }
 
-    static let encodedBytes = 24
+    static let encodedBytes = 26
+    /// Logs of older builds have marks that end behind `dueAt`.
+    private static let shortEncodedBytes = 24
 
     /// The mark of a logged WATCH; nil if the request is another command.
     public init?(of request: Request) {
         guard request.matches(0, "watch"), request.count > 1,
-            request[1].count == Self.encodedBytes
+            request[1].count == Self.encodedBytes || request[1].count == Self.shortEncodedBytes
         else { return nil }
         var reader = ByteReader(request[1])
         guard let term: UInt64 = try? reader.read(), let index: UInt64 = try? reader.read(),
             let dueAt: Int64 = try? reader.read()
         else { return nil }
         self.init(term: term, index: index, dueAt: dueAt)
+        guard request[1].count == Self.encodedBytes else { return }
+        database = Int(request[1][24])
+        anyKeyExists = request[1][25] != 0
+        guard database < Keyspace.databaseCount else { return nil }
     }
 
     /// The position of the first key in a logged WATCH.
@@ -44,6 +55,8 @@ public struct WatchMark: Equatable, Sendable {
         bytes.append(littleEndian: term)
         bytes.append(littleEndian: index)
         bytes.append(littleEndian: dueAt)
+        bytes.append(UInt8(database))
+        bytes.append(UInt8(anyKeyExists ? 1 : 0))
         for position in 1..<request.count { bytes.append(lengthPrefixed: request[position]) }
     }
 }

@@ -13,9 +13,17 @@ import Testing
         ("MULTI\r\nDISCARD\r\nSET a 2\r\n", true), ("MULTI\r\nEXEC\r\nSET a 2\r\n", true),
         ("MULTI\r\nSET a 2\r\nEXEC\r\n", true), ("RESET\r\nSET a 2\r\n", true),
         ("MULTI\r\nSET a 2\r\nEXEC\r\nWATCH b\r\n", true), ("WATCH b\r\nSET b 2\r\n", false),
-        ("FUNCTION FLUSH\r\n", true),
+        ("FUNCTION FLUSH\r\n", true), ("SET a 1\r\n", false), ("SET a 2\r\nSET a 1\r\n", false),
+        ("SET a 2 NX\r\n", true), ("PERSIST a\r\n", true), ("LPUSH a 1\r\n", true),
+        ("COPY a c\r\n", true), ("SETBIT a 0 0\r\n", true), ("MSETNX a 2 c 2\r\n", true),
+        ("SADD s 1\r\nWATCH s\r\nSADD s 1\r\nSREM s 2\r\n", true), ("WATCH c\r\nDEL c\r\n", true),
+        ("SELECT 1\r\nSET a 2\r\nFLUSHDB\r\nSWAPDB 1 2\r\nSELECT 0\r\n", true),
+        ("SELECT 1\r\nWATCH a\r\nSET a 2\r\nSELECT 0\r\n", false), ("SWAPDB 0 1\r\n", false),
+        ("UNWATCH\r\nWATCH c\r\nFLUSHALL\r\n", true), ("FLUSHDB\r\n", false),
+        ("EVAL \"redis.call('SET', 'a', 2, 'NX')\" 1 a\r\n", true),
+        ("EVAL \"redis.call('INCR', 'a')\" 0\r\n", false),
     ])
-    func `EXEC runs unless a watched key was written`(between: String, runs: Bool) throws {
+    func `EXEC runs unless a watched key was changed`(between: String, runs: Bool) throws {
         let node = try SingleNode()
         let client = try node.open()
         _ = node.ask("MSET a 1 b 1\r\n", client)
@@ -26,6 +34,93 @@ import Testing
         #expect(node.ask("GET n\r\n", client) == (runs ? "$1\r\n1\r\n" : "$-1\r\n"))
         // EXEC has ended the watch.
         #expect(node.ask("MULTI\r\nECHO x\r\nEXEC\r\n", client).hasSuffix("*1\r\n$1\r\nx\r\n"))
+    }
+
+    /// The write is sent 0 to 5 steps before the EXEC, so it is in the same entry, in flight, or applied. It
+    /// reaches the leader first, because both clients have the same node.
+    @Test(arguments: [
+        ("SET a 2 NX", true), ("SET a 2", false), ("MULTI|DEL b|SETNX a 2|EXEC", true),
+        ("SET b 1|RENAMENX b a", true), ("DEL b|COPY b a REPLACE", true),
+        ("SET b 1|COPY b a REPLACE", false), ("SELECT 1|FLUSHDB|SELECT 0", true),
+        ("FLUSHALL", false),
+        ("EVAL \"redis.call('SETNX', 'a', 2)\" 0", true),
+        ("EVAL \"redis.call('DEL', 'a')\" 0", false),
+    ])
+    func `an unapplied write counts if it changes the key`(writes: String, runs: Bool) throws {
+        let cluster = try EngineCluster.formed()
+        let node = cluster.follower()
+        let (client, other) = (try cluster.open(node), try cluster.open(node))
+        for steps in 0..<6 {
+            #expect(
+                cluster.expect(
+                    "+OK\r\n+OK\r\n+OK\r\n+QUEUED\r\n",
+                    to: "SET a 1\r\nWATCH a\r\nMULTI\r\nSET n 1\r\n", client) == nil)
+            cluster.send(writes.replacing("|", with: "\r\n") + "\r\n", other)
+            for _ in 0..<steps { cluster.step() }
+            #expect(
+                cluster.expect(runs ? "*1\r\n+OK\r\n" : "*-1\r\n", to: "EXEC\r\n", client) == nil,
+                "\(steps)")
+            cluster.run(milliseconds: 50)
+        }
+        #expect(cluster.run(until: cluster.isConverged))
+    }
+
+    /// With four groups, `a` and `b` are in different ones.
+    @Test(arguments: [1, 4])
+    func `the holder of a lock extends it while others poll for it`(groups: Int) throws {
+        let cluster = try EngineCluster.formed(groups: groups)
+        let holder = try cluster.open(cluster.follower())
+        let pollers = try (0..<4).map { try cluster.open($0 % 3) }
+        #expect(cluster.expect("+OK\r\n", to: "SET lock mine\r\n", holder) == nil)
+        for poller in pollers { cluster.send("SET lock other NX\r\n", poller) }
+        let expected =
+            "+OK\r\n$4\r\nmine\r\n+OK\r\n+QUEUED\r\n+QUEUED\r\n+QUEUED\r\n*3\r\n:1\r\n+OK\r\n+OK\r\n"
+        var polls = 0
+        for round in 0..<100 {
+            cluster.send(
+                "WATCH lock\r\nGET lock\r\nMULTI\r\nPEXPIRE lock 9000\r\nSET a 1\r\nSET b 1\r\nEXEC\r\n",
+                holder)
+            var output = ""
+            cluster.run {
+                for poller in pollers where !cluster.output(poller).isEmpty {
+                    cluster.send("SET lock other NX\r\n", poller)
+                    polls += 1
+                }
+                output += cluster.output(holder)
+                return output.contains("*")
+            }
+            try #require(output == expected, "round \(round)")
+        }
+        #expect(polls > 400)
+    }
+
+    @Test func `writes to other keys never count`() throws {
+        let node = try SingleNode()
+        let (client, other) = (try node.open(), try node.open())
+        let watched = (0..<500).map { "w\($0)" }.joined(separator: " ")
+        #expect(node.ask("WATCH \(watched)\r\n", client) == "+OK\r\n")
+        for part in 0..<4 {
+            let pairs = (0..<1000).map { "k\(part):\($0) 1" }.joined(separator: " ")
+            #expect(node.ask("MSET \(pairs)\r\n", other) == "+OK\r\n")
+        }
+        #expect(node.ask("MULTI\r\nINCR n\r\nEXEC\r\n", client).hasSuffix("*1\r\n:1\r\n"))
+    }
+
+    @Test func `a watched transaction serves a waiter, whose move no other one misses`() throws {
+        let cluster = try EngineCluster.formed()
+        let node = cluster.follower()
+        let (waiter, first, second) = (
+            try cluster.open(0), try cluster.open(node), try cluster.open(node)
+        )
+        #expect(cluster.ask("BLMOVE q taken LEFT LEFT 0\r\n", waiter, milliseconds: 50) == "")
+        let queued = "+OK\r\n+OK\r\n+QUEUED\r\n"
+        #expect(cluster.expect(queued, to: "WATCH q\r\nMULTI\r\nRPUSH q x\r\n", first) == nil)
+        #expect(cluster.expect(queued, to: "WATCH taken\r\nMULTI\r\nLLEN taken\r\n", second) == nil)
+        for client in [first, second] { cluster.send("EXEC\r\n", client) }
+        #expect(cluster.expect("*1\r\n:1\r\n", to: "", first) == nil)
+        #expect(cluster.expect("$1\r\nx\r\n", to: "", waiter) == nil)
+        // It ran before the pop, or not at all.
+        #expect(["*-1\r\n", "*1\r\n:0\r\n"].contains(cluster.ask("", second)))
     }
 
     /// A client that pipelines may not look at the answer to WATCH.

@@ -52,6 +52,8 @@ extension Bitmaps {
                 }
             }
             if isChanged { context.note(.string, "setbit", request[1]) }
+            // The string grows even if every write overflows.
+            if grows, values != nil { context.noteChange(of: request[1], in: context.database) }
         } else {
             switch context.find(request[1], .string) {
             case .found(let handle):

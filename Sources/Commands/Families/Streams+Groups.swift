@@ -189,7 +189,7 @@ extension CommandContext {
         _ name: Span<UInt8>, of group: StreamGroup, _ stream: StreamValue, _ key: Span<UInt8>
     ) -> StreamConsumer {
         if events != nil, stream.consumer(name, of: group) == nil {
-            note(.stream, "xgroup-createconsumer", key)
+            events?.add(.stream, "xgroup-createconsumer", key, in: database)
         }
         return stream.see(name, of: group, at: now)
     }

@@ -22,11 +22,13 @@ enum Watch {
             context.reply.error("TRYAGAIN The keys cannot be watched here")
             return .done
         }
+        (mark.database, mark.anyKeyExists) = (context.database, false)
         for position in 1..<request.count {
             guard let handle = context.keyspace.locate(request[position], in: context.database),
-                context.isAlive(handle), let expiry = context.keyspace.nextExpiry(of: handle)
+                context.isAlive(handle)
             else { continue }
-            mark.dueAt = min(mark.dueAt, expiry)
+            mark.anyKeyExists = true
+            mark.dueAt = min(mark.dueAt, context.keyspace.nextExpiry(of: handle) ?? .max)
         }
         var condition = ByteBuffer()
         mark.encode(request, into: &condition)

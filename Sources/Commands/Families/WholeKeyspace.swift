@@ -116,6 +116,9 @@ enum WholeKeyspace {
     static func flushall(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
         guard isFlush(&context, request) else { return .done }
         context.keyspace.removeAll()
+        for database in 0..<Keyspace.databaseCount {
+            context.changes?.noteFlush(of: database, isTrial: context.keyspace.isInTrial)
+        }
         context.reply.ok()
         return .done
     }
@@ -124,6 +127,7 @@ enum WholeKeyspace {
     static func flushdb(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
         guard isFlush(&context, request) else { return .done }
         context.keyspace.removeAll(in: context.database)
+        context.changes?.noteFlush(of: context.database, isTrial: context.keyspace.isInTrial)
         context.reply.ok()
         return .done
     }
@@ -144,6 +148,9 @@ enum WholeKeyspace {
             return .done
         }
         context.keyspace.swapDatabases(Int(first), Int(second))
+        for database in [first, second] where first != second {
+            context.changes?.noteSwap(of: Int(database), isTrial: context.keyspace.isInTrial)
+        }
         context.reply.ok()
         return .done
     }

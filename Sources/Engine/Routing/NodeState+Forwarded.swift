@@ -137,7 +137,7 @@ extension NodeState {
         {
             return
         }
-        replicas[group].add(reads: run, .reads, stream: header.stream)
+        replicas[group].add(reads: run, .reads, stream: header.stream, now: now.boot)
     }
 
     /// Executes a peer's reads under the lease; the replies are provisional until the end of the
@@ -160,7 +160,7 @@ extension NodeState {
                 // order.
                 replicas[group].add(
                     read: command, header.first + UInt64(offset), from: header.origin, .reads,
-                    stream: stream)
+                    stream: stream, now: now.boot)
                 continue
             }
             var status = ReplyStatus.complete

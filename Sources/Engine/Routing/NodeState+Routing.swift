@@ -26,7 +26,7 @@ extension NodeState {
             routeHere(group, now: now)
             return
         }
-        if isHere { takeReads(group, .followerReads) }
+        if isHere { takeReads(group, .followerReads, now: now) }
         if let link = peers.links.index(to: target.node) {
             forward(group, over: link, target: target, now: now)
         }
@@ -137,8 +137,8 @@ extension NodeState {
             return
         }
         routes[group].readsAreAnsweredHere()
-        takeReads(group, .reads)
-        takeReads(group, .followerReads)
+        takeReads(group, .reads, now: now)
+        takeReads(group, .followerReads, now: now)
     }
 
     /// Whether this node's replica takes another run. It does not when too much waits for a script. Reads go on,
@@ -148,12 +148,12 @@ extension NodeState {
     }
 
     /// Moves the unsent reads of a queue into the backlog of this node's own replica.
-    private mutating func takeReads(_ group: GroupID, _ queue: OriginQueue) {
+    private mutating func takeReads(_ group: GroupID, _ queue: OriginQueue, now: ClockReading) {
         var run = scratch.take()
         while routes[group].takeRun(
             queue, origin: origin, limit: limits.batchBytes, into: &run)
         {
-            replicas[group].add(reads: run.readable, queue)
+            replicas[group].add(reads: run.readable, queue, now: now.boot)
             run.removeAll(keepingCapacityUpTo: 1 << 20)
         }
         scratch = run

@@ -6,7 +6,8 @@ internal import Raft
 struct Proposals: ~Copyable {
     /// Runs of commands that arrived in this turn.
     var runs = ByteBuffer()
-    /// Some of them run scripts, which must wait until everything proposed is applied.
+    /// Some of them run scripts, or have undecided conditions of WATCH. They must wait until everything proposed
+    /// is applied.
     var hasScripts = false
     /// The commands that are being tried out, while a script among them spans several turns.
     var batch: ScriptBatch?

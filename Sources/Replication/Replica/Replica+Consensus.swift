@@ -125,7 +125,7 @@ extension Replica {
             audit.forget()
             timeline.forget()
             proposals.forgetLeadership()
-            written.forget()
+            state.context.changes = nil
             if !isLeader || waiters.term != core.term { waiters = Waiters(term: core.term) }
             state.context.usesKnownSince = moment.clock
         }

@@ -67,7 +67,7 @@ extension Replica {
             if hasScripts { proposals.hasScripts = true }
             proposals.refusal = refusal
         } else if !proposals.runs.isEmpty, proposals.runs.count + run.count > entryBytes {
-            guard proposeRuns(moment) == .proposed else { return false }
+            guard proposeRuns(moment) == .proposed || isHeldByScripts else { return false }
         }
         if proposals.queuedAt == nil { proposals.queuedAt = queuedAt ?? moment.now }
         guard let refusal else {
@@ -92,10 +92,18 @@ extension Replica {
         // Commands that peers forwarded wait here until the node has a clock; when there are too many, they wait at
         // the peers.
         guard let time = logTime(at: moment) else { return .waiting }
-        let hasCommands = !proposals.runs.isEmpty
+        let commandBytes = proposals.runs.count
         let named = waiters.isEmpty ? [] : nameWaiters(moment)
         guard !proposals.runs.isEmpty else { return .proposed }
-        if written.isRecording { recordWrites(at: time, now: moment.now) }
+        expireWatches(now: moment.now)
+        if state.context.changes != nil, !judgeRuns(at: time) {
+            // Only a batch can decide the conditions, and a batch names no waiters.
+            let waiterBytes = proposals.runs.count - commandBytes
+            proposals.runs.consume(waiterBytes)
+            if !waiters.isEmpty { waiters.takeBack(named, lastIndex: core.lastIndex) }
+            proposals.hasScripts = true
+            return .waiting
+        }
         var payload = proposals.payload.take()
         invariant(payload.isEmpty, "an entry begins with the rest of another")
         CommandPayload.appendHeader(
@@ -109,7 +117,7 @@ extension Replica {
         if isTaken { return .proposed }
         if !waiters.isEmpty { waiters.takeBack(named, lastIndex: core.lastIndex) }
         // No origin needs to send waiters again.
-        if hasCommands { refuseRuns() }
+        if commandBytes > 0 { refuseRuns() }
         return .refused
     }
 
@@ -166,13 +174,14 @@ extension Replica {
             if isHeldByScripts {
                 proposeWaiters(moment)
             } else if !holdsBack {
-                proposeRuns(moment)
+                // If they have just become a batch with nothing in flight, no event would cause another turn.
+                if proposeRuns(moment) == .waiting, isHeldByScripts { proposeRuns(moment) }
             }
             proposeExpiry(moment)
             if !isAlone { proposeAudit(groups: groups, moment) }
         }
         confirmIndexRequests(moment)
-        beginReadRound(now: moment.now)
+        beginReadRound()
     }
 
     /// Names due waiters in an entry of their own, while scripts wait for the next batch.

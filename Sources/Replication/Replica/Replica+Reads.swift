@@ -62,7 +62,9 @@ extension Replica {
     /// Adds a run of reads to the backlog. The run must be readable.
     ///
     /// - Parameter stream: that the run came in; 0 if it is this node's own.
-    public mutating func add(reads run: Span<UInt8>, _ queue: OriginQueue, stream: UInt64 = 0) {
+    public mutating func add(
+        reads run: Span<UInt8>, _ queue: OriginQueue, stream: UInt64 = 0, now: Instant
+    ) {
         var reader = ByteReader(run)
         do throws(DecodeError) {
             let header = try RunHeader(from: &reader)
@@ -71,7 +73,7 @@ extension Replica {
                 let sequence = header.first + UInt64(offset)
                 // A stream is sent again as a whole. A second copy of SCRIPT KILL would hit the next script.
                 if isRunningScript, header.answered.contains(sequence) { continue }
-                add(read: command, sequence, from: header.origin, queue, stream: stream)
+                add(read: command, sequence, from: header.origin, queue, stream: stream, now: now)
             }
         } catch {
             invariantFailed("a checked run of reads cannot be read: \(error)")
@@ -80,7 +82,7 @@ extension Replica {
 
     public mutating func add(
         read command: borrowing LoggedCommand, _ sequence: UInt64, from origin: Origin,
-        _ queue: OriginQueue, stream: UInt64
+        _ queue: OriginQueue, stream: UInt64, now: Instant
     ) {
         if isRunningScript,
             answerDuringScript(command, sequence, from: origin, queue, stream: stream)
@@ -88,6 +90,7 @@ extension Replica {
             return
         }
         if command.flags.contains(.watches) {
+            track(command, now: now)
             watches.append(
                 command, sequence: sequence, origin: origin, queue: queue, stream: stream)
         } else {
@@ -124,7 +127,7 @@ extension Replica {
     ///
     /// A WATCH also waits until the last entry is applied. The client's later reads then see
     /// everything that was proposed before, and the leader compares only what comes after.
-    mutating func beginReadRound(now: Instant) {
+    mutating func beginReadRound() {
         // Commands that are being tried out come before a WATCH, and have no index yet.
         let hasWatches = watches.waiting > 0 && !isRunningScript
         guard backlog.waiting > 0 || hasWatches, core.committedInTerm else { return }
@@ -132,7 +135,6 @@ extension Replica {
         backlog.assign(round: round, index: core.commit)
         guard hasWatches else { return }
         watches.assign(round: round, index: core.lastIndex)
-        written.watch(from: core.lastIndex, now: now)
     }
 
     /// Answers waiting reads in order, as long as their round is confirmed and their index is
@@ -170,7 +172,7 @@ extension Replica {
                 state.context.clock = time
                 state.context.watchMark =
                     item.flags.contains(.watches)
-                    ? WatchMark(term: core.term, index: item.index) : nil
+                    ? WatchMark(term: core.term, index: state.applied) : nil
                 state.context.positions =
                     item.flags.contains(.countsReplicas) ? positions(upTo: item.index) : nil
                 state.context.random = SeededGenerator(seed: random.next())

@@ -34,7 +34,6 @@ public struct Replica: ~Copyable {
     public var spansGroups = false
     var delivery = Delivery()
     var proposals = Proposals()
-    var written: WrittenKeys
     /// Clients that wait for elements, on a leader.
     var waiters = Waiters()
     var backlog = ReadBacklog()
@@ -77,7 +76,6 @@ public struct Replica: ~Copyable {
     ) {
         machine = ScriptMachine(memory: scriptMemory)
         self.core = core
-        written = WrittenKeys(hash: state.sessionKey)
         self.state = state
         random = SeededGenerator(seed: seed)
     }
@@ -252,7 +250,7 @@ public struct Replica: ~Copyable {
         invariant(hasState || state.applied == 0, "entries are applied to an incomplete state")
         invariant(!hasAnswers, "an answer that nobody delivers")
         proposals.checkInvariants(isLeader: isLeader)
-        written.checkInvariants(isLeader: isLeader)
+        invariant(isLeader || state.context.changes == nil, "a follower tracks watched keys")
         waiters.checkInvariants(isLeader: isLeader)
         backlog.checkInvariants()
         watches.checkInvariants()

@@ -15,7 +15,7 @@ extension Replica {
     public var isHeldByScripts: Bool { proposals.hasScripts || proposals.batch != nil }
 
     /// Everything that may have changed keys is applied.
-    private var isSettled: Bool {
+    var isSettled: Bool {
         core.committedInTerm && hasState && state.failure == nil && state.applied == core.commit
             && state.applied >= proposals.lastChange
     }
@@ -61,8 +61,11 @@ extension Replica {
         state.context.keyspace.ahead = time.ahead
         let time = LogTime(time: state.context.keyspace.logTime, ahead: time.ahead)
         let scripts = ScriptBatch.scriptCount(in: runs.readable)
+        state.context.changes?.beginSpeculation()
+        let lastCondition = lastCondition(in: runs.readable, at: time)
         return ScriptBatch(
             time: time, queuedAt: queuedAt, runs: runs.take(), scriptsLeft: scripts,
+            lastCondition: lastCondition,
             entries: BatchEntries(
                 time: time, ceilings: ceilings, entryBytes: ReplicationLimits.batchEntryBytes,
                 seed: random.next()),
@@ -94,6 +97,8 @@ extension Replica {
         let queuedAt = proposals.queuedAt
         proposals.queuedAt = batch.queuedAt
         let before = core.lastIndex
+        state.context.changes?.endSpeculation(
+            proposedUpTo: before + LogIndex(batch.entries.entries.count))
         for at in batch.entries.entries.indices {
             let (kind, payload) = batch.entries.entries[at]
             guard propose(kind, payload.span, mustFit: false, moment) else {
@@ -124,6 +129,7 @@ extension Replica {
         proposals.killedReply = nil
         if machine.isRunning { machine.abandon() }
         endTrial(of: batch)
+        state.context.changes?.endSpeculation(proposedUpTo: core.lastIndex)
     }
 
     // MARK: The commands of a batch
@@ -180,16 +186,16 @@ extension Replica {
         case postponed
     }
 
-    /// Logs an ordinary command, and executes it if a script behind it may see what it does. Begins a
-    /// script otherwise.
+    /// Logs an ordinary command, and executes it if a script or a condition behind it may see what it does.
+    /// Begins a script otherwise.
     private mutating func begin(
         _ command: borrowing LoggedCommand, _ number: UInt64, _ header: RunHeader,
         _ batch: inout ScriptBatch
     ) throws(DecodeError) -> Beginning {
         var flags = command.flags
-        if written.isRecording, try record(command, from: header.origin, time: batch.time.time) {
-            flags.insert(.unchanged)
-        }
+        let verdict = try verdict(on: command, from: header.origin, at: batch.time)
+        if verdict == .undecided { return .postponed }
+        if verdict == .unchanged { flags.insert(.unchanged) }
         if flags.contains(.scripted) { batch.scriptsLeft -= 1 }
         let random = batch.entries.random(forCommandOf: command.arguments.count + 32)
         let previous = command.after == 0 ? 0 : number - min(command.after, number)
@@ -213,11 +219,17 @@ extension Replica {
             command, kind: command.kind, flags: flags, command.arguments, number: number, of: header
         )
         if !waiters.isEmpty { try noteFilling(by: command, from: header.origin) }
-        guard !isIdle, batch.scriptsLeft > 0 else { return .logged }
-        guard command.kind == .command || command.kind == .transaction, !flags.contains(.large),
-            !flags.contains(.scripted)
-        else { return .ends }
-        return state.attempt(command, flags, random) ? .logged : .ends
+        let isSeen = batch.scriptsLeft > 0 || batch.position < batch.lastCondition
+        if !isIdle, isSeen, command.kind == .command || command.kind == .transaction,
+            flags.isDisjoint(with: [.large, .scripted])
+        {
+            return state.attempt(command, flags, random) ? .logged : .ends
+        }
+        if verdict != .changed { try notePossibleChanges(by: command, from: header.origin) }
+        if isIdle { return .logged }
+        // The trial lacks this command, so it cannot tell what later ones do.
+        batch.lastCondition = 0
+        return batch.scriptsLeft > 0 ? .ends : .logged
     }
 
     /// The client session of a SKEIN.ONCE. A session's second script must wait for the next batch,
@@ -295,7 +307,7 @@ extension Replica {
         return ReplicatedState.owns(command, spec, state.slots)
     }
 
-    /// Takes note of the keys that scripts have written, for WATCH and for clients that wait for elements.
+    /// Takes note of the keys that scripts have written, for clients that wait for elements.
     private mutating func noteEffects(_ effects: borrowing ScriptEffects) {
         var reader = ByteReader(effects.bytes.readable)
         var decoder = ArgumentDecoder()
@@ -307,8 +319,7 @@ extension Replica {
                 var ahead = reader
                 let length = try decoder.decode(try ahead.readBytes(left))
                 let request = decoder.request(over: try reader.readBytes(length))
-                if written.isRecording { written.record(request, in: core.lastIndex + 1) }
-                if !waiters.isEmpty { noteFilling(by: request, .command, database) }
+                noteFilling(by: request, .command, database)
             }
         } catch {
             invariantFailed("a script's effects cannot be read: \(error)")
@@ -333,7 +344,7 @@ extension Replica {
         _ task: borrowing ScriptTask, _ command: borrowing LoggedCommand, _ number: UInt64,
         _ header: RunHeader, _ batch: inout ScriptBatch
     ) {
-        if written.isRecording || !waiters.isEmpty { noteEffects(task.effects) }
+        if !waiters.isEmpty { noteEffects(task.effects) }
         var record = ByteBuffer()
         ScriptRun.encode(
             task.effects, reply: task.reply.bytes.readable, large: task.large, once: task.once,

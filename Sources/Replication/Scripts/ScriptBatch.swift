@@ -2,7 +2,8 @@ internal import Bytes
 internal import Commands
 internal import Raft
 
-/// Commands, some of which run scripts, that a leader tries out before it logs them.
+/// Commands, some of which run scripts or have undecided conditions of WATCH, that a leader tries out before it
+/// logs them.
 ///
 /// The commands run in order on the leader's own keyspace, as a trial (`Keyspace.beginTrial`). Scripts
 /// leave a `ScriptRun` in the log, all others are logged as they came. A long script spans several
@@ -20,6 +21,8 @@ struct ScriptBatch: ~Copyable {
     var done = 0
     /// How many commands with scripts are still to come.
     var scriptsLeft: Int
+    /// The commands in front of this position are executed, to decide the conditions of WATCH behind them.
+    var lastCondition: Int
     var admitted = AdmittedCommands()
     var entries: BatchEntries
     /// The script under way.

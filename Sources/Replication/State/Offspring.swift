@@ -85,7 +85,7 @@ extension Replica {
         }
         guard !state.hasLocks, propose(.split, payload.readable, moment) else { return false }
         // This leader will not see writes to the keys that leave.
-        if written.isRecording { written.recordAll(in: core.lastIndex) }
+        state.context.changes?.invalidate(before: core.lastIndex)
         proposals.splitIndex = core.lastIndex
         waiters.checkAll(after: core.lastIndex)
         return true

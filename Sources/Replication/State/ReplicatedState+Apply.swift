@@ -18,6 +18,7 @@ extension ReplicatedState {
         CrashContext.note(entry: index, ofGroup: group.raw)
         defer { CrashContext.note(entry: 0, ofGroup: 0) }
         context.events?.entry = index
+        context.changes?.entry = index
         guard version == EntryRecord.formatVersion, let kind = EntryKind(rawValue: kind) else {
             failure =
                 "entry \(index) of \(group) has kind \(kind), format \(version): newer than this program"

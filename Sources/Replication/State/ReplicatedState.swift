@@ -210,6 +210,7 @@ public struct ReplicatedState: ~Copyable {
             if context.keyspace.isImaging { context.keyspace.abandonImage() }
             context.keyspace.reset()
             context.allocation = AllocationBudget()
+            context.changes = nil
         }
     }
 }

@@ -93,26 +93,4 @@ extension Replica {
         guard core.committedInTerm, state.applied == core.commit else { return nil }
         return state.transactions.parts[step.id]?.writes ?? []
     }
-
-    /// Records what a step writes, for WATCH. Returns whether its own watched keys are unchanged.
-    mutating func record(step bytes: Span<UInt8>, time: Int64) -> Bool {
-        let (step, rest) = TransactionStep.decoding(bytes)
-        let (index, term) = (core.lastIndex + 1, core.term)
-        if step.action == .stage {
-            var isUnchanged = true
-            Operation.forEach(in: bytes.extracting(rest)) { _, command, _, _ in
-                guard let mark = WatchMark(of: command) else { return }
-                if !written.holds(mark, of: command, term: term, time: time) { isUnchanged = false }
-            }
-            return isUnchanged
-        }
-        if let writes = writes(committedBy: step) {
-            Operation.forEach(in: writes.span) { _, command, _, _ in
-                written.record(command, in: index)
-            }
-        } else {
-            written.recordAll(in: index)
-        }
-        return false
-    }
 }
