@@ -22,7 +22,7 @@ enum EngineLimits {
     static let inlineCommandBytesMax = 32 * 1024
     /// Bytes of a blocking command's arguments; a longer one is refused. It must find room in the entry
     /// that serves it.
-    static let blockingCommandBytesMax = 6000
+    static let blockingCommandBytesMax = 32 * 1024
     /// The longest timeout of a blocking command, seventy years. A longer one would overflow the clock.
     static let blockingTimeMax: Int64 = 1 << 41
     /// The first and the longest pause before WAIT asks again how many replicas have the client's writes.

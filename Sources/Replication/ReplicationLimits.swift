@@ -52,10 +52,11 @@ public enum ReplicationLimits {
     /// Requests of all followers for the read index that may wait in one group. Beyond it the oldest are dropped,
     /// and the followers ask again.
     static let indexRequestsMax = 256
-    /// Bytes of waiters that one entry names. Those that it does not name are served by the next entry.
+    /// Bytes of waiters that one entry names; the last one may exceed it. Those that it does not name are served by the next entry.
     static let waiterBytesMax = 16 << 10
-    /// Bytes of a waiter's blocking command; a longer one is refused. Any entry has room for one.
-    public static let waiterCommandBytesMax = 6 << 10
+    /// Bytes of a waiter's blocking command; a longer one is refused. One fits beside the 16 KiB of
+    /// commands that an entry usually has, and otherwise goes into the next entry.
+    public static let waiterCommandBytesMax = 33 << 10
     /// Bytes that a waiter takes in an entry besides its command, at most; one of them takes up to
     /// `RunHeader.encodedBytesMax`.
     static let waiterRunBytes = 40

@@ -41,6 +41,34 @@ import Testing
         }
     }
 
+    @Test(arguments: [1, 4]) func `a client waits for hundreds of keys`(groups: Int) throws {
+        let cluster = try EngineCluster.formed(groups: groups)
+        let names = (0..<600).map { "queue:" + String(repeating: "q", count: 30) + "\(1000 + $0)" }
+        let clients = try (0..<3).map { try cluster.open($0) }
+        for client in clients { block("BRPOP \(names.joined(separator: " ")) 0", client, cluster) }
+        let writer = try cluster.open(cluster.follower())
+        // The push leaves no space for a waiter in its own entry.
+        let long = String(repeating: "v", count: 30_000)
+        #expect(cluster.expect(":3\r\n", to: "LPUSH \(names[599]) a b \(long)\r\n", writer) == nil)
+        cluster.run(milliseconds: 500)
+        #expect(
+            Set(clients.map { cluster.output($0) })
+                == Set(["a", "b", long].map { Self.popped(names[599], $0) }))
+
+        let streams = names.prefix(200).joined(separator: " ")
+        block(
+            "XREAD BLOCK 0 STREAMS \(streams)" + String(repeating: " $", count: 200), clients[1],
+            cluster)
+        #expect(
+            cluster.expect("$3\r\n1-1\r\n", to: "XADD \(names[199]) 1-1 f v\r\n", writer) == nil)
+        cluster.run(milliseconds: 200)
+        #expect(cluster.output(clients[1]).hasPrefix("*1\r\n*2\r\n$40\r\n\(names[199])\r\n"))
+
+        let tooMany = (names + names).joined(separator: " ")
+        #expect(cluster.ask("BRPOP \(tooMany) 0\r\n", writer).hasPrefix("-ERR The arguments"))
+        #expect(cluster.run(until: cluster.isConverged))
+    }
+
     /// More than an entry has room for.
     @Test func `hundreds of clients are served by one push`() throws {
         let cluster = try EngineCluster.formed { $0.maxclients = 2000 }

@@ -42,7 +42,7 @@ extension NodeState {
             + (spec.awaits == .stream ? StreamWait.growth(of: request) : 0)
         guard bytes > EngineLimits.blockingCommandBytesMax else { return nil }
         return answerInPlace(&session, spec) {
-            $0.error("ERR The arguments of a blocking command must not exceed 6000 bytes")
+            $0.error("ERR The arguments of a blocking command must not exceed 32768 bytes")
         }
     }
 

@@ -323,12 +323,9 @@ extension Replica {
             proposals.runs = runs
             return []
         }
-        // The last one chosen may exceed the limit.
-        let longest = ReplicationLimits.waiterCommandBytesMax + RunHeader.encodedBytesMax
-        let room = min(
-            ReplicationLimits.waiterBytesMax, ReplicationLimits.entryBytesMax - runs.count)
+        let capacity = ReplicationLimits.entryBytesMax - runs.count - RunHeader.encodedBytesMax
         let named = waiters.choose(
-            for: core.lastIndex + 1, applied: state.applied, limit: room - longest,
+            for: core.lastIndex + 1, applied: state.applied, limit: capacity,
             into: &proposals.runs)
         proposals.runs.append(runs.readable)
         if proposals.runs.isEmpty { waiters.takeBack([], lastIndex: core.lastIndex) }

@@ -122,9 +122,10 @@ struct Waiters: ~Copyable {
         serial += 1
         let turn = Turn(since: since, serial: serial)
         var own: [UInt64] = []
+        var seen: Set<UInt64> = []
         for stream in names {
             let name = group.map { (stream ^ $0) &* 0x9e37_79b9_7f4a_7c15 | 1 } ?? stream
-            if own.contains(name) { continue }
+            guard seen.insert(name).inserted else { continue }
             own.append(name)
             guard group != nil, queues[name] == nil else { continue }
             queues[name] = Queue(stream: stream)
@@ -371,7 +372,7 @@ struct Waiters: ~Copyable {
         for id in due {
             if silent.contains(id.origin.node) {
                 waiters[id]?.isDeferred = true
-            } else if bytes < limit {
+            } else if later.isEmpty, fits(id, behind: bytes, limit: limit) {
                 name(id, for: 0, in: index, &chosen, &bytes)
                 // It may get nothing, and must then hear that it waits.
                 if waiters[id]?.hasWaited == false {
@@ -411,13 +412,20 @@ struct Waiters: ~Copyable {
         queues[name]?.added = queue.added
         checks.append(Check(index: index, subject: .queue(name)))
         for (_, id) in queue.waiters {
-            guard left > 0, bytes < limit else { return }
+            guard left > 0 else { return }
             guard let waiter = waiters[id], isEligible(id) else { continue }
+            guard waiter.named == index || fits(id, behind: bytes, limit: limit) else { return }
             // Another key may serve it first. Then the next one gets this key's element.
             let isElsewhere = waiter.named > applied && waiter.namedFor != name
             self.name(id, for: name, in: index, &chosen, &bytes)
             if !isElsewhere { left -= 1 }
         }
+    }
+
+    /// Whether an entry that has `bytes` of waiters may name another one.
+    private func fits(_ id: WaiterID, behind bytes: Int, limit: Int) -> Bool {
+        let own = (waiters[id]?.command.count ?? 0) + ReplicationLimits.waiterRunBytes
+        return bytes < ReplicationLimits.waiterBytesMax && bytes + own <= limit
     }
 
     private mutating func name(
