@@ -192,6 +192,22 @@ import Testing
         #expect(cluster.run(until: cluster.isConverged))
     }
 
+    @Test(arguments: [1, 4]) func `thousands of keys are watched at once`(groups: Int) throws {
+        let cluster = try EngineCluster.formed(groups: groups)
+        let (client, other) = (try cluster.open(cluster.follower()), try cluster.open(0))
+        let keys = (1000..<2500).map { "123e4567-e89b-12d3-a456-42661417\($0)" }
+        let watch = "WATCH \(keys.joined(separator: " "))\r\n"
+        let transaction = "MULTI\r\nINCR n\r\nEXEC\r\n"
+        #expect(
+            cluster.expect("+OK\r\n+OK\r\n+QUEUED\r\n*1\r\n:1\r\n", to: watch + transaction, client)
+                == nil)
+        for key in [keys[0], keys[800], keys[1499]] {
+            #expect(cluster.expect("+OK\r\n", to: watch, client) == nil)
+            #expect(cluster.expect("+OK\r\n", to: "SET \(key) 1\r\n", other) == nil)
+            #expect(cluster.expect(Self.broken, to: transaction, client) == nil)
+        }
+    }
+
     /// The new leader does not know what was written before.
     @Test func `a new leader runs no transaction that began to watch before`() throws {
         let cluster = try EngineCluster.formed()

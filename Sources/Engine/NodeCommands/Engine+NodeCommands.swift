@@ -117,6 +117,8 @@ extension Engine {
         if let script = node.busyScript(refusing: spec, now: now) {
             return refuse(command, index, "\(script.busyError)")
         }
+        // WATCH is sent in parts, and has its own limits.
+        if case .watch = command { return watch(index, request, spec, now: now) }
         let bytes = request.arguments.reduce(0) { $0 + $1.count }
         let most =
             spec.script == nil
@@ -167,7 +169,7 @@ extension Engine {
             beginSingle(
                 index, UInt16(spec.id), group: groupOfCursor(request),
                 request: request.arguments, now: now)
-        case .watch: return watch(index, request, spec, now: now)
+        case .watch: invariantFailed("WATCH was handled above")
         case .replicas: return waitForReplicas(index, request, spec, now: now)
         case .scripts(let command):
             let flags: LoggedCommand.Flags = spec.script != nil ? .scripted : []

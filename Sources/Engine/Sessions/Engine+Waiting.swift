@@ -248,6 +248,7 @@ extension Engine {
             return
         }
         let isWatched = gather.merge == .watch && keepWatched(index, gather)
+        if isWatched, continueWatch(index, tableID: gather.tableID, now: now) { return }
         let kind = node.writeReply(to: &sessions[index]) { reply in
             if isWatched { reply.ok() } else { reply.raw(merged.span) }
         }
