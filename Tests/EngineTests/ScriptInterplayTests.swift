@@ -59,6 +59,23 @@ import Testing
         #expect(taken == command("l", "x"), "after \(elapsed) steps")
     }
 
+    @Test(arguments: [
+        ("LPOP l\r\n", "$-1\r\n"), ("DEL l\r\n", ":0\r\n"),
+        ("MULTI\r\nLMOVE l m LEFT LEFT\r\nEXEC\r\n", "+OK\r\n+QUEUED\r\n*1\r\n$-1\r\n"),
+        (command("EVAL", "return redis.call('LPOP', 'l')", "0"), "$-1\r\n"),
+    ])
+    func `a waiter gets a script's element before the next write`(next: String, reply: String)
+        throws
+    {
+        let cluster = try EngineCluster.formed()
+        let (waiter, client) = (try cluster.open(0), try cluster.open(cluster.follower()))
+        #expect(cluster.ask("BLPOP l 0\r\n", waiter, milliseconds: 50) == "")
+        let push = command("EVAL", "return redis.call('RPUSH', 'l', 'x')", "0")
+        #expect(cluster.expect(":1\r\n" + reply, to: push + next, client) == nil)
+        #expect(cluster.expect(command("l", "x"), to: "", waiter) == nil)
+        #expect(cluster.run(until: cluster.isConverged))
+    }
+
     /// The script comes before the WATCH, which waits for it, and not between WATCH and EXEC.
     @Test func `a WATCH during a script is not broken by it`() throws {
         let cluster = try EngineCluster.formed()

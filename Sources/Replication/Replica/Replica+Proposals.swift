@@ -93,7 +93,7 @@ extension Replica {
         // the peers.
         guard let time = logTime(at: moment) else { return .waiting }
         let commandBytes = proposals.runs.count
-        let named = waiters.isEmpty ? [] : nameWaiters(moment)
+        let named = waiters.isEmpty && !waiters.hasDue ? [] : nameWaiters(moment)
         guard !proposals.runs.isEmpty else { return .proposed }
         expireWatches(now: moment.now)
         if state.context.changes != nil, !judgeRuns(at: time) {
@@ -184,16 +184,17 @@ extension Replica {
         beginReadRound()
     }
 
-    /// Names due waiters in an entry of their own, while scripts wait for the next batch.
-    private mutating func proposeWaiters(_ moment: Moment) {
+    /// Names due waiters in an entry of their own, ahead of the commands that wait.
+    mutating func proposeWaiters(_ moment: Moment) {
         guard waiters.hasDue else { return }
         let runs = proposals.runs.take()
         let queuedAt = proposals.queuedAt.take()
+        let hasScripts = proposals.hasScripts
         proposals.hasScripts = false
         proposeRuns(moment)
         proposals.runs = runs
         proposals.queuedAt = queuedAt
-        proposals.hasScripts = true
+        proposals.hasScripts = hasScripts
     }
 
     /// Drops what a lost leadership left behind.

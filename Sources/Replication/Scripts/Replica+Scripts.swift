@@ -102,13 +102,15 @@ extension Replica {
         for at in batch.entries.entries.indices {
             let (kind, payload) = batch.entries.entries[at]
             guard propose(kind, payload.span, mustFit: false, moment) else {
-                waiters.checkWanted(after: core.lastIndex, since: before)
+                waiters.delayChecks(until: core.lastIndex, since: before)
                 refuseRuns()
                 return .refused
             }
         }
-        waiters.checkWanted(after: core.lastIndex, since: before)
+        waiters.delayChecks(until: core.lastIndex, since: before)
         proposals.queuedAt = proposals.runs.isEmpty ? nil : queuedAt ?? moment.now
+        // Right behind the entries that fill their keys, so that no later write takes the elements.
+        proposeWaiters(moment)
         return .proposed
     }
 
@@ -162,6 +164,10 @@ extension Replica {
                 batch.task = consume task
                 return false
             }
+            // The trial is rolled back anyway. The script runs again when the waiters are served.
+            if outcome == .finished, batch.owesWaiters, overtakesWaiters(task.effects) {
+                return false
+            }
             // Also when it wrote nothing. A second copy of the command could write, if it ran later.
             batch.admitted.finish(number, of: header.origin)
             if outcome == .returned {
@@ -174,6 +180,7 @@ extension Replica {
         }
         batch.position += reader.offset
         batch.done += 1
+        batch.owesWaiters = waiters.hasFilledQueues
         return goesOn && batch.entries.byteCount < ReplicationLimits.batchBytesMax
     }
 
@@ -192,6 +199,14 @@ extension Replica {
         _ command: borrowing LoggedCommand, _ number: UInt64, _ header: RunHeader,
         _ batch: inout ScriptBatch
     ) throws(DecodeError) -> Beginning {
+        if batch.owesWaiters, !command.flags.contains(.scripted) {
+            var overtakes = false
+            let isKnown = try forEachWrite(of: command, from: header.origin) {
+                write, spec, database in
+                if overtakesWaiters(write, spec, database: database) { overtakes = true }
+            }
+            if overtakes || !isKnown { return .postponed }
+        }
         var flags = command.flags
         let verdict = try verdict(on: command, from: header.origin, at: batch.time)
         if verdict == .undecided { return .postponed }
@@ -309,6 +324,23 @@ extension Replica {
 
     /// Takes note of the keys that scripts have written, for clients that wait for elements.
     private mutating func noteEffects(_ effects: borrowing ScriptEffects) {
+        Self.forEach(of: effects) { noteFilling(by: $0, .command, $1) }
+    }
+
+    private func overtakesWaiters(_ effects: borrowing ScriptEffects) -> Bool {
+        var overtakes = false
+        Self.forEach(of: effects) { write, database in
+            guard case .found(let spec) = CommandTable.resolve(write), spec.script == nil else {
+                return
+            }
+            if overtakesWaiters(write, spec, database: database) { overtakes = true }
+        }
+        return overtakes
+    }
+
+    /// Calls `body` with each write of a script, and its database.
+    private static func forEach(of effects: borrowing ScriptEffects, _ body: (Request, Int) -> Void)
+    {
         var reader = ByteReader(effects.bytes.readable)
         var decoder = ArgumentDecoder()
         do throws(DecodeError) {
@@ -319,7 +351,7 @@ extension Replica {
                 var ahead = reader
                 let length = try decoder.decode(try ahead.readBytes(left))
                 let request = decoder.request(over: try reader.readBytes(length))
-                noteFilling(by: request, .command, database)
+                body(request, database)
             }
         } catch {
             invariantFailed("a script's effects cannot be read: \(error)")

@@ -23,6 +23,8 @@ struct ScriptBatch: ~Copyable {
     var scriptsLeft: Int
     /// The commands in front of this position are executed, to decide the conditions of WATCH behind them.
     var lastCondition: Int
+    /// Its commands have filled keys that clients wait for. It ends before a command that may take the elements.
+    var owesWaiters = false
     var admitted = AdmittedCommands()
     var entries: BatchEntries
     /// The script under way.

@@ -332,6 +332,25 @@ extension Replica {
         return named
     }
 
+    /// Whether a write may take elements that an earlier command of the batch has added for waiters.
+    func overtakesWaiters(_ write: Request, _ spec: CommandSpec, database: Int) -> Bool {
+        if case .everyGroup(.scripts) = spec.scope { return false }
+        if case .everyGroup = spec.scope { return true }
+        var filled: Int?
+        if case .elements(_, let position, _) = spec.filling(by: write) { filled = position }
+        var overtakes = false
+        spec.keys.forEachKey(of: write) { position in
+            guard position != filled else { return }
+            let digest = state.sessionKey.hash(write[position])
+            // Reading a stream takes nothing from the clients of XREAD.
+            for kind in [Awaited.list, .sortedSet]
+            where waiters.isFilled(Self.queue(digest, database: database, kind)) {
+                overtakes = true
+            }
+        }
+        return overtakes
+    }
+
     mutating func noteFilling(
         by command: borrowing LoggedCommand, from origin: Origin
     ) throws(DecodeError) {

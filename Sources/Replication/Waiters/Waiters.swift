@@ -320,15 +320,13 @@ struct Waiters: ~Copyable {
         for id in inOrder() { checks.append(Check(index: index, subject: .waiter(id))) }
     }
 
-    /// The entries behind `last`, up to `index`, add elements and name nobody: looks at the queues when they
-    /// are applied, and at the clients that came meanwhile.
-    mutating func checkWanted(after index: LogIndex, since last: LogIndex) {
+    /// The entries behind `last`, up to `index`, were formed while clients came: looks at these when the entries
+    /// are applied.
+    mutating func delayChecks(until index: LogIndex, since last: LogIndex) {
         for at in checks.indices.reversed() {
             guard checks[at].index > last else { break }
             checks[at].index = index
         }
-        for (queue, _) in wanted { checks.append(Check(index: index, subject: .queue(queue))) }
-        wanted.removeAll()
     }
 
     // MARK: Entries
@@ -347,6 +345,11 @@ struct Waiters: ~Copyable {
         }
         wanted[at].count = Self.sum(wanted[at].count, count)
     }
+
+    /// Whether elements were added to keys whose waiters no entry names yet.
+    var hasFilledQueues: Bool { !wanted.isEmpty }
+
+    func isFilled(_ queue: UInt64) -> Bool { wanted.contains { $0.queue == queue } }
 
     var hasGroups: Bool { !groups.isEmpty }
 
