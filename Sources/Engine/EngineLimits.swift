@@ -121,8 +121,8 @@ enum EngineLimits {
     static let pushedBytesPerTurn = 8 << 20
     /// Bytes of messages that a peer has not taken up yet; beyond it, publishers wait.
     static let publishedBacklogBytes = 4 << 20
-    /// The same for those who cannot wait: transactions, and everybody while the peer is silent.
-    /// Beyond it, messages for that peer are dropped.
+    /// The same for those who cannot wait: scripts, and everybody while the peer is silent. Beyond
+    /// it, not counting the messages of one turn, messages for that peer are dropped.
     static let publishedBacklogBytesMax = 32 << 20
     /// How many bytes a node takes up before it says so.
     static let takenNoticeBytes = 256 << 10

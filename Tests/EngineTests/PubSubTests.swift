@@ -267,4 +267,23 @@ import Testing
         #expect(replies == 100)
         #expect(messages == 100 * message("a", text).utf8.count)
     }
+
+    /// Each is more than may wait for a slow node.
+    @Test func `large transactions deliver all their messages to a healthy node`() throws {
+        let cluster = try EngineCluster.formed()
+        let (publisher, subscriber) = (try cluster.open(0), try cluster.open(1))
+        _ = cluster.ask("SUBSCRIBE a\r\n", subscriber)
+        let text = String(repeating: "v", count: 1 << 20)
+        let transaction =
+            "MULTI\r\n" + String(repeating: command("PUBLISH", "a", text), count: 40) + "EXEC\r\n"
+        cluster.send(transaction + transaction, publisher)
+        let expected = 80 * message("a", text).utf8.count
+        var received = 0
+        cluster.run(seconds: 10) {
+            received += cluster.outputBytes(subscriber).count
+            return received >= expected
+        }
+        #expect(received == expected)
+        #expect(!cluster.lines.contains { $0.contains("messages-dropped") })
+    }
 }

@@ -31,10 +31,16 @@ extension NodeState {
     /// messages. Nobody waits for that longer than `publishedPatience`.
     private func mustWaitToPublish(_ session: borrowing Session, now: ClockReading) -> Bool {
         // These come first. They wait no longer.
-        if !heldMessages.list.isEmpty { return true }
+        !heldMessages.list.isEmpty || mustWaitForPeers(session, now: now)
+    }
+
+    /// - Parameter onlySlow: peers that have not told their subscriptions do not count.
+    func mustWaitForPeers(_ session: borrowing Session, onlySlow: Bool = false, now: ClockReading)
+        -> Bool
+    {
         for index in 0..<peers.links.slotCount {
             guard let peer = peers.links[index].peer, !peers.links[index].isClosing,
-                !peers.links[index].pubsub.isInformed
+                !onlySlow && !peers.links[index].pubsub.isInformed
                     || peers.links[index].pubsub.backlog > EngineLimits.publishedBacklogBytes,
                 liveness.isUp(peer, now: now.boot)
             else { continue }
@@ -62,7 +68,7 @@ extension NodeState {
             else {
                 continue
             }
-            guard peers.links[index].pubsub.backlog <= EngineLimits.publishedBacklogBytesMax else {
+            guard peers.links[index].pubsub.lag <= EngineLimits.publishedBacklogBytesMax else {
                 if peers.links[index].pubsub.dropped == 0 {
                     log(
                         .warning,
@@ -95,6 +101,7 @@ extension NodeState {
     mutating func tellPeersOfTopics() {
         let mark = pubsub.takeMark()
         for index in 0..<peers.links.slotCount where peers.links[index].pubsub.isOpen {
+            peers.links[index].pubsub.endTurn()
             let isNew = peers.links[index].pubsub.next != nil
             guard isNew || mark != nil else { continue }
             if peers.links[index].pubsub.tell(pubsub) {

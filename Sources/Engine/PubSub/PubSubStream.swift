@@ -21,6 +21,9 @@ struct PubSubStream: ~Copyable {
     private var inFlight = 0
     /// The longest message since everything was taken up. Others need not wait for it.
     private var longest = 0
+    /// Bytes of the messages of this turn, and the most of any turn since everything was taken up.
+    private var burst = 0
+    private var largestBurst = 0
     /// The next of this node's topics to tell the peer; nil once it knows them all. Changes are told
     /// at once, whatever is still to come.
     private(set) var next: (kind: TopicKind, place: Int)?
@@ -56,7 +59,7 @@ struct PubSubStream: ~Copyable {
         number = wanted
         nextFrame = 0
         output.removeAll(keepingCapacityUpTo: EngineLimits.idleBufferBytes)
-        (inFlight, longest) = (0, 0)
+        (inFlight, longest, burst, largestBurst) = (0, 0, 0, 0)
         next = (.channel, 0)
         seen = nil
         firstMark = mark
@@ -96,11 +99,22 @@ struct PubSubStream: ~Copyable {
     }
 
     mutating func send(_ text: Span<UInt8>, to channel: Span<UInt8>, _ kind: TopicKind) {
-        if output.isEmpty, inFlight < EngineLimits.takenNoticeBytes { longest = 0 }
+        if output.isEmpty, inFlight < EngineLimits.takenNoticeBytes {
+            (longest, largestBurst) = (0, 0)
+        }
+        let before = output.count
         longest = max(longest, text.count)
         PublishedRecord.encode(
             .message, topic: kind.rawValue, name: channel, text: text, into: &output)
+        burst += output.count - before
+        largestBurst = max(largestBurst, burst)
     }
+
+    mutating func endTurn() { burst = 0 }
+
+    /// Bytes that the peer has not taken up, besides those of one turn. A transaction publishes all its messages in
+    /// one turn, so however many they are, they do not show that the peer is slow.
+    var lag: Int { output.count + inFlight - largestBurst }
 
     /// Bytes that the peer has not taken up, besides one long message.
     var backlog: Int { output.count + inFlight - longest }

@@ -165,6 +165,11 @@ extension Engine {
                 )
             }
         }
+        // Backpressure as for PUBLISH, which cannot wait once the transaction has begun.
+        if transaction.publishes, node.mustWaitForPeers(sessions[index], onlySlow: true, now: now) {
+            node.waiting.block(&sessions[index], now: now.boot)
+            return nil
+        }
         if once.isEmpty, transaction.isOwnAlone, watched.isEmpty {
             sessions[index].endTransaction()
             let whole = completed(index, transaction, [], now: now)

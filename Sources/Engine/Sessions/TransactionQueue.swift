@@ -37,6 +37,17 @@ final class TransactionQueue {
     /// publish, too.
     var announcements = ByteBuffer()
 
+    /// Whether it has a PUBLISH or SPUBLISH.
+    var publishes: Bool {
+        ownCommands.keys.contains {
+            if case .node(.publish) = CommandTable.all[Int(tableIDs[$0])].scope {
+                true
+            } else {
+                false
+            }
+        }
+    }
+
     /// Adds a command. Returns false, and adds nothing, if the commands would exceed `bytesMax`
     /// bytes in total.
     func append(_ request: Request, _ spec: CommandSpec, bytesMax: Int) -> Bool {
