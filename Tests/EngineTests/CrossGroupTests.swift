@@ -194,6 +194,20 @@ import Testing
                 == nil)
     }
 
+    @Test func `a read that times out behind a lock is not uncertain`() throws {
+        let cluster = try EngineCluster.formed(groups: 4)
+        // The leaders of the keys' groups would end the transaction after their own `request-timeout`.
+        let node = try #require(
+            (0..<3).first { $0 != cluster.leader(1) && $0 != cluster.leader(4) })
+        let (holder, client) = (try cluster.open((node + 1) % 3), try cluster.open(node))
+        #expect(cluster.expect("+OK\r\n", to: "CONFIG SET request-timeout 300\r\n", client) == nil)
+        let script = "redis.call('SETEX', 'a', 100, 1) redis.call('TTL', 'a') while true do end"
+        cluster.send(command("EVAL", script, "2", "a", "b"), holder)
+        cluster.run(milliseconds: 200)
+        #expect(cluster.ask("GET a\r\n", client).hasPrefix("-TRYAGAIN The read timed out"))
+        #expect(cluster.ask("SET a 2\r\n", client).hasPrefix("-UNCERTAIN "))
+    }
+
     @Test func `CLIENT UNBLOCK ends a wait, and the client takes nothing afterwards`() throws {
         let node = try Self.node(groups: 4)
         let (waiter, other) = (try node.open(), try node.open())

@@ -119,7 +119,8 @@ extension Engine {
         node.routes[group].expireWaits(patience: node.answerPatience, now: now.boot)
         while let client = node.routes[group].giveUpWait(since: limit) {
             timeOut(
-                client.session, client.ticket, of: group, Self.uncertainError,
+                client.session, client.ticket, of: group,
+                Self.isRead(client.command) ? Self.downError : Self.uncertainError,
                 command: client.command, since: now.boot, now: now)
         }
     }

@@ -13,6 +13,7 @@ internal import Replication
 /// - `-CLUSTERDOWN`: the command never left this node, or was only a read. It was not executed, and
 ///   never will be.
 /// - `-UNCERTAIN`: the command was sent to a leader, and no answer came. It may have been executed.
+/// - `-TRYAGAIN`: a read waited in the log of a live leader, usually for a locked key.
 extension Engine {
     static let downError = Coordinator.downError
     static let uncertainError = Coordinator.uncertainError
@@ -63,7 +64,8 @@ extension Engine {
         while let (item, neverSent) = node.giveUpOldest(group, queuedBefore: limit) {
             timeOut(
                 item.session, item.ticket, of: group,
-                neverSent ? Self.downError : Self.uncertainError,
+                neverSent
+                    ? Self.downError : timeoutError(ofLogged: item.command, in: group, now: now),
                 command: item.command, since: item.queuedAt, now: now)
         }
         while let item = node.routes[group].giveUpRead(queuedBefore: limit) {
@@ -78,6 +80,27 @@ extension Engine {
                 large.isGivenUp ? ReplicatedState.givenUpError : Self.downError,
                 command: large.tableID, since: limit, now: now)
         }
+    }
+
+    /// Whether a command of the table cannot have had any effect, wherever it is now.
+    static func isRead(_ command: UInt16) -> Bool {
+        guard command != CommandStatistics.none else { return false }
+        let spec = CommandTable.all[Int(command)]
+        // Read-only scripts can publish.
+        return spec.flags.contains(.readonly) && spec.script == nil
+    }
+
+    /// The error for a command that was sent to the log and got no reply. Reads go there when they meet a lock, or
+    /// stand between pipelined writes.
+    private func timeoutError(ofLogged command: UInt16, in group: GroupID, now: ClockReading)
+        -> String
+    {
+        guard Self.isRead(command) else { return Self.uncertainError }
+        guard let leader = node.routes[group].target?.node,
+            leader == node.id || node.liveness.isUp(leader, now: now.boot)
+        else { return Self.downError }
+        return
+            "TRYAGAIN The read timed out behind a transaction that locks its keys, or an earlier write"
     }
 
     mutating func timeOut(
