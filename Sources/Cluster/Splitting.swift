@@ -1,9 +1,10 @@
 /// How a group is split in two, since cluster version 4.
 ///
-/// The system group first logs that the upper slots of a group go to a new one (`NodeChange.split`). From then on all
-/// nodes send the commands for them there, where they wait. The old group's leader logs a `split` entry in that group. Each
-/// of its replicas makes a replica of the new group when it applies this entry, and so the new group begins on the same
-/// nodes with the same data. Its first leader reports, and the new group has no `parent` any more.
+/// When the group has no locks and takes no new ones, the system group logs that its upper slots go to a new group
+/// (`NodeChange.split`). From then on all nodes send the commands for them there, where they wait. The old group's leader
+/// logs a `split` entry in that group. Each of its replicas makes a replica of the new group when it applies this entry, and
+/// so the new group begins on the same nodes with the same data. Its first leader reports, and the new group has no `parent`
+/// any more.
 ///
 /// Until then neither group moves or is split again. An id is never given twice, because no group ever vanishes.
 extension ClusterMap {

@@ -23,7 +23,7 @@ public enum EntryKind: UInt8, Sendable {
     case configuration = 9
     /// Splits the group's slot range.
     case split = 10
-    /// Announces a split: the group takes no new transactions over several groups until then.
+    /// Announces a split: the group takes no new transactions over several groups until then. Or cancels that.
     case closing = 11
     /// Reserved.
     case commit = 12

@@ -8,10 +8,13 @@ internal import Replication
 /// Splits that nobody has asked for (`SplitPolicy`). A group's leader suggests one, since it alone knows where the middle
 /// is. The system group's leader logs it unless there are enough groups, which it alone knows for sure.
 extension NodeState {
-    /// Called once a second, when the meters have been read. A suggestion that gets lost is made again.
+    func maySplitAutomatically(_ map: ClusterMap) -> Bool {
+        configuration.autoSplit && map.groups.count < configuration.splitMaxGroups
+    }
+
+    /// Called once a second, when the meters have been read. A suggestion that comes to nothing is made again.
     mutating func suggestSplit(now: ClockReading) {
-        guard configuration.autoSplit, let map, !shutdown.hasBegun, room.onDisk == .ample,
-            map.groups.count < configuration.splitMaxGroups,
+        guard let map, maySplitAutomatically(map), !shutdown.hasBegun, room.onDisk == .ample,
             // Each new group needs a snapshot at once, and a node writes one at a time.
             splits.unsaved.isEmpty
         else { return }
@@ -27,7 +30,8 @@ extension NodeState {
             guard
                 let (slot, reason) = policy.split(
                     meter.slots, blocks: meter.blocks, total: total, in: map),
-                map.refusal(ofSplitting: group.raw, at: slot) == nil, isReadyToSplit(group, map),
+                map.refusal(ofSplitting: group.raw, at: slot) == nil, splits.requests[group] == nil,
+                !replicas[group].isClosedForSplit, isReadyToSplit(group, map, now: now),
                 // A member that is away would have to catch up with a chain of splits.
                 replicas[group].core.members.voters.allSatisfy({ $0 == id || peers.isLinked($0) })
             else { continue }
@@ -37,11 +41,8 @@ extension NodeState {
                     .notice,
                     "split-suggested group=\(group) at=\(slot.raw) reason=\(reason.rawValue)")
             }
-            if replicas[.system].isLeader {
-                considerSuggestion(toSplit: group.raw, at: slot, now: now)
-            } else {
-                askLeader(of: .system, for: .suggestSplit(group: group.raw, at: slot))
-            }
+            splits.requests[group] = Splits.Request(slot: slot, isAutomatic: true)
+            roster.check(at: now.boot)
             return
         }
     }

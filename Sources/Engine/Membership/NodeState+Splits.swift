@@ -1,43 +1,70 @@
 internal import Bytes
 internal import Cluster
+internal import Configuration
 internal import PeerProtocol
 internal import Raft
 internal import Replication
 
 /// Splits groups: see `Splitting.swift` in `Cluster` for the steps.
 ///
+/// Once the map shows a split, the upper slots are unavailable until the old group has no locks. A lock can last as long as
+/// another group's outage. So the leader first closes its group to new cross-group transactions, and asks the system group
+/// only when all locks are released. If either takes too long, it reopens the group.
+///
+///     open --closing--> closed --no locks--> drained --map--> split entry --> open
+///                         '------- timeout -----'--> reopening entry --> open
+///
 /// A new group has no snapshot at first. If the node restarts, the old group's log makes the new one's state again. So that
 /// log must reach back to the split until the new group has a snapshot here, which it gets at once.
 extension NodeState {
     /// Voters may lag behind by so many entries when a group is split. Until they are there, the new group's commands wait.
     private static let lagMax: LogIndex = 1000
+    /// A request to the system group may get lost, and is repeated no more often than this.
+    private static let submitInterval = Interval.milliseconds(20)
+    /// The longest pause between two attempts at an automatic split.
+    private static let backoffMax = Interval.seconds(600)
 
     // MARK: The old group's leader
 
-    /// Somebody wants a group split. Its leader does that as soon as no replica lags, moves or writes a snapshot.
+    /// Somebody wants a group split. Its leader does that as soon as no replica lags, moves or writes a snapshot, and no
+    /// lock is stuck.
     mutating func requestSplit(_ group: GroupID, at slot: HashSlot, now: ClockReading) {
         guard replicas.contains(group), replicas[group].isLeader else {
             askLeader(of: group, for: .split(at: slot))
             return
         }
-        splits.want(group, at: slot)
+        splits.requests[group] = Splits.Request(slot: slot, isAutomatic: false)
+        splits.endBackoff(group)
         roster.check(at: now.boot)
+    }
+
+    /// How long a closed group waits for its locks to be released, and then again for the map. Cross-group transactions
+    /// retry meanwhile, so both together stay below their own timeout.
+    private var drainTimeout: Interval {
+        max(
+            Interval(nanoseconds: configuration.requestTimeout.nanoseconds / 4),
+            configuration.electionTimeout)
+    }
+
+    /// Whether the entries that the group's leader has just applied call for `considerSplits`.
+    func isSplitStepDue(_ group: GroupID) -> Bool {
+        replicas[group].isClosedForSplit
+            && (replicas[group].isDrained || splits.closedSince[group] == nil)
     }
 
     /// Takes the next step for each group that this node leads. Returns whether there is more to do.
     mutating func considerSplits(_ map: ClusterMap, now: ClockReading) -> Bool {
         var isPending = false
-        for group in splits.wishes.keys.sorted() {
-            guard let slot = splits.wishes[group], replicas.contains(group),
-                replicas[group].isLeader,
-                map.refusal(ofSplitting: group.raw, at: slot) == nil
-            else {
-                splits.endWish(group)
-                continue
-            }
+        dropObsoleteRequests(map, now: now.boot)
+        for group in replicas.ids.data
+        where replicas[group].isLeader
+            && (replicas[group].isClosedForSplit || splits.requests[group] != nil)
+        {
             isPending = true
-            if isReadyToSplit(group, map) {
-                submit(.split(group: group.raw, at: slot), now: now)
+            if replicas[group].isClosedForSplit {
+                proceed(withClosed: group, map, now: now)
+            } else {
+                beginSplit(group, map, now: now)
             }
         }
         for child in map.groups {
@@ -60,10 +87,87 @@ extension NodeState {
         return isPending
     }
 
+    /// Forgets what concerns groups that this node no longer leads, and requests that the map has accepted or cannot accept.
+    private mutating func dropObsoleteRequests(_ map: ClusterMap, now: Instant) {
+        for (group, request) in splits.requests {
+            guard
+                !replicas.contains(group) || !replicas[group].isLeader
+                    || map.refusal(ofSplitting: group.raw, at: request.slot) != nil
+                    || request.isAutomatic && !maySplitAutomatically(map)
+            else { continue }
+            splits.requests[group] = nil
+            splits.endBackoff(group)
+            // There is nothing to wait for.
+            splits.closedSince[group] = now - drainTimeout - drainTimeout
+        }
+        for group in splits.closedSince.keys
+        where !replicas.contains(group) || !replicas[group].isLeader
+            || !replicas[group].isClosedForSplit
+        {
+            splits.closedSince[group] = nil
+        }
+    }
+
+    private mutating func beginSplit(_ group: GroupID, _ map: ClusterMap, now: ClockReading) {
+        guard let request = splits.requests[group] else { return }
+        guard isReadyToSplit(group, map, now: now) else {
+            if request.isAutomatic { splits.requests[group] = nil }
+            return
+        }
+        if spansGroups {
+            replicas[group].proposeClosing(at: request.slot, moment(now))
+        } else {
+            submitSplit(group, now: now)
+        }
+    }
+
+    /// Asks for the split of a closed group, or reopens it. A new leader has no request, and only waits whether that of
+    /// its predecessor arrives.
+    private mutating func proceed(withClosed group: GroupID, _ map: ClusterMap, now: ClockReading) {
+        let since = splits.closedSince[group] ?? now.boot
+        splits.closedSince[group] = since
+        guard !map.isSplitting(group.raw) else { return }
+        let isDrained = replicas[group].isDrained
+        if now.boot < since + drainTimeout {
+            if isDrained { submitSplit(group, now: now) }
+            return
+        }
+        // The last request needs time to arrive.
+        if isDrained, now.boot < since + drainTimeout + drainTimeout { return }
+        if let request = splits.requests[group], !splits.isBackingOff(group, now: now.boot) {
+            // The system group's leader may have other directives, and refuse automatic splits for good.
+            let pause = drainTimeout + drainTimeout
+            let longest = request.isAutomatic ? max(pause, Self.backoffMax) : pause
+            splits.backOff(group, within: pause...longest, now: now.boot)
+            if request.isAutomatic { splits.requests[group] = nil }
+            log(
+                .warning,
+                "split-postponed group=\(group) reason=\(isDrained ? "map-unchanged" : "keys-locked")"
+            )
+        }
+        replicas[group].proposeReopening(moment(now))
+    }
+
+    private mutating func submitSplit(_ group: GroupID, now: ClockReading) {
+        guard let request = splits.requests[group],
+            request.submittedAt + Self.submitInterval <= now.boot
+        else { return }
+        splits.requests[group]?.submittedAt = now.boot
+        if !request.isAutomatic {
+            submit(.split(group: group.raw, at: request.slot), now: now)
+        } else if replicas[.system].isLeader {
+            considerSuggestion(toSplit: group.raw, at: request.slot, now: now)
+        } else {
+            askLeader(of: .system, for: .suggestSplit(group: group.raw, at: request.slot))
+        }
+    }
+
     /// Whether a split would be quick now.
-    func isReadyToSplit(_ group: GroupID, _ map: ClusterMap) -> Bool {
+    func isReadyToSplit(_ group: GroupID, _ map: ClusterMap, now: ClockReading) -> Bool {
         guard replicas[group].core.committedInTerm, hasFinalMembers(group, map),
-            snapshots.groups[group].holder == nil, !splits.needLog(of: group)
+            snapshots.groups[group].holder == nil, !splits.needLog(of: group),
+            leader(of: .system) != nil, !splits.isBackingOff(group, now: now.boot),
+            !replicas[group].hasLocks(olderThan: drainTimeout, moment(now))
         else { return false }
         let commit = replicas[group].core.commit
         return replicas[group].core.followers.allSatisfy {

@@ -4,8 +4,21 @@ internal import Raft
 
 /// What a node keeps in mind of groups that are being split.
 struct Splits {
-    /// Groups that this node leads, and where somebody wants them split.
-    private(set) var wishes: [GroupID: HashSlot] = [:]
+    /// A split that is not in the map yet.
+    struct Request {
+        let slot: HashSlot
+        /// It is dropped when it cannot begin, because the group's figures may have changed by the next attempt.
+        let isAutomatic: Bool
+        /// When the system group was last asked for it.
+        var submittedAt = Instant(nanoseconds: .min)
+    }
+
+    /// For groups that this node leads.
+    var requests: [GroupID: Request] = [:]
+    /// Groups that this node leads and that are closed for a split, and since when it knows that.
+    var closedSince: [GroupID: Instant] = [:]
+    /// Groups whose last attempts were cancelled: the pause after the newest one, and its end.
+    private var backoffs: [GroupID: (pause: Interval, until: Instant)] = [:]
     /// New groups without a durable snapshot here, and the group whose log makes their state again after a crash.
     private(set) var unsaved: [GroupID: GroupID] = [:]
     /// New groups that the map does not name yet: this node has applied the split before it knew of it.
@@ -15,8 +28,18 @@ struct Splits {
     /// Groups that have given slots away, according to the newest map. Clients may count on these.
     private(set) var news: [GroupID] = []
 
-    mutating func want(_ group: GroupID, at slot: HashSlot) { wishes[group] = slot }
-    mutating func endWish(_ group: GroupID) { wishes[group] = nil }
+    /// An attempt has timed out. The next one waits twice as long as the last one did, within `limits`.
+    mutating func backOff(_ group: GroupID, within limits: ClosedRange<Interval>, now: Instant) {
+        let doubled = Interval(nanoseconds: 2 * (backoffs[group]?.pause.nanoseconds ?? 0))
+        let pause = min(max(doubled, limits.lowerBound), limits.upperBound)
+        backoffs[group] = (pause, now + pause)
+    }
+
+    func isBackingOff(_ group: GroupID, now: Instant) -> Bool {
+        backoffs[group].map { now < $0.until } ?? false
+    }
+
+    mutating func endBackoff(_ group: GroupID) { backoffs[group] = nil }
 
     /// - Parameter isEarly: the map does not name the group yet.
     mutating func begin(_ child: GroupID, from parent: GroupID, isEarly: Bool) {

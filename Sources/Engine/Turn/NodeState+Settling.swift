@@ -88,7 +88,7 @@ extension NodeState {
                 replicas[group].state.context.keyspace.logTime, at: now.boot)
             if replicas[group].isLeader {
                 if replicas[group].hasTransactions { watchTransactions(now: now) }
-                if replicas[group].isClosedForSplit { roster.check(at: now.boot) }
+                if isSplitStepDue(group) { roster.check(at: now.boot) }
             }
         }
         if let failure = replicas[group].state.failure { fail(failure) }

@@ -83,7 +83,12 @@ struct FragmentPayload: ~Escapable {
 }
 
 /// Payload of an entry of kind `split`: `u8 version | log time | varint new group | u16 its first slot`.
+///
+/// One of kind `closing` has the same form. Its group is not used.
 public struct SplitPayload {
+    /// The slot of a `closing` entry that reopens the group. No group can be split there.
+    static let noSplit = HashSlot(0)
+
     var time: LogTime
     /// The new group.
     public let group: GroupID

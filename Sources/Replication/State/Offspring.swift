@@ -46,9 +46,10 @@ extension ReplicatedState {
         delivery.offspring = Offspring(upper)
     }
 
-    /// Lets the transactions over several groups run out, so that the split need not divide them.
+    /// Closes the group to new cross-group transactions, so that a split need not divide any; or reopens it.
     mutating func applyClosing(_ payload: Span<UInt8>) throws(DecodeError) {
         let split = try SplitPayload(decoding: payload)
+        if split.slot == SplitPayload.noSplit { transactions.isClosed = false }
         guard let slots, slots.first < split.slot, split.slot <= slots.last else { return }
         transactions.isClosed = true
         returned.includesMoved = true
@@ -73,27 +74,58 @@ extension Replica {
     public mutating func proposeSplit(
         into group: GroupID, at slot: HashSlot, _ moment: Moment
     ) -> Bool {
-        // A script must not see its keys vanish. And one such entry at a time is enough.
-        guard !isRunningScript, proposals.splitIndex <= state.applied,
-            let time = logTime(at: moment)
-        else { return false }
-        var payload = ByteBuffer()
-        SplitPayload(time: time, group: group, slot: slot).encode(into: &payload)
-        if spansGroups, !state.transactions.isClosed {
-            if propose(.closing, payload.readable, moment) { proposals.splitIndex = core.lastIndex }
+        if spansGroups, !isClosedForSplit {
+            // The group was reopened before the map showed the split.
+            proposeClosing(at: slot, moment)
             return false
         }
-        guard !state.hasLocks, propose(.split, payload.readable, moment) else { return false }
+        guard isDrained, propose(.split, into: group, at: slot, moment) else { return false }
         // This leader will not see writes to the keys that leave.
         state.context.changes?.invalidate(before: core.lastIndex)
-        proposals.splitIndex = core.lastIndex
         waiters.checkAll(after: core.lastIndex)
         return true
     }
 
-    /// Whether the transactions that a split has waited for are over, and `proposeSplit` is due.
-    public var isClosedForSplit: Bool {
-        state.transactions.isClosed && !state.hasLocks && proposals.splitIndex <= state.applied
+    /// Logs that the group takes no new cross-group transactions, because it is to be split at `slot`. Does nothing while
+    /// that is not possible: watch `isClosedForSplit`.
+    public mutating func proposeClosing(at slot: HashSlot, _ moment: Moment) {
+        _ = propose(.closing, into: .system, at: slot, moment)
+    }
+
+    /// Logs that the group takes cross-group transactions again, likewise.
+    public mutating func proposeReopening(_ moment: Moment) {
+        _ = propose(.closing, into: .system, at: SplitPayload.noSplit, moment)
+    }
+
+    private mutating func propose(
+        _ kind: EntryKind, into group: GroupID, at slot: HashSlot, _ moment: Moment
+    ) -> Bool {
+        // A script must not see its keys vanish.
+        guard !isRunningScript, hasAppliedSplitEntries, let time = logTime(at: moment) else {
+            return false
+        }
+        var payload = ByteBuffer()
+        SplitPayload(time: time, group: group, slot: slot).encode(into: &payload)
+        guard propose(kind, payload.readable, moment) else { return false }
+        proposals.splitIndex = core.lastIndex
+        return true
+    }
+
+    /// Whether no entry is in flight that closes, reopens or splits the group, of this leader or an earlier one.
+    private var hasAppliedSplitEntries: Bool {
+        proposals.splitIndex <= state.applied && core.log.term(at: state.applied) == core.term
+    }
+
+    /// Whether the group refuses new cross-group transactions, as of the applied entries.
+    public var isClosedForSplit: Bool { state.transactions.isClosed }
+
+    /// Whether no transaction holds locks. In a closed group that lasts until this leader reopens it.
+    public var isDrained: Bool { hasAppliedSplitEntries && !state.hasLocks }
+
+    /// Whether a transaction has held its locks for `age` or longer.
+    public func hasLocks(olderThan age: Interval, _ moment: Moment) -> Bool {
+        guard let now = logTime(at: moment) else { return state.hasLocks }
+        return state.transactions.expiryLimit <= now.time - age.milliseconds
     }
 
     /// Has a replica of a new group seek election before the others, because its node leads the old group.

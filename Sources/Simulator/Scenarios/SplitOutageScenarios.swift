@@ -1,0 +1,90 @@
+internal import Bytes
+
+/// A split is requested while something that it depends on is unavailable.
+extension Scenario {
+    static let splitOutageScenarios: [Scenario] = [
+        Scenario(
+            "split-stuck-lock",
+            "a lock waits for a group without a majority: its own group is not split, and keeps serving",
+            options: { weighing(nodes: 4, groups: 4, factor: 1) }, play: splitWithStuckLock),
+        Scenario(
+            "split-closed-leader-dies",
+            "the leader dies when it has closed its group for a split: the next one reopens the group",
+            options: { weighing(nodes: 3, groups: 2) }, play: splitAbandonedByLeader),
+    ]
+
+    private static func hasLogged(_ stage: Stage, _ node: Int, _ text: String) -> Bool {
+        stage.simulation.nodes[node].lines.contains { $0.contains(text) }
+    }
+
+    private static func splitWithStuckLock(_ stage: Stage) throws(ScenarioError) {
+        try stage.require(
+            (1...4).allSatisfy { stage.leader(of: UInt32($0)) == $0 }, "other leaders")
+        // Group 2 has the third and the fourth eighth of the slots.
+        let (lower, upper) = (key("free", in: 2), key("free", in: 3))
+        try stage.connect(1, to: 1)
+        try stage.connect(2, to: 2)
+        // Group 1 decides, and its only node coordinates.
+        stage.send(1, ClientCommand("MSET", key("locked", in: 0), "1", key("locked", in: 3), "1"))
+        func isLocked() -> Bool { stage.simulation.nodes[2].process?.hasOpenTransactions == true }
+        try stage.wait("a lock in group 2", until: isLocked)
+        stage.kill(1)
+        try stage.wait("a leader of the system group") { stage.leader(of: 0) != nil }
+        try split(stage, 2, at: 3, through: 2)
+
+        // Longer than the pause after a cancelled attempt.
+        for round in 1...Int64(16) {
+            for name in [lower, upper] {
+                let reply = try stage.call(
+                    2, ClientCommand("INCR", name), within: .milliseconds(200))
+                try stage.expect(reply == .integer(round), "INCR \(name): \(reply.summary)")
+            }
+            // Only the first attempt may delay transactions with other healthy groups.
+            let reply = try stage.call(
+                2, ClientCommand("MSET", upper + "{\(upper)}", "1", key("free", in: 4), "1"),
+                within: round == 1 ? .seconds(2) : .milliseconds(200))
+            try stage.expect(!reply.isError, "MSET over healthy groups: \(reply.summary)")
+            stage.pass(.milliseconds(400))
+            stage.met("commands beside a stuck lock", times: isLocked() ? 3 : 0)
+        }
+        try stage.require(isLocked(), "the lock was released")
+        stage.met(
+            "postponed splits",
+            times: hasLogged(stage, 2, "split-postponed group=g2 reason=keys-locked") ? 1 : 0)
+
+        stage.start(1)
+        try stage.wait("the split, now that the lock can be released") {
+            stage.leader(of: 5) != nil
+        }
+        let reply = try stage.call(2, ClientCommand("INCR", upper))
+        try stage.expect(reply == .integer(17), "INCR after the split: \(reply.summary)")
+    }
+
+    private static func splitAbandonedByLeader(_ stage: Stage) throws(ScenarioError) {
+        try stage.connect(1, to: 1)
+        try stage.awaitBalance()
+        // Its request must travel, so that it can be lost.
+        let group: UInt32 = stage.leader(of: 1) == stage.leader(of: 0) ? 2 : 1
+        guard let leader = stage.leader(of: group), let system = stage.leader(of: 0),
+            leader != system, let before = stage.reading(leader, group)?.lastIndex
+        else { throw .precondition("one node leads all groups") }
+        let third = 6 - leader - system
+        try stage.connect(1, to: system)
+        stage.block(from: leader, to: system)
+        try split(stage, group, at: 4 * Int(group) - 2, through: leader)
+        try stage.wait("the group to be closed") {
+            stage.reading(third, group)?.applied ?? 0 > before
+        }
+        stage.kill(leader)
+        let reply = try stage.call(
+            1, ClientCommand("MSET", key("k", in: 0), "1", key("k", in: 7), "1"))
+        try stage.expect(!reply.isError, "MSET over both groups: \(reply.summary)")
+        try stage.require(stage.reading(third, 3) == nil, "the group was split")
+        let retries = try stage.info("cross_group_retries", of: system)
+        stage.met("transactions that met a closed group", times: retries > 20 ? 1 : 0)
+        // The request arrives after all, and the group must be closed again.
+        stage.unblock(from: leader, to: system)
+        stage.start(leader)
+        try awaitGroup(stage, 3)
+    }
+}
