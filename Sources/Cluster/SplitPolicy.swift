@@ -34,13 +34,17 @@ public struct SplitPolicy: Sendable {
     /// - Parameters:
     ///   - blocks: the figures of each block of `slots`.
     ///   - total: those of all groups together; nil if some are unknown.
+    ///   - protected: blocks that must stay with the block below them.
     public func split(
-        _ slots: SlotRange, blocks: [GroupLoad], total: GroupLoad?, in map: ClusterMap
+        _ slots: SlotRange, blocks: [GroupLoad], total: GroupLoad?, in map: ClusterMap,
+        avoiding protected: Set<Int> = []
     ) -> (slot: HashSlot, reason: Reason)? {
         invariant(blocks.count == slots.blocks.count, "figures of other slots")
         guard map.groups.count < groupsMax, blocks.count > 1 else { return nil }
         let (sizes, rates) = (blocks.map(\.bytes), blocks.map(\.rate))
-        if bytes > 0, let slot = Self.middle(of: sizes, in: slots, ifAbove: bytes) {
+        if bytes > 0,
+            let slot = Self.middle(of: sizes, in: slots, avoiding: protected, ifAbove: bytes)
+        {
             return (slot, .size)
         }
         // While every node has every group, it also applies every write, however the slots are divided.
@@ -51,20 +55,55 @@ public struct SplitPolicy: Sendable {
         let parts = 7 * nodes
         if shareBytes > 0,
             let slot = Self.middle(
-                of: sizes, in: slots, ifAbove: max(shareBytes, 2 * total.bytes / parts))
+                of: sizes, in: slots, avoiding: protected,
+                ifAbove: max(shareBytes, 2 * total.bytes / parts))
         {
             return (slot, .share)
         }
         if rate > 0,
-            let slot = Self.middle(of: rates, in: slots, ifAbove: max(rate, 2 * total.rate / parts))
+            let slot = Self.middle(
+                of: rates, in: slots, avoiding: protected,
+                ifAbove: max(rate, 2 * total.rate / parts))
         {
             return (slot, .load)
         }
         return nil
     }
 
+    /// A split that a group's figures call for, and what keys that are used together mean for it.
+    public struct Decision: Equatable, Sendable {
+        public enum Outcome: Sendable {
+            /// It separates no such keys.
+            case harmless
+            /// It separates some, and is made anyway because the group is too large.
+            case forced
+            /// It would separate some, and is not made.
+            case refused
+        }
+
+        public let slot: HashSlot
+        public let reason: Reason
+        public let outcome: Outcome
+    }
+
+    /// Like `split`, but also tells of a split that is possible only at a protected boundary.
+    public func decide(
+        _ slots: SlotRange, blocks: [GroupLoad], total: GroupLoad?, in map: ClusterMap,
+        avoiding protected: Set<Int>
+    ) -> Decision? {
+        guard let best = split(slots, blocks: blocks, total: total, in: map) else { return nil }
+        if let moved = split(slots, blocks: blocks, total: total, in: map, avoiding: protected) {
+            return Decision(slot: moved.slot, reason: moved.reason, outcome: .harmless)
+        }
+        return Decision(
+            slot: best.slot, reason: best.reason, outcome: best.reason == .size ? .forced : .refused
+        )
+    }
+
     /// The slot that divides the blocks' figures most evenly, if their sum is above a limit and each part gets enough.
-    private static func middle(of figures: [Int], in slots: SlotRange, ifAbove limit: Int)
+    private static func middle(
+        of figures: [Int], in slots: SlotRange, avoiding protected: Set<Int>, ifAbove limit: Int
+    )
         -> HashSlot?
     {
         let sum = figures.reduce(0, +)
@@ -73,6 +112,7 @@ public struct SplitPolicy: Sendable {
         var best = (block: 0, smaller: -1)
         for (block, figure) in zip(slots.blocks.dropFirst(), figures) {
             below += figure
+            if protected.contains(block) { continue }
             let smaller = min(below, sum - below)
             if smaller > best.smaller { best = (block, smaller) }
         }

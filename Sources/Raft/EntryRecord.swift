@@ -38,6 +38,8 @@ public enum EntryKind: UInt8, Sendable {
     case refoundation = 16
     /// Changes the nodes of the cluster; in the system group.
     case nodes = 17
+    /// Where a split would separate keys that are used together.
+    case affinity = 20
 }
 
 /// The encoding of an entry, which is the same on disk, on the wire, in memory and when it is

@@ -1,5 +1,5 @@
 public import Cluster
-internal import Commands
+public import Commands
 public import RESP
 
 /// The circumstances of a run, as the caller knows them.
@@ -16,6 +16,8 @@ public struct ScriptCall {
     public var slots = SlotRange.all
     /// Takes the commands on those of these keys that are not at hand.
     public var remote: RemoteCalls?
+    /// Sees each command before it is executed, and so the keys that the script has not declared.
+    public var observer: ((Request, CommandSpec) -> Void)?
     /// The time of day, which TIME returns throughout the run, in microseconds.
     public var time: Int64 = 0
     /// Why nothing may grow, if that is so: the error of the first command that wants to, unless the

@@ -44,6 +44,7 @@ struct ScriptCommands: ~Copyable {
     mutating func end() {
         reply.bytes.removeAll(keepingCapacityUpTo: 16 << 10)
         call.remote = nil
+        call.observer = nil
     }
 
     /// The reply or the error of the last command.
@@ -157,6 +158,7 @@ struct ScriptCommands: ~Copyable {
             reply.closeError()
             return .answered
         }
+        call.observer?(request, spec)
         if let remote = call.remote, remote.isRemote(request, spec) { return ask(remote, request) }
         guard run(spec, request, seed: seed, &context) == .done else { return .needsTime }
         if reply.isCut {

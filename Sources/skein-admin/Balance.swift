@@ -37,6 +37,9 @@ struct Balance: ParsableCommand {
             ]
             for step in steps.map(ReplyFields.init) {
                 print(columns.map { pad(step[$0.0], $0.1) }.joined() + step["reason"])
+                if step["what"] == "notice" {
+                    print("       keys such as \(step["keys"]): \(step["remedy"])")
+                }
             }
         }
     }

@@ -150,7 +150,7 @@ def serves(port):
 
 
 def moves_data(port):
-    return any(step["what"] != "leader" for step in table(port, "SKEIN.BALANCE"))
+    return any(step["what"] not in ("leader", "notice") for step in table(port, "SKEIN.BALANCE"))
 
 
 def is_settled(port, nodes):

@@ -59,7 +59,8 @@ def summary(values):
 
 def idle(cluster, options):
     port = cluster.ports[0]
-    wait(lambda: time.sleep(2) or is_led(port) and not table(port, "SKEIN.BALANCE"), "the leaders keep moving", 120)
+    wait(lambda: time.sleep(2) or is_led(port) and all(step["what"] == "notice" for step in table(port, "SKEIN.BALANCE")),
+         "the leaders keep moving", 120)
     wait(lambda: time.sleep(1) or all(info(each, "all")["raft_groups_awake"] == "1" for each in cluster.ports),
          "the groups do not fall asleep", 30)
 

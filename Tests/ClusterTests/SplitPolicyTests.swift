@@ -40,6 +40,31 @@ import Testing
         #expect(try outcome(nodes: 3) { GroupLoad(bytes: $0 < 4 ? 300 << 20 : 0) } == [0, 256])
     }
 
+    @Test func `keys that are used together move a split, prevent it, or yield to size`() throws {
+        let policy = SplitPolicy(bytes: 1 << 30, shareBytes: 8 << 20, rate: 50_000, groupsMax: 128)
+        let members = (UInt16(1)...5).map {
+            ClusterMap.Member(
+                id: $0, name: "n\($0)", host: "h", peerPort: 1, clientPort: 1, storeID: UInt64($0))
+        }
+        let map = try ClusterMap(
+            clusterID: (1, 2), hashSeed: SipHash(key0: 0, key1: 0), clusterVersion: 6,
+            members: members,
+            groups: PlacementPlanner.found([.all], on: members, replicationFactor: 3))
+        func decide(_ bytes: Int, _ protected: ClosedRange<Int>) -> String? {
+            let blocks = Array(repeating: GroupLoad(bytes: bytes), count: 128)
+            return policy.decide(
+                .all, blocks: blocks, total: GroupLoad(sumOf: blocks), in: map,
+                avoiding: Set(protected)
+            ).map { "\($0.outcome) \($0.reason) \($0.slot.raw / 128)" }
+        }
+        #expect(decide(1 << 10, 1...127) == nil)
+        #expect(decide(1 << 20, 1...10) == "harmless share 64")
+        #expect(decide(1 << 20, 10...100) == "harmless share 101")
+        #expect(decide(1 << 20, 10...120) == "refused share 64")
+        #expect(decide(1 << 24, 10...100) == "harmless size 101")
+        #expect(decide(1 << 24, 10...120) == "forced size 64")
+    }
+
     @Test func `more nodes get a few groups each, if there is enough to share`() throws {
         #expect(try outcome(nodes: 5) { _ in GroupLoad(bytes: 1000, rate: 100) } == [0])
         #expect(try outcome(nodes: 4) { _ in GroupLoad(bytes: 4 << 20) }.count == 16)

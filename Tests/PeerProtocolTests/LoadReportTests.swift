@@ -12,24 +12,31 @@ import Testing
     @Test func `has a fixed format, and refuses what no group can report`() {
         let report = LoadReport(
             group: 2, term: 3, lastSlot: HashSlot(511), load: GroupLoad(bytes: 128, rate: 5))
-        let bytes: [UInt8] = [2, 0, 0, 0, 3, 255, 1, 128, 1, 5]
+        let bytes: [UInt8] = [2, 0, 0, 0, 3, 255, 1, 128, 1, 5, 0]
         var buffer = ByteBuffer()
         report.encode(into: &buffer)
         let written = buffer.readable.copied
         #expect(written == bytes)
         #expect(decoded(bytes) == report)
         #expect(decoded(bytes.dropLast()) == nil)
-        #expect(decoded([0, 0, 0, 0, 3, 255, 1, 0, 0]) == nil)
-        #expect(decoded([2, 0, 0, 0, 3, 0, 64, 0, 0]) == nil)
-        #expect(decoded([2, 0, 0, 0, 3, 0, 0, 0, 255, 255, 255, 255, 255, 255, 255, 1]) == nil)
+        #expect(decoded([0, 0, 0, 0, 3, 255, 1, 0, 0, 0]) == nil)
+        #expect(decoded([2, 0, 0, 0, 3, 0, 64, 0, 0, 0]) == nil)
+        #expect(decoded([2, 0, 0, 0, 3, 0, 0, 0, 255, 255, 255, 255, 255, 255, 255, 1, 0]) == nil)
+
+        var noticed = report
+        noticed.notice = LoadReport.Notice(.splitApart, keys: "a b")
+        #expect(decoded(bytes.dropLast() + [2, 3, 97, 32, 98]) == noticed)
+        #expect(decoded(bytes.dropLast() + [3, 0]) == nil)
     }
 
-    @Test func `those of all groups fit one frame`() {
+    @Test func `the longest ones fit one frame`() {
         var buffer = ByteBuffer()
-        LoadReport(
+        var report = LoadReport(
             group: .max, term: .max, lastSlot: HashSlot(0), load: GroupLoad(bytes: .max, rate: .max)
-        ).encode(into: &buffer)
+        )
+        report.notice = LoadReport.Notice(.keptTogether, keys: String(repeating: "k", count: 1000))
+        report.encode(into: &buffer)
         let bytes = buffer.count
-        #expect(bytes * ClusterMap.groupsMax <= PeerLimits.bodyBytesMax)
+        #expect(bytes * LoadReport.perFrameMax <= PeerLimits.bodyBytesMax)
     }
 }

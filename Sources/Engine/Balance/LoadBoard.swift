@@ -48,6 +48,7 @@ struct LoadBoard {
     mutating func divide(_ parent: UInt32, for child: ClusterMap.Group) {
         guard var report = reports[parent], report.lastSlot >= child.slots.first else { return }
         report.load = GroupLoad(bytes: report.load.bytes / 2, rate: report.load.rate / 2)
+        report.notice = nil
         report.lastSlot = HashSlot(child.slots.first.raw - 1)
         note(report)
         note(LoadReport(group: child.id, term: 0, lastSlot: child.slots.last, load: report.load))

@@ -1,6 +1,8 @@
 internal import Bytes
 internal import Cluster
+internal import PeerProtocol
 internal import Raft
+internal import Replication
 internal import Store
 
 /// Measures a group for as long as this node leads it in one term, and with the same slots.
@@ -10,7 +12,9 @@ struct LoadMeter {
     /// The figures of each block of the slots.
     private(set) var blocks: [GroupLoad]
     /// What the other nodes were told last.
-    var told: GroupLoad?
+    var told: LoadReport?
+    /// Starts from what the last leader has logged.
+    var affinity: KeyAffinity
     /// The log says already why the group is to be split.
     var isSplitSuggested = false
 
@@ -27,7 +31,11 @@ struct LoadMeter {
     /// After so long without an access the rate is 0, so that the reports end.
     private static let idleTime = Interval.seconds(10)
 
-    init(_ keyspace: borrowing Keyspace, slots: SlotRange, term: Term, rate: Int, now: Instant) {
+    init(
+        _ keyspace: borrowing Keyspace, slots: SlotRange, term: Term, rate: Int,
+        affinity: KeyAffinity, now: Instant
+    ) {
+        self.affinity = affinity
         self.term = term
         self.slots = slots
         blocks = Array(repeating: GroupLoad(), count: slots.blocks.count)

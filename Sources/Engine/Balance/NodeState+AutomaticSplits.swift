@@ -18,18 +18,17 @@ extension NodeState {
             // Each new group needs a snapshot at once, and a node writes one at a time.
             splits.unsaved.isEmpty
         else { return }
-        let policy = SplitPolicy(
-            bytes: configuration.splitSize, shareBytes: configuration.splitShareSize,
-            rate: configuration.splitLoad, groupsMax: configuration.splitMaxGroups)
         let total = loads.total(of: map)
         // The widest first, so that the groups are of like size when their number reaches its limit.
         let meters = loads.meters.sorted {
             ($1.value.slots.count, $0.key) < ($0.value.slots.count, $1.key)
         }
         for (group, meter) in meters {
+            guard let decision = decideSplit(of: meter, total: total, in: map),
+                decision.outcome != .refused
+            else { continue }
+            let slot = decision.slot
             guard
-                let (slot, reason) = policy.split(
-                    meter.slots, blocks: meter.blocks, total: total, in: map),
                 map.refusal(ofSplitting: group.raw, at: slot) == nil, splits.requests[group] == nil,
                 !replicas[group].isClosedForSplit, isReadyToSplit(group, map, now: now),
                 // A member that is away would have to catch up with a chain of splits.
@@ -37,14 +36,53 @@ extension NodeState {
             else { continue }
             if !meter.isSplitSuggested {
                 loads.meters[group]?.isSplitSuggested = true
-                log(
-                    .notice,
-                    "split-suggested group=\(group) at=\(slot.raw) reason=\(reason.rawValue)")
+                let line =
+                    "split-suggested group=\(group) at=\(slot.raw) reason=\(decision.reason.rawValue)"
+                if decision.outcome == .forced {
+                    let keys = meter.affinity.example(at: Int(slot.raw) / HashSlot.perBlock)
+                    log(.warning, "\(line) \(Self.explanation(keys: keys))")
+                } else {
+                    log(.notice, line)
+                }
             }
             splits.requests[group] = Splits.Request(slot: slot, isAutomatic: true)
             roster.check(at: now.boot)
             return
         }
+    }
+
+    private func decideSplit(of meter: LoadMeter, total: GroupLoad?, in map: ClusterMap)
+        -> SplitPolicy.Decision?
+    {
+        let policy = SplitPolicy(
+            bytes: configuration.splitSize, shareBytes: configuration.splitShareSize,
+            rate: configuration.splitLoad, groupsMax: configuration.splitMaxGroups)
+        return policy.decide(
+            meter.slots, blocks: meter.blocks, total: total, in: map,
+            avoiding: meter.affinity.protected)
+    }
+
+    /// What an operator can do about keys that are used together.
+    static let affinityRemedy = "give keys that are used together a common hash tag"
+
+    static func explanation(keys: String) -> String {
+        "keys=\"\(keys)\" remedy=\"\(affinityRemedy)\""
+    }
+
+    /// What operators should know about a group's keys that are used together.
+    func notice(of meter: LoadMeter) -> LoadReport.Notice? {
+        guard let map, !meter.affinity.protected.isEmpty else { return nil }
+        if configuration.autoSplit,
+            let decision = decideSplit(of: meter, total: loads.total(of: map), in: map),
+            decision.outcome == .refused
+        {
+            let boundary = Int(decision.slot.raw) / HashSlot.perBlock
+            return LoadReport.Notice(.keptTogether, keys: meter.affinity.example(at: boundary))
+        }
+        // The figures from before a split fade with the group's later commands.
+        let end = meter.slots.blocks.upperBound
+        guard meter.affinity.protected.contains(end) else { return nil }
+        return LoadReport.Notice(.splitApart, keys: meter.affinity.example(at: end))
     }
 
     mutating func considerSuggestion(toSplit group: UInt32, at slot: HashSlot, now: ClockReading) {

@@ -8,7 +8,7 @@ internal import Replication
 internal import Store
 
 /// Each leader measures its groups once a second. It tells all nodes when it begins to lead, and whenever a figure has
-/// changed notably, so an idle group causes no traffic. Nothing of this is logged.
+/// changed notably, so an idle group causes no traffic. Only `KeyAffinity` is logged.
 extension NodeState {
     /// How long a new leader of the system group waits for the figures of a group. It may have lost its majority.
     private static let loadPatience = Interval.seconds(30)
@@ -29,7 +29,7 @@ extension NodeState {
         }
         var news: [LoadReport] = []
         for group in replicas.ids.data where reportsLoads && replicas[group].isLeader {
-            guard let report = measure(group, now: now.boot) else { continue }
+            guard let report = measure(group, now: now) else { continue }
             news.append(report)
             loads.note(report)
             leadsTooMany = true
@@ -42,7 +42,7 @@ extension NodeState {
     }
 
     /// Reads a group's meter. Returns a report if there is something to tell.
-    private mutating func measure(_ group: GroupID, now: Instant) -> LoadReport? {
+    private mutating func measure(_ group: GroupID, now: ClockReading) -> LoadReport? {
         let term = replicas[group].core.term
         // A leader that still applies old entries does not know the size yet.
         guard let slots = replicas[group].state.slots,
@@ -54,13 +54,40 @@ extension NodeState {
         } else {
             meter = LoadMeter(
                 replicas[group].state.context.keyspace, slots: slots, term: term,
-                rate: loads.reports[group.raw]?.load.rate ?? 0, now: now)
+                rate: loads.reports[group.raw]?.load.rate ?? 0,
+                affinity: replicas[group].state.affinity, now: now.boot)
         }
-        let load = meter.read(replicas[group].state.context.keyspace, now: now)
+        let load = meter.read(replicas[group].state.context.keyspace, now: now.boot)
         defer { loads.meters[group] = meter }
-        if let told = meter.told, !load.differs(from: told, slight: slightLoad) { return nil }
-        meter.told = load
-        return LoadReport(group: group.raw, term: term, lastSlot: slots.last, load: load)
+        updateAffinity(of: group, &meter, now: now)
+        var report = LoadReport(group: group.raw, term: term, lastSlot: slots.last, load: load)
+        report.notice = notice(of: meter)
+        if let told = meter.told, !load.differs(from: told.load, slight: slightLoad),
+            report.notice?.kind == told.notice?.kind
+        {
+            return nil
+        }
+        if let notice = report.notice, notice.kind == .keptTogether,
+            meter.told?.notice?.kind != notice.kind
+        {
+            log(.warning, "split-refused group=\(group) \(Self.explanation(keys: notice.keys))")
+        }
+        meter.told = report
+        return report
+    }
+
+    private mutating func updateAffinity(
+        of group: GroupID, _ meter: inout LoadMeter, now: ClockReading
+    ) {
+        // Both calls that change the replica would wake an idle group.
+        if replicas[group].hasAffinityWindow {
+            meter.affinity.add(replicas[group].takeAffinityWindow())
+        }
+        guard configuration.autoSplit, room.onDisk == .ample,
+            replicas[group].needsEntry(for: meter.affinity)
+        else { return }
+        let moment = moment(now)
+        replicas[group].propose(meter.affinity, moment)
     }
 
     /// Tells a peer that was just linked the figures of all groups that this node leads.
@@ -71,8 +98,12 @@ extension NodeState {
 
     private mutating func tell(_ reports: [LoadReport], over index: Int) {
         guard !reports.isEmpty, !peers.links[index].isClosing else { return }
-        peers.links.send(.loads, over: index) {
-            for report in reports { report.encode(into: &$0) }
+        for first in stride(from: 0, to: reports.count, by: LoadReport.perFrameMax) {
+            peers.links.send(.loads, over: index) {
+                for report in reports[first...].prefix(LoadReport.perFrameMax) {
+                    report.encode(into: &$0)
+                }
+            }
         }
     }
 

@@ -155,7 +155,8 @@ enum ClusterReport {
         node.map?.groups.contains { $0.placement?.names(member.id) ?? true } ?? false
     }
 
-    /// The replicas that are on their way, those that will follow in this order, and the leaderships that will move.
+    /// The replicas that are on their way, those that will follow in this order, the leaderships that will move, and the
+    /// groups with keys that should not be split apart.
     static func plan(_ node: borrowing NodeState) -> [Line] {
         guard let map = node.map else { return [] }
         let (conditions, most) = (node.conditions, EngineLimits.plannedMovesMax)
@@ -187,6 +188,14 @@ enum ClusterReport {
         }
         for step in LeaderPlan(map, conditions).transfers(atMost: most) {
             add("leader", step.group, from: [step.source], to: [step.target], step.reason.rawValue)
+        }
+        for group in map.groups {
+            guard let notice = node.loads.reports[group.id]?.notice else { continue }
+            let reason = notice.kind == .keptTogether ? "keys-used-together" : "keys-split-apart"
+            add("notice", group.id, from: [], to: [], reason)
+            lines[lines.count - 1].texts += [
+                ("keys", notice.keys), ("remedy", NodeState.affinityRemedy),
+            ]
         }
         return lines
     }

@@ -40,6 +40,7 @@ extension Replica {
         state.context.prepare(flags, database: database)
         state.context.clock = clock
         usedLease = true
+        if state.sampler.countCommand() { state.sampler.sample(request, .command) }
         swap(&state.context.reply.bytes, &output)
         defer { swap(&state.context.reply.bytes, &output) }
         state.context.reply.limitAnswer(to: limit)
@@ -244,6 +245,7 @@ extension ReplicatedState {
             return own.keys.isEmpty ? .moved : .divided
         }
         if isLocked(reading: request, spec) { return .locked }
+        if sampler.countCommand() { sampler.sample(request, .command) }
         return spec.run(&context, request) == .done ? .done : .pastDue
     }
 }

@@ -23,6 +23,9 @@ extension Replica {
     /// Goes on with a command.
     mutating func run(_ task: inout ScriptTask, _ instructions: inout Int) -> TaskOutcome {
         if let reply = proposals.killedReply.take() { return fail(&task, with: reply) }
+        if task.next == 0, task.sample == nil, state.sampler.countCommand() {
+            task.sample = state.sampler.beginSample()
+        }
         swap(&state.context.reply, &task.reply)
         let isDone = execute(&task, &instructions)
         swap(&state.context.reply, &task.reply)
@@ -33,6 +36,7 @@ extension Replica {
         }
         if let reason = task.abortReason { return fail(&task, with: reason) }
         guard isDone else { return .paused }
+        if let sample = task.sample { state.sampler.finish(sample) }
         if task.reply.isCut {
             return fail(&task, with: "ERR The reply of the script is too long")
         }
@@ -115,6 +119,7 @@ extension Replica {
             invariantFailed("a command in the log that is not in the table")
         }
         state.context.lookedAt = 0
+        task.sample?.add(request, spec)
         let seed = task.seeds.next()
         state.context.random = SeededGenerator(seed: seed)
         if let script = spec.script { return begin(script, request, spec, &task) }
@@ -151,6 +156,7 @@ extension Replica {
         call.database = task.database
         task.remote = remoteCalls()
         call.remote = task.remote
+        if let sample = task.sample { call.observer = { sample.add($0, $1) } }
         if task.remote == nil { call.slots = state.slots ?? .all }
         call.time = (state.context.keyspace.logTime - state.context.keyspace.ahead) * 1000
         let isFull = state.context.allocation.isBeyondSoftCeiling

@@ -45,6 +45,8 @@ struct ScriptTask: ~Copyable {
     var once: OnceRequest?
     /// Stops its scripts at keys that are locked or in other groups.
     var remote: RemoteCalls?
+    /// Collects its keys, if it is sampled.
+    var sample: KeySample?
 
     init(
         _ request: Request, isTransaction: Bool, flags: LoggedCommand.Flags, database: Int,

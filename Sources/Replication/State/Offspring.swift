@@ -40,6 +40,7 @@ extension ReplicatedState {
         invariant(!transactions.isClosed || !hasLocks, "a group is split while keys are locked")
         transactions.isClosed = false
         upper.sessions = sessions
+        upper.affinity = affinity
         upper.context.scripts.restore(context.scripts)
         upper.applied = applied
         self.slots = context.keyspace.ranges.first

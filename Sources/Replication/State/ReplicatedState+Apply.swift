@@ -42,6 +42,7 @@ extension ReplicatedState {
             case .configuration: try applySettings(payload)
             case .split: try applySplit(payload, &delivery)
             case .closing: try applyClosing(payload)
+            case .affinity: try applyAffinity(payload)
             case .guardedEffects, .session, .commit, .abort:
                 failure =
                     "entry \(index) of \(group) has kind \(kind), which this program does not know"

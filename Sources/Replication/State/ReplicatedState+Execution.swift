@@ -66,6 +66,7 @@ extension ReplicatedState {
     }
 
     private mutating func run(_ request: Request, _ kind: CommandKind) -> ReplyStatus {
+        if sampler.countCommand() { sampler.sample(request, kind) }
         let status = runOne(request, kind)
         if !present.isEmpty { noteWrites(of: request, kind) }
         return status

@@ -31,6 +31,8 @@ public struct ReplicatedState: ~Copyable {
     var transactions = TransactionTable()
     var lockQueue = LockQueue()
     var returned = ReturnedCommands()
+    /// What a leader last logged about keys that are used together.
+    public internal(set) var affinity = KeyAffinity()
     /// The client sessions of SKEIN.ONCE.
     public internal(set) var sessions = ClientSessions()
     /// Key for the seal in session ids: the cluster's secret hash seed.
@@ -47,6 +49,7 @@ public struct ReplicatedState: ~Copyable {
     /// Scratch space for decoding commands. It holds nothing between commands.
     var arguments = ArgumentDecoder()
     var nextKeys = KeyPrefetch()
+    var sampler = AffinitySampler()
     /// The waiters of the entry that is being applied.
     var present = PresentWaiters()
     var mark = BackupMark()
@@ -66,7 +69,8 @@ public struct ReplicatedState: ~Copyable {
 
     /// The components of the state, in the order of a snapshot.
     enum Part: CaseIterable {
-        case map, deduplication, reassembly, sessions, scripts, slots, transactions, keyspace
+        case map, deduplication, reassembly, sessions, scripts, slots, transactions, affinity,
+            keyspace
     }
 
     /// Whether the group was split since its birth.
@@ -91,8 +95,8 @@ public struct ReplicatedState: ~Copyable {
         // Replicas that know no scripts must get the same digest.
         case .scripts: if !context.scripts.isEmpty { context.scripts.feed(into: &hash) }
         case .slots: if wasSplit { hash.feed(slots.map { Int($0.last.raw) } ?? -1) }
-        case .transactions:
-            guard knowsTransactions else { break }
+        case .transactions, .affinity:
+            guard part == .affinity ? !affinity.protected.isEmpty : knowsTransactions else { break }
             var bytes = ByteBuffer()
             encode(part, into: &bytes)
             hash.feed(bytes.readable)
@@ -118,6 +122,7 @@ public struct ReplicatedState: ~Copyable {
             transactions.encode(into: &image)
             lockQueue.encode(into: &image)
             returned.encode(into: &image)
+        case .affinity: affinity.encode(into: &image)
         case .keyspace: break
         }
     }
@@ -147,6 +152,7 @@ public struct ReplicatedState: ~Copyable {
             transactions = try TransactionTable(decoding: &reader)
             lockQueue = try LockQueue(decoding: &reader)
             returned = try ReturnedCommands(decoding: &reader)
+        case .affinity: affinity = try KeyAffinity(decoding: &reader)
         case .keyspace: break
         }
         return []
@@ -174,7 +180,7 @@ public struct ReplicatedState: ~Copyable {
 
     private func checkInvariants(of part: Part, walksKeys: Bool) {
         switch part {
-        case .map: break
+        case .map, .affinity: break
         case .deduplication: deduplication.checkInvariants()
         case .reassembly: reassembly.checkInvariants()
         case .sessions: sessions.checkInvariants()
@@ -206,6 +212,7 @@ public struct ReplicatedState: ~Copyable {
             (transactions, lockQueue, returned) = (
                 TransactionTable(), LockQueue(), ReturnedCommands()
             )
+        case .affinity: affinity = KeyAffinity()
         case .keyspace:
             if context.keyspace.isImaging { context.keyspace.abandonImage() }
             context.keyspace.reset()

@@ -9,7 +9,7 @@ internal import Store
 ///     u32 length of the head | head | bytes of unfinished large commands | image of the keyspace
 ///     head: u8 version | varint group | cluster map, length first | deduplication table |
 ///           large commands | client sessions | scripts | u16 last slot | transactions | lock queue | returned commands |
-///           [term | count, of the `AllocationBudget`, unless that count is 0]
+///           key affinity | [term | count, of the `AllocationBudget`, unless that count is 0]
 ///
 /// The head is small enough to be copied at once: its size is limited by
 /// `ReplicationLimits.keptReplyBytesMax` per node, by `once-max-size`, and by `stagedBytesMax`.
@@ -21,12 +21,14 @@ public struct StateImage: ~Copyable {
         case withScripts = 4
         case withSlots = 5
         case withTransactions = 6
+        case withAffinity = 7
 
         func has(_ part: ReplicatedState.Part) -> Bool {
             switch part {
             case .scripts: self != .plain
-            case .slots: self == .withSlots || self == .withTransactions
-            case .transactions: self == .withTransactions
+            case .slots: rawValue >= Self.withSlots.rawValue
+            case .transactions: rawValue >= Self.withTransactions.rawValue
+            case .affinity: rawValue >= Self.withAffinity.rawValue
             default: true
             }
         }
@@ -49,7 +51,9 @@ public struct StateImage: ~Copyable {
         parts = state.reassembly.parts
         head.append(littleEndian: UInt32(0))
         let version: Version =
-            if state.knowsTransactions { .withTransactions } else if state.wasSplit {
+            if !state.affinity.protected.isEmpty { .withAffinity } else if state.knowsTransactions {
+                .withTransactions
+            } else if state.wasSplit {
                 .withSlots
             } else { state.context.scripts.isEmpty ? .plain : .withScripts }
         head.append(version.rawValue)

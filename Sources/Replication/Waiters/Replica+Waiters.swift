@@ -59,6 +59,8 @@ extension Replica {
             if known.hasWaited { tell(id, .waits) }
             return
         }
+        // Over several groups a wait is expensive even if it is never served.
+        if state.sampler.countCommand() { state.sampler.sample(request, .command) }
         // Commands that are being tried out may fill the key, and are in no entry yet.
         let lastIndex = core.lastIndex + (isRunningScript ? 1 : 0)
         if let refusal, spec.flags.contains(.denyoom), !command.flags.contains(.hasWaited) {

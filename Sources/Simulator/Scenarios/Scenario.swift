@@ -29,7 +29,7 @@ public struct Scenario: Sendable {
         + overtakingScenarios + turnScenarios + clockScenarios + dateScenarios + graphScenarios
         + blockingScenarios + messageScenarios + splitScenarios + balanceScenarios
         + moveScenarios + placementScenarios + automaticSplitScenarios + witnessScenarios
-        + transactionScenarios + sleepScenarios + splitOutageScenarios
+        + transactionScenarios + sleepScenarios + splitOutageScenarios + affinityScenarios
 
     /// Runs the scenario. A failed check, or a precondition
     /// that never occurred, is a violation in the report.

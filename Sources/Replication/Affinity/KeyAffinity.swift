@@ -1,0 +1,131 @@
+internal import Bytes
+internal import Cluster
+
+/// Where a split would separate keys that are used together.
+///
+/// Groups are split between two blocks of slots. Each such boundary, named by the block above it, has a leaky bucket: a
+/// command with keys on both sides adds 31 credits, and any other command of the group takes one. So the bucket fills while
+/// a split there would turn more than 1/32 of the commands into cross-group transactions. The boundary is *protected* from
+/// when the bucket reaches a threshold until it is empty.
+///
+/// 1. Only commands drain a bucket, so idle hours change nothing.
+/// 2. A bucket is never less than empty, so earlier traffic, such as a bulk load, does not hide a new queue.
+/// 3. It drains at a limited rate, so a nightly import does not erase a working day.
+///
+/// The leader keeps the exact figures, and logs them when they have changed notably. The logged copy is replicated state:
+/// it survives leader changes, moves, splits and restarts.
+public struct KeyAffinity: Equatable {
+    private static let boundaries = HashSlot.count / HashSlot.perBlock
+    /// One cross-group command is as bad as so many others are good.
+    private static let weight = 32
+    /// A few commands, such as an operator's, protect nothing.
+    private static let threshold = 64 * weight
+    /// Commands of one sampling window, a second, that count.
+    private static let commandsPerWindowMax = 1000
+    /// A day of other traffic empties any bucket.
+    private static let creditMax = commandsPerWindowMax * 86_400
+    private static let examplesMax = 8
+
+    /// By boundary; empty if all are 0.
+    private var credits: [Int] = []
+    /// The protected boundaries, each as the number of the block above it.
+    public private(set) var protected: Set<Int> = []
+    /// Keys that explain them.
+    private var examples: [KeyPair] = []
+
+    init() {}
+
+    /// Takes in the commands of one sampling window.
+    public mutating func add(_ window: AffinityWindow) {
+        guard !credits.isEmpty || !window.crossings.isEmpty else { return }
+        if credits.isEmpty { credits = Array(repeating: 0, count: Self.boundaries) }
+        for boundary in credits.indices {
+            let crossing = window.crossings.isEmpty ? 0 : window.crossings[boundary]
+            let change = min(
+                max(Self.weight * crossing - window.commands, -Self.commandsPerWindowMax),
+                Self.weight * Self.commandsPerWindowMax)
+            credits[boundary] = min(max(credits[boundary] + change, 0), Self.creditMax)
+            if credits[boundary] >= Self.threshold { protected.insert(boundary) }
+            if credits[boundary] == 0 { protected.remove(boundary) }
+        }
+        if credits.allSatisfy({ $0 == 0 }) { credits = [] }
+        let recent = window.pairs.sorted { $0.count > $1.count }
+        let frequent = recent.prefix { Self.weight * $0.count > window.commands }
+        chooseExamples(from: frequent.map(\.keys) + examples + recent.map(\.keys))
+    }
+
+    /// Keeps the first candidates that explain a protected boundary which no earlier one explains.
+    private mutating func chooseExamples(from candidates: [KeyPair]) {
+        var unexplained = protected
+        examples = []
+        for pair in candidates where examples.count < Self.examplesMax {
+            guard !unexplained.isDisjoint(with: pair.boundaries) else { continue }
+            unexplained.subtract(pair.boundaries)
+            examples.append(pair)
+        }
+    }
+
+    /// The printable names of two keys that are used together, on both sides of a protected boundary if such are known.
+    public func example(at boundary: Int) -> String {
+        (examples.first { $0.boundaries.contains(boundary) } ?? examples.first)?.names ?? ""
+    }
+
+    /// Whether `logged` is too far off to stand in for this after a leader change.
+    func differs(from logged: KeyAffinity) -> Bool {
+        protected != logged.protected
+            || protected.contains {
+                max(credits[$0], logged.credits[$0]) >= 4 * min(credits[$0], logged.credits[$0])
+            }
+    }
+}
+
+// In an entry of kind `affinity`, behind the version, and in an image:
+//
+//     count | (u8 protected boundary | credits) ... | count | (u8 low block | u8 high block | length | names) ...
+extension KeyAffinity {
+    func encode(into bytes: inout ByteBuffer) {
+        bytes.append(varint: UInt64(protected.count))
+        for boundary in protected.sorted() {
+            bytes.append(UInt8(boundary))
+            bytes.append(varint: UInt64(credits[boundary]))
+        }
+        bytes.append(varint: UInt64(examples.count))
+        for pair in examples {
+            bytes.append(UInt8(pair.lowBlock))
+            bytes.append(UInt8(pair.highBlock))
+            let names = Array(pair.names.utf8)
+            bytes.append(lengthPrefixed: names.span)
+        }
+    }
+
+    init(decoding reader: inout ByteReader) throws(DecodeError) {
+        self.init()
+        for _ in 0..<(try reader.readCount()) {
+            let boundary = Int(try reader.read(UInt8.self))
+            let credit = try reader.readVarint()
+            guard boundary < Self.boundaries, credit > 0, credit <= UInt64(Self.creditMax) else {
+                throw .invalid("affinity")
+            }
+            if credits.isEmpty { credits = Array(repeating: 0, count: Self.boundaries) }
+            credits[boundary] = Int(credit)
+            protected.insert(boundary)
+        }
+        for _ in 0..<(try reader.readCount()) {
+            let low = Int(try reader.read(UInt8.self))
+            let high = Int(try reader.read(UInt8.self))
+            let names = try reader.readLengthPrefixed().copied
+            guard low < high, high < Self.boundaries else { throw .invalid("affinity") }
+            examples.append(
+                KeyPair(
+                    lowBlock: low, highBlock: high, names: String(decoding: names, as: UTF8.self)))
+        }
+    }
+}
+
+extension ReplicatedState {
+    mutating func applyAffinity(_ payload: Span<UInt8>) throws(DecodeError) {
+        var reader = ByteReader(payload)
+        try reader.expectVersion()
+        affinity = try KeyAffinity(decoding: &reader)
+    }
+}
