@@ -183,6 +183,18 @@ extension RaftCore {
         return since >= log.firstIndex || index >= since
     }
 
+    /// Takes note that an entry is committed, for a removed replica, which no leader tells any more. Entries here of the
+    /// same term and no later index are from the same leader's log, and so committed with it (paper, 5.3).
+    public mutating func learnCommitted(
+        _ index: LogIndex, term indexTerm: Term, effects: inout RaftEffects
+    ) {
+        guard role != .leader, isLogWhole, !needsSnapshot, index > commit else { return }
+        let last = log.lastIndex(upTo: min(index, log.lastIndex), notAfter: indexTerm)
+        guard last > commit, log.term(at: last) == indexTerm else { return }
+        commit = last
+        effects.commitAdvanced = true
+    }
+
     /// Records that this replica is not a member as of entry `index`.
     private mutating func becomeRemoved(
         asOf index: LogIndex, now: Instant, effects: inout RaftEffects

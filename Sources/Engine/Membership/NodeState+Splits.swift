@@ -236,6 +236,20 @@ extension NodeState {
         }
     }
 
+    /// Lets a replica that is to be dropped first split off the groups that stay here: after a restart, its log may be their
+    /// only copy on this node. Returns whether it has entries left to apply for that.
+    mutating func replaysSplits(of group: GroupID, _ map: ClusterMap) -> Bool {
+        guard let placement = map.placement(of: group.raw), !replicas[group].lacksState,
+            let slots = replicas[group].state.slots,
+            map.groups.contains(where: {
+                $0.id > group.raw && slots.contains($0.slots.first) && map.isHeld($0, by: id.raw)
+                    && !replicas.contains(GroupID($0.id))
+            })
+        else { return false }
+        replicas[group].replay(upTo: placement.since, term: placement.term)
+        return replicas[group].state.applied < replicas[group].core.commit
+    }
+
     /// Whether a replica here has still to split off another one, which may have voted and acknowledged entries before a
     /// restart.
     var awaitsSplits: Bool {

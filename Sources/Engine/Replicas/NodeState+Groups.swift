@@ -143,8 +143,10 @@ extension NodeState {
                 && !replicas[group].core.isLeader
                 && replicas[group].core.isNoMember(asOf: placement.since, term: placement.term)
         }
-        leaving.removeAll { gone.contains($0) }
-        return gone
+        var dropped: [GroupID] = []
+        for group in gone where !replaysSplits(of: group, map) { dropped.append(group) }
+        leaving.removeAll { dropped.contains($0) }
+        return dropped
     }
 
     /// Whether this node has the keys of the group, and is to keep them.

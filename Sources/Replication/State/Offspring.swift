@@ -129,6 +129,14 @@ extension Replica {
         return state.transactions.expiryLimit <= now.time - age.milliseconds
     }
 
+    /// Has a removed replica apply its log as far as a committed entry proves it to be committed: see
+    /// `RaftCore.learnCommitted`.
+    public mutating func replay(upTo index: LogIndex, term: Term) {
+        let before = core.commit
+        core.learnCommitted(index, term: term, effects: &effects)
+        if core.commit > before { hasMoreToApply = true }
+    }
+
     /// Has a replica of a new group seek election before the others, because its node leads the old group.
     public mutating func campaignSoon(now: Instant) { core.campaignSoon(now: now) }
 
