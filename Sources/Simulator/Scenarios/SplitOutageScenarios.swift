@@ -1,4 +1,6 @@
 internal import Bytes
+internal import Raft
+internal import Snapshot
 
 /// A split is requested while something that it depends on is unavailable.
 extension Scenario {
@@ -11,6 +13,10 @@ extension Scenario {
             "split-closed-leader-dies",
             "the leader dies when it has closed its group for a split: the next one reopens the group",
             options: { weighing(nodes: 3, groups: 2) }, play: splitAbandonedByLeader),
+        Scenario(
+            "split-parent-leaves",
+            "a group moves away before the one split off it has a snapshot: a restart loses neither",
+            options: { weighing(nodes: 4, groups: 1) }, play: parentLeavesUnsavedChild),
     ]
 
     private static func hasLogged(_ stage: Stage, _ node: Int, _ text: String) -> Bool {
@@ -58,6 +64,54 @@ extension Scenario {
         }
         let reply = try stage.call(2, ClientCommand("INCR", upper))
         try stage.expect(reply == .integer(17), "INCR after the split: \(reply.summary)")
+    }
+
+    private static func parentLeavesUnsavedChild(_ stage: Stage) throws(ScenarioError) {
+        let name = key("k", in: 7)
+        try stage.connect(1, to: 1)
+        try stage.fill([name], bytes: 20_000)
+        // When node 4 returns, the sizes are known, and only moving the empty group 1 pays.
+        stage.kill(4)
+        try stage.wait("a leader of the system group") { stage.leader(of: 0) != nil }
+        // The log of group 1 remains the only durable copy of group 2.
+        for node in 1...3 { stage.simulation.nodes[node].snapshots.changesLeft = 0 }
+        try split(stage, 1, at: 4, through: 1)
+        try awaitGroup(stage, 2)
+        stage.pass(.seconds(3))
+        stage.start(4)
+        func voters(of group: UInt32) -> [Int] {
+            stage.leader(of: group).flatMap {
+                stage.simulation.nodes[$0].process?.voters(of: group)
+            }
+                ?? []
+        }
+        try stage.wait("group 1 to make way for the balance") {
+            voters(of: 1).count == 3 && voters(of: 1).contains(4)
+        }
+        guard let node = voters(of: 2).first(where: { !voters(of: 1).contains($0) }) else {
+            throw .precondition("no node has left group 1 and stayed in group 2")
+        }
+        stage.pass(.seconds(3))
+        stage.met(
+            "nodes that left a group and had no snapshot of its child",
+            times: stage.simulation.nodes[node].snapshots.ids.contains { $0.group.raw == 2 } ? 0 : 1
+        )
+        stage.kill(node)
+        // Its peers still have no snapshot that they could send.
+        stage.simulation.nodes[node].snapshots.changesLeft = .max
+        stage.start(node)
+        try stage.wait("node \(node) to restore group 2 from its own log") {
+            stage.simulation.nodes[node].process?.hasStates == true
+                && stage.reading(node, 2)?.applied ?? 0 > 0
+        }
+        stage.compareStates()
+        for node in 1...3 { stage.simulation.nodes[node].snapshots.changesLeft = .max }
+        try stage.wait("the replica to be dropped after the snapshot", within: .seconds(60)) {
+            stage.reading(node, 1) == nil
+        }
+        try stage.expect(
+            try stage.call(1, to: node, ClientCommand("STRLEN", name)).number == 20_000,
+            "a key is lost")
     }
 
     private static func splitAbandonedByLeader(_ stage: Stage) throws(ScenarioError) {

@@ -1,4 +1,5 @@
 internal import Bytes
+internal import DequeModule
 internal import PeerProtocol
 
 /// Events that reach a leader in the same turn: S2 of the list.
@@ -14,7 +15,38 @@ extension Scenario {
             "one turn delivers the next leader's message, then the answer that confirms a read",
             options: { threeNodes(lease: false) },
             play: { (stage) throws(ScenarioError) in try inOneTurn(stage, confirmedFirst: false) }),
+        Scenario(
+            "link-opened-then-closed",
+            "a link opens and closes while a loop is stalled: one turn delivers both, and no link stays",
+            play: linkOpenedThenClosed),
     ]
+
+    private static func linkOpenedThenClosed(_ stage: Stage) throws(ScenarioError) {
+        guard let process = stage.simulation.nodes[3].process else { throw .broken("no node 3") }
+        func opened() -> Int? {
+            for case .linkOpened(let connection, _) in process.inbox { return connection }
+            return nil
+        }
+        stage.kill(1)
+        try stage.wait("node 3 to lose its link") { process.peerVersions.count == 1 }
+        try stage.holdLoop(3)
+        stage.start(1)
+        try stage.wait("node 1 to dial node 3") { opened() != nil }
+        let link = opened()
+        stage.kill(1)
+        try stage.wait("the end of the link to reach the stalled node") {
+            process.inbox.contains {
+                if case .linkClosed(let connection) = $0 { connection == link } else { false }
+            }
+        }
+        stage.met(
+            "links that closed before their node saw them open", times: opened() == link ? 1 : 0)
+        stage.goOn(3)
+        stage.pass(.milliseconds(100))
+        try stage.expect(process.peerVersions.count == 1, "node 3 is linked with a dead node")
+        stage.start(1)
+        try stage.wait("node 3 to be linked with both peers") { process.peerVersions.count == 2 }
+    }
 
     /// The followers answer a read round, but the answers are stashed. Then the leader's loop is
     /// blocked. It does not notice that it is isolated, that another node is elected and writes,
