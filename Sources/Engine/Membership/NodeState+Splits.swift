@@ -189,6 +189,11 @@ extension NodeState {
     /// group's log comes by the split again.
     mutating func settle(_ offspring: Offspring, of parent: GroupID, now: ClockReading) {
         abandonSnapshot(of: parent, reason: "the group was split")
+        // Its snapshot still has the keys that left, and every start and every new replica would load them. The next one
+        // is written when the new group no longer needs the log.
+        if snapshots.groups[parent].newestIndex > 0, !replicas[parent].isWitness {
+            snapshots.want(parent)
+        }
         let (child, index) = (offspring.group, offspring.index)
         guard let term = replicas[parent].core.log.term(at: index) else {
             invariantFailed("the entry that split \(parent) is gone")

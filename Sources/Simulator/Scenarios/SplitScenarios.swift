@@ -1,5 +1,7 @@
 internal import Bytes
 internal import Cluster
+internal import Raft
+internal import Snapshot
 
 /// Groups are split while clients, leaders and machines do what they like.
 extension Scenario {
@@ -36,6 +38,10 @@ extension Scenario {
             "split-member-away",
             "a group is split twice while a member is away, and the log is cut behind that",
             options: shortLogs, play: splitWithoutMember),
+        Scenario(
+            "split-renews-snapshot",
+            "a snapshot from before a split is replaced, also on a node that was away",
+            play: splitRenewsSnapshot),
         Scenario(
             "split-forgotten",
             "a machine loses its log back to before a split: it votes when it has both groups again",
@@ -403,6 +409,31 @@ extension Scenario {
         stage.compareStates()
         // It can vote in the new groups.
         stage.kill(other)
+        try countUp(stage, counters, to: 2, through: away)
+    }
+
+    private static func splitRenewsSnapshot(_ stage: Stage) throws(ScenarioError) {
+        func newest(_ node: Int) -> UInt64 {
+            stage.simulation.nodes[node].snapshots.ids.first { $0.group.raw == 1 }?.index ?? 0
+        }
+        let counters = (0..<8).map { key("count", in: $0) }
+        try countUp(stage, counters, to: 1, through: 1)
+        for node in stage.nodes { try stage.call(2, to: node, ClientCommand("BGSAVE")) }
+        try stage.wait("snapshots everywhere") { stage.nodes.allSatisfy { newest($0) > 0 } }
+        stage.met("snapshots from before a split", times: stage.nodes.count)
+        let leader = try stage.waitForLeader()
+        let away = stage.others(than: leader)[0]
+        stage.kill(away)
+        let before = stage.reading(leader)?.lastIndex ?? 0
+        try split(stage, 1, at: 4, through: leader)
+        try awaitGroup(stage, 2)
+        stage.start(away)
+        try stage.wait("snapshots of the lower half alone") {
+            stage.nodes.allSatisfy { newest($0) > before + 1 }
+        }
+        for node in stage.nodes { stage.kill(node, powerCut: true) }
+        for node in stage.nodes { stage.start(node) }
+        try awaitGroup(stage, 2)
         try countUp(stage, counters, to: 2, through: away)
     }
 
