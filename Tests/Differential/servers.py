@@ -100,7 +100,8 @@ def is_leader(address):
     connection = Connection(*address)
     text = connection.call([b"INFO", b"replication"])
     connection.close()
-    return b"raft_role:leader" in text
+    # Older builds, which scripts/bench compares against, report the Raft role as `role`.
+    return (b"raft_role:leader" if b"raft_role:" in text else b"role:master") in text
 
 
 def wait_until_answering(port, seconds=20):
