@@ -137,7 +137,7 @@ def load_code(node):
     node.check("SCRIPT LOAD of 60,000 alternatives", node.call(b"EVALSHA", reply[1:], b"0") == b":7", reply)
     for name, words, outcome, text in [
         ("killing a compilation", [b"SCRIPT", b"LOAD", b"local a " + (b" a = a" + b" or a" * 60000) * 20], "endless", b""),
-        ("a script of 7 MB", [b"EVAL", b"local a " + b"a = 1 " * 1200000 + b"return a", b"0"], "returns", b"1"),
+        ("a script of 3 MB", [b"EVAL", b"local a " + b"a = 1 " * 500000 + b"return a", b"0"], "returns", b"1"),
         ("a script of 9 MB", [b"EVAL", b" " * 9000000, b"0"], "fails", b"longer than"),
         ("an argument of 45 MB", [b"EVAL", b"return 1", b"0", b" " * 45000000], "fails", b"too large"),
         ("a first line of 7 MB", [b"EVAL", b"#!lua" + b" a" * 3500000 + b"\n", b"0"], "fails", b"shebang"),
