@@ -238,6 +238,12 @@ public struct ByteBuffer: ~Copyable, @unchecked Sendable {
         invariant(limit >= 0, "a negative capacity")
         head = 0
         tail = 0
+        trim(toCapacity: limit)
+    }
+
+    /// Shrinks the memory to `limit` bytes, or to what the contents need.
+    public mutating func trim(toCapacity limit: Int) {
+        let limit = max(limit, tail)
         guard limit < allocated else { return }
         if limit == 0 {
             unsafe free(base)

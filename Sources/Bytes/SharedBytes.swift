@@ -2,7 +2,8 @@
 /// whole within one turn.
 @safe
 public final class SharedBytes: @unchecked Sendable {
-    // Sendable because nothing changes after init, except through the last reference (`takeBack`).
+    // Sendable because nothing changes after init, except through the last reference (`takeBack`), or by
+    // a caller that knows all references (`mutate`).
     // The buffer owns the memory that `bytes` points to.
     private var buffer: ByteBuffer
     private var bytes: UnsafeBufferPointer<UInt8>
@@ -19,6 +20,14 @@ public final class SharedBytes: @unchecked Sendable {
         guard isKnownUniquelyReferenced(&shared) else { return nil }
         unsafe shared.bytes = UnsafeBufferPointer(start: nil, count: 0)
         return shared.buffer.take()
+    }
+
+    /// Changes the bytes although they are shared. The caller must know every reference, and none may be on another
+    /// thread. Spans of the bytes are invalid afterwards.
+    @unsafe
+    public func mutate(_ body: (inout ByteBuffer) -> Void) {
+        body(&buffer)
+        unsafe bytes = buffer.unsafeReadable
     }
 
     public var count: Int { unsafe bytes.count }

@@ -11,10 +11,12 @@ struct SortedSetTrees: ~Copyable {
 /// A long string that is a slice of a command's arguments, or that an image shares.
 struct SharedSlice {
     private(set) var owner: SharedBytes
-    let range: Range<Int>
+    private(set) var range: Range<Int>
     /// Whether the item's `heapBytes` includes the bytes; only one of several slices of the same
     /// bytes does.
     var isCharged = true
+    /// Whether only a trial shares the bytes, so that they may change in place: see `StringUndoLog`.
+    var isEditable = false
 
     /// A slice of all of `owner`.
     init(all owner: SharedBytes) {
@@ -31,8 +33,16 @@ struct SharedSlice {
         return buffer
     }
 
+    /// Appends to an editable slice, which always covers all of its owner.
+    mutating func append(_ body: (inout ByteBuffer) -> Void) {
+        invariant(isEditable, "a change of a string that is not its own")
+        unsafe owner.mutate(body)
+        range = 0..<owner.count
+    }
+
     /// The same slice for an image, without the charge.
     func uncharged() -> SharedSlice {
+        invariant(!isEditable, "an image shares a string that a trial changes in place")
         var slice = self
         slice.isCharged = false
         return slice
@@ -51,6 +61,14 @@ struct SharedSlice {
 
 // Reading values: the meaning of the payload.
 extension Item {
+    /// The bytes of a shared string that the current trial changes in place; nil for any other value.
+    var editableBytes: SharedBytes? {
+        guard form == .shared, unsafe box(of: SharedSlice.self).pointee.isEditable else {
+            return nil
+        }
+        return unsafe box(of: SharedSlice.self).pointee.owner
+    }
+
     var kind: ValueKind {
         switch form {
         case .integer, .embedded, .buffer, .shared: .string
@@ -218,6 +236,25 @@ extension OpenItem {
         let pack = tree.takeLeaf()
         setEmpty(.listPack)
         setPack(pack)
+    }
+
+    /// Turns a shared string into a buffer, without copying, if nothing else refers to its bytes.
+    func unshare() {
+        guard item.form == .shared,
+            let buffer = unsafe item.box(of: SharedSlice.self).pointee.takeBack()
+        else { return }
+        let wasRaw = isRaw
+        setBoxed(buffer, form: .buffer)
+        isRaw = wasRaw
+    }
+
+    /// Appends to a buffer or to an editable slice.
+    func appendBoxed(_ body: (inout ByteBuffer) -> Void) {
+        if item.form == .buffer {
+            unsafe body(&item.box(of: ByteBuffer.self).pointee)
+        } else {
+            unsafe item.box(of: SharedSlice.self).pointee.append(body)
+        }
     }
 
     /// Frees the memory that `payload` owns; the value becomes the integer 0.
@@ -455,11 +492,7 @@ extension OpenItem {
     /// once.
     private func freeString(_ freed: inout Freed) -> Bool {
         let before = item.heapBytes
-        if item.form == .shared,
-            let buffer = unsafe item.box(of: SharedSlice.self).pointee.takeBack()
-        {
-            setBoxed(buffer, form: .buffer)
-        }
+        unshare()
         if item.form == .buffer {
             let capacity = unsafe item.box(of: ByteBuffer.self).pointee.capacity
             let rest = capacity - min(freed.budget, capacity) * Self.bytesPerUnit

@@ -245,12 +245,10 @@ struct OpenItem {
     func extendWithZeros(to count: Int) {
         let present = item.stringBytes.count
         guard count > present else { return }
-        if item.form == .buffer {
-            unsafe item.box(of: ByteBuffer.self).pointee
-                .append(repeating: 0, count: count - present)
-            return
+        guard item.form == .embedded else {
+            return appendBoxed { $0.append(repeating: 0, count: count - present) }
         }
-        invariant(item.form == .embedded && count <= item.capacity, "no room for zeros")
+        invariant(count <= item.capacity, "no room for zeros")
         let target = unsafe item.base + item.valueOffset + present
         unsafe target.initializeMemory(as: UInt8.self, repeating: 0, count: count - present)
         replacePayload(UInt64(count))
@@ -259,9 +257,9 @@ struct OpenItem {
     /// Lends the bytes of an unshared string for changes.
     func edit<R>(_ body: (inout MutableSpan<UInt8>) -> R) -> R {
         invariant(
-            item.form == .embedded || item.form == .buffer,
+            item.form == .embedded || item.form == .buffer || item.editableBytes != nil,
             "a change of a string that is not its own")
-        // Safe because embedded strings and buffers have a single owner.
+        // Safe because embedded strings and buffers have a single owner, and a trial undoes its changes.
         return unsafe item.stringBytes.withUnsafeBufferPointer { bytes in
             var span = unsafe MutableSpan(
                 _unsafeElements: UnsafeMutableBufferPointer(mutating: bytes))

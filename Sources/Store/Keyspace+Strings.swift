@@ -107,7 +107,7 @@ extension Keyspace {
             if item.form == .embedded {
                 open.appendEmbedded(more)
             } else {
-                unsafe item.box(of: ByteBuffer.self).pointee.append(more)
+                open.appendBoxed { $0.append(more) }
             }
         }
         return item.stringBytes.count
@@ -122,6 +122,9 @@ extension Keyspace {
         let count = string(handle).count
         let end = offset + bytes.count
         let item = grow(handle, by: max(0, end - count))
+        if let shared = item.editableBytes {
+            core.state.trial.undoLog.save(offset..<end, of: shared)
+        }
         core.change(item, at: handle.site) { open in
             open.extendWithZeros(to: max(end, count))
             open.patch(at: offset, bytes)
@@ -131,10 +134,16 @@ extension Keyspace {
 
     /// Changes the bytes of a string key in place, after adding zeros until there are `count`. All
     /// handles are stale afterwards.
+    ///
+    /// - Parameter written: all ranges that `body` may change. Evaluated only in a trial.
     public mutating func edit<R>(
-        _ handle: KeyHandle, atLeast count: Int, _ body: (inout MutableSpan<UInt8>) -> R
+        _ handle: KeyHandle, atLeast count: Int, writing written: @autoclosure () -> [Range<Int>],
+        _ body: (inout MutableSpan<UInt8>) -> R
     ) -> R {
         let item = grow(handle, by: max(0, count - string(handle).count))
+        if let shared = item.editableBytes {
+            for range in written() { core.state.trial.undoLog.save(range, of: shared) }
+        }
         return core.change(item, at: handle.site) { open in
             open.extendWithZeros(to: count)
             return open.edit(body)
@@ -150,9 +159,11 @@ extension Keyspace {
         // This comes first, because an image in progress may turn the buffer into a shared slice.
         let form = core.change(item, at: handle.site) { open in
             open.isRaw = true
+            open.unshare()
             return open.item.form
         }
-        guard form != .buffer else { return item }  // ByteBuffer grows by itself
+        // ByteBuffer grows by itself.
+        guard form != .buffer, item.editableBytes == nil else { return item }
         let digits = DecimalText(form == .integer ? item.integer : 0)
         let count = form == .integer ? digits.span.count : item.stringBytes.count
         let wanted = count + extra
@@ -167,15 +178,6 @@ extension Keyspace {
             return moved
         }
         core.change(item, at: handle.site) { open in
-            // Reuse the buffer of a long argument that became the value if nothing else refers to
-            // it.
-            if form == .shared,
-                let buffer = unsafe item.box(of: SharedSlice.self).pointee.takeBack()
-            {
-                open.setBoxed(buffer, form: .buffer)
-                open.isRaw = true
-                return
-            }
             var buffer = ByteBuffer(minimumCapacity: wanted)
             buffer.append(form == .integer ? digits.span : item.stringBytes)
             open.setBoxed(buffer, form: .buffer)

@@ -8,6 +8,7 @@ internal import Bytes
 /// flushed database: the image has it then, and gives it back.
 struct Trial: ~Copyable {
     var kept = ImageState()
+    var undoLog = StringUndoLog()
     /// Bytes of tree nodes that were copied because kept values own the old ones.
     var copiedBytes = 0
     /// The flushed databases that the image has, by their numbers at the beginning.
@@ -23,7 +24,13 @@ struct Trial: ~Copyable {
 
     /// Call this before changing a key.
     mutating func keep(_ open: OpenItem, _ site: Keyspace.Site, _ keeping: ImageState.Keeping) {
-        kept.keep(open, site, keeping == .moved ? .moved : .counted)
+        guard keeping != .moved else {
+            kept.keep(open, site, .moved)
+            return
+        }
+        open.unshare()
+        let isExclusive = open.item.form == .buffer
+        if kept.keep(open, site, .counted), isExclusive { undoLog.track(open) }
     }
 
     /// Whether the trial must take the contents of a database that is being flushed.
@@ -65,6 +72,7 @@ extension KeyspaceCore {
     fileprivate func endTrial() {
         state.version &+= 1
         state.expired = state.trial.expired
+        state.trial.undoLog.rollBack()
         for place in 0..<Keyspace.databaseCount {
             while state.trial.kept.numbers[place] != place {
                 swapDatabases(place, state.trial.kept.numbers[place])

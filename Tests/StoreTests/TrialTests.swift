@@ -81,6 +81,69 @@ import Testing
         history.checkBooks()
     }
 
+    /// The address of a long string's bytes.
+    private func address(of key: String, in keys: TextKeyspace) -> UInt {
+        keys.store.withBytes(of: keys.handle(key)!) { bytes in
+            bytes.withUnsafeBufferPointer { UInt(bitPattern: $0.baseAddress) }
+        }
+    }
+
+    @Test func `changes a long string in place, and so does the write behind it`() {
+        let keys = TextKeyspace()
+        let original = String(repeating: "a", count: 1 << 20)
+        keys.set("k", original)
+        let place = address(of: "k", in: keys)
+        for _ in 0..<3 {
+            keys.store.beginTrial()
+            _ = keys.overwrite("k", at: 5, with: "xyz")
+            keys.rename("k", to: "other")
+            _ = keys.overwrite("other", at: 6, with: "--")
+            #expect(address(of: "other", in: keys) == place)
+            #expect(keys["other"]?.hasPrefix("aaaaax--a") == true)
+            keys.store.endTrial()
+            #expect(keys["k"] == original)
+            _ = keys.overwrite("k", at: 0, with: "a")
+            #expect(address(of: "k", in: keys) == place)
+        }
+    }
+
+    @Test(arguments: [false, true])
+    func `restores long strings that were edited, extended, renamed and removed`(isImaging: Bool) {
+        let keys = TextKeyspace()
+        var random = SeededGenerator(seed: 7)
+        let names = ["a", "b", "c"]
+        func change() {
+            let name = names[random.int(below: 3)]
+            guard let handle = keys.handle(name) else {
+                return keys.set(
+                    name, String(repeating: name, count: 2000 + random.int(below: 200_000)))
+            }
+            let offset = random.int(below: keys.store.string(handle).count + 3000)
+            switch random.int(below: 10) {
+            case 0: keys.remove(name)
+            case 1: if keys.handle("c") == nil { keys.rename(name, to: "c") }
+            case 2, 3: _ = keys.append(name, "tail \(offset)")
+            case 4, 5:
+                keys.store.edit(handle, atLeast: offset + 1, writing: [offset..<offset + 1]) {
+                    $0[offset] ^= 1
+                }
+            default: _ = keys.overwrite(name, at: offset, with: "patch \(offset)")
+            }
+        }
+        for _ in 0..<300 {
+            for _ in 0..<3 { change() }
+            if isImaging { keys.store.beginImage() }
+            let hash = keys.store.stateHash()
+            keys.store.beginTrial()
+            for _ in 0..<8 { change() }
+            keys.store.endTrial()
+            expectEqual(keys.store.stateHash(), hash)
+            if isImaging { keys.store.abandonImage() }
+            while keys.store.reclaim(budget: 1000) {}
+            keys.store.checkInvariants()
+        }
+    }
+
     /// Changes that the history will make again, because its generator goes back, too.
     private func attempt(_ steps: Int, on history: RandomHistory) {
         let generator = history.generator

@@ -44,7 +44,10 @@ extension Bitmaps {
             }
             let grows = context.mustGrow(request[1], to: (written + 7) >> 3)
             var isChanged = false
-            values = context.editString(request[1], atLeast: (written + 7) >> 3) { bytes in
+            values = context.editString(
+                request[1], atLeast: (written + 7) >> 3,
+                writing: steps.filter(\.writes).map(\.field.bytes)
+            ) { bytes in
                 steps.map { step in
                     let value = step.run(&bytes, &isChanged)
                     if grows, step.writes, value != nil { isChanged = true }
@@ -82,6 +85,8 @@ private struct BitField {
 
     /// The position after its last bit.
     var end: Int { offset + width }
+    /// The bytes that it touches.
+    var bytes: Range<Int> { offset >> 3..<(end + 7) >> 3 }
 
     /// Parses a type such as `i16` or `u8`. 64 bits must be signed, because a reply is.
     init?(_ text: Span<UInt8>) {
@@ -117,7 +122,7 @@ private struct BitField {
     func set(_ bits: UInt64, in bytes: inout MutableSpan<UInt8>) {
         var window = window(bytes.span) & ~(UInt128(mask) << UInt128(shift))
         window |= UInt128(bits & mask) << UInt128(shift)
-        for at in offset >> 3...(end - 1) >> 3 {
+        for at in self.bytes {
             bytes[at] = UInt8(truncatingIfNeeded: window >> UInt128(64 - 8 * (at - offset >> 3)))
         }
     }

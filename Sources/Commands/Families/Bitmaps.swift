@@ -12,10 +12,11 @@ enum Bitmaps {
             return .done
         }
         let mask: UInt8 = 0x80 >> UInt8(offset & 7)
-        let grows = context.mustGrow(request[1], to: offset >> 3 + 1)
-        let old = context.editString(request[1], atLeast: offset >> 3 + 1) { bytes in
-            let old = bytes[offset >> 3]
-            bytes[offset >> 3] = bit == 1 ? old | mask : old & ~mask
+        let at = offset >> 3
+        let grows = context.mustGrow(request[1], to: at + 1)
+        let old = context.editString(request[1], atLeast: at + 1, writing: [at..<at + 1]) { bytes in
+            let old = bytes[at]
+            bytes[at] = bit == 1 ? old | mask : old & ~mask
             return old & mask != 0
         }
         guard let old else { return .done }
@@ -195,8 +196,11 @@ extension CommandContext {
 
     /// Changes a string in place, after adding zeros until it has `count` bytes. Creates it if it is
     /// missing. If the key has another type, or there is no memory, writes the error reply and returns nil.
+    ///
+    /// - Parameter written: all ranges of bytes that `body` may change.
     mutating func editString<R>(
-        _ key: Span<UInt8>, atLeast count: Int, _ body: (inout MutableSpan<UInt8>) -> R
+        _ key: Span<UInt8>, atLeast count: Int, writing written: @autoclosure () -> [Range<Int>],
+        _ body: (inout MutableSpan<UInt8>) -> R
     ) -> R? {
         var found = find(key, .string)
         if case .refused = found { return nil }
@@ -207,7 +211,7 @@ extension CommandContext {
             found = find(key, .string)
         }
         guard case .found(let handle) = found else { return nil }
-        return keyspace.edit(handle, atLeast: count, body)
+        return keyspace.edit(handle, atLeast: count, writing: written(), body)
     }
 
     /// For events and WATCH: whether a string is missing or has fewer than `count` bytes. False while nobody
