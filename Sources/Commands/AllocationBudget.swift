@@ -1,5 +1,5 @@
 public import Bytes
-public import RESP
+internal import RESP
 internal import Store
 
 /// Bounds what logged commands allocate beyond their arguments: SETRANGE, SETBIT, COPY, the STORE commands and their like.
@@ -143,27 +143,42 @@ extension CommandContext {
     }
 }
 
-extension CommandContext {
-    /// Predicts what a command of a transaction will allocate, from its arguments and the keys as they are before the
-    /// transaction. So a transaction that cannot fit is refused before it begins.
+/// Bounds a collection that is built before its size is known, such as the union of sets.
+struct ResultMeter {
+    private let bytesMax: Int
+    /// The logical bytes of the members so far.
+    private(set) var bytes = 0
+
+    init(_ context: borrowing CommandContext) { bytesMax = context.scratchBytesMax }
+
+    var isExceeded: Bool { bytes > bytesMax }
+
+    /// Counts a new member. Returns false if building must stop.
     ///
-    /// - Returns: the key that grows, its size now, and its size afterwards, in bytes; nil if the command is not predicted.
-    public func predictedGrowth(
-        of request: Request
-    ) -> (key: Int, before: Int, after: Int)? {
-        func size(ofKeyAt position: Int) -> Int {
-            // Strings only: a collection would have to be walked.
-            guard let handle = keyspace.locate(request[position], in: database),
-                keyspace.kind(of: handle) == .string, !keyspace.isDead(handle)
-            else { return 0 }
-            return keyspace.string(handle).count
-        }
-        guard request.count >= 3 else { return nil }
-        if request.matches(0, "copy") { return (2, size(ofKeyAt: 2), size(ofKeyAt: 1)) }
-        let unit = request.matches(0, "setrange") ? 1 : request.matches(0, "setbit") ? 8 : 0
-        guard unit > 0, let offset = request.integer(at: 2), offset >= 0,
-            Int(offset) / unit < Strings.bytesMax
-        else { return nil }
-        return (1, size(ofKeyAt: 1), Int(offset) / unit + 1)
+    /// - Parameter trees: how many trees hold it: two in a sorted set.
+    mutating func add(_ member: Span<UInt8>, trees: Int = 1) -> Bool {
+        bytes += trees * (member.count + Keyspace.elementOverheadBytes)
+        return !isExceeded
     }
+}
+
+extension CommandContext {
+    /// Whether a result was built completely. If not, this writes the error reply.
+    mutating func isComplete(_ meter: ResultMeter) -> Bool {
+        guard meter.isExceeded else { return mayLookAt(meter.bytes / 64) }
+        refuseAllocation()
+        return false
+    }
+}
+
+extension CommandSpec {
+    /// Whether the command charges `AllocationBudget` for what it stores, and so can be refused at apply.
+    public var isCharged: Bool { Self.charged[id] }
+
+    private static let charged = CommandTable.all.map { chargedNames.contains($0.name.description) }
+    private static let chargedNames: Set = [
+        "setrange", "setbit", "bitfield", "bitop", "pfmerge", "copy", "restore", "sort",
+        "sinterstore", "sunionstore", "sdiffstore", "zinterstore", "zunionstore", "zdiffstore",
+        "zrangestore", "georadius", "georadiusbymember", "geosearchstore", "xreadgroup",
+    ]
 }

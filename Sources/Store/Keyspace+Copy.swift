@@ -26,6 +26,9 @@ extension Keyspace {
         return item.elementCount + item.treeBytes / 64
     }
 
+    /// What an element takes in a tree besides its bytes, with half-full nodes.
+    public static let elementOverheadBytes = 24
+
     /// Roughly the memory of a key's value, in bytes. Unlike `bytes(of:)` it depends only on the
     /// content, so all replicas agree on it. O(n) for large collections.
     public func logicalBytes(_ handle: KeyHandle) -> Int {
@@ -41,9 +44,6 @@ extension SortedSetValue { public var logicalBytes: Int { place.item.logicalByte
 extension StreamValue { public var logicalBytes: Int { place.item.logicalBytes } }
 
 extension Item {
-    /// What an element takes in a tree besides its bytes, with half-full nodes.
-    private static let elementOverheadBytes = 24
-
     fileprivate var logicalBytes: Int {
         switch form {
         case .listPack, .hashPack, .sortedSetPack: return pack.byteCount
@@ -51,12 +51,12 @@ extension Item {
         case .sortedSetTrees:
             var bytes = 0
             unsafe sortedSetTrees.pointee.byMember.forEach(in: 0..<elementCount) { _, key, _ in
-                bytes += key.count + Self.elementOverheadBytes
+                bytes += key.count + Keyspace.elementOverheadBytes
                 return true
             }
             // Each member is in two trees.
             return 2 * bytes
-        default: return treeBytes + elementCount * Self.elementOverheadBytes
+        default: return treeBytes + elementCount * Keyspace.elementOverheadBytes
         }
     }
 

@@ -47,10 +47,11 @@ import Testing
         let search = [
             "GEOSEARCHSTORE", "b", "a", "FROMMEMBER", "Delft", "BYRADIUS", "50", "km",
         ].map { Array($0.utf8) }
-        run.context.lookedAt = CommandContext.lookedAtMax - 7
+        // The bytes of the result count as one more.
+        run.context.lookedAt = CommandContext.lookedAtMax - 8
         #expect(run.run(search).hasPrefix("-ERR The command or its"))
         #expect(run("EXISTS", "b") == ":0\r\n")
-        run.context.lookedAt = CommandContext.lookedAtMax - 8
+        run.context.lookedAt = CommandContext.lookedAtMax - 9
         #expect(run.run(search) == ":2\r\n")
     }
 }

@@ -111,7 +111,67 @@ import Testing
         }
         let all = try replies(copies.joined(), on: cluster)
         #expect((3...30).contains(all.count { $0 != Self.refusal }) && all.count == 100)
+        _ = try replies("DEL" + (0..<100).map { " k\($0)" }.joined() + "\r\n", on: cluster)
+        let script = command("EVAL", "return redis.call('set', 'first', 1)", "0")
+        for first in ["SET first 1\r\n", script] {
+            let whole = try replies("MULTI\r\n" + first + copies.joined() + "EXEC\r\n", on: cluster)
+            #expect(whole.last?.hasPrefix(Self.discarded) == true, "\(whole.suffix(2))")
+            #expect(try replies("EXISTS first k0\r\n", on: cluster) == [":0"])
+        }
+        let fitting = try replies(
+            "MULTI\r\nINCR n\r\n" + copies[0] + "EXEC\r\nEXISTS k0\r\n", on: cluster)
+        #expect(fitting.dropFirst(3).prefix(2) == ["*2", ":1"] && fitting.last == ":1")
         #expect(cluster.run(until: cluster.isConverged))
+    }
+
+    @Test func `a script behind a refused transaction does not see its writes`() throws {
+        let cluster = try Self.clusterWithSmallNode()
+        let clients = try (0..<2).map { _ in try cluster.open(cluster.leader()!) }
+        _ = cluster.ask("MULTI\r\nSET seen 1\r\nSETRANGE a 500000000 x\r\n", clients[0])
+        cluster.send("EXEC\r\n", clients[0])
+        cluster.send(command("EVAL", "return redis.call('incr', 'seen')", "0"), clients[1])
+        cluster.run(milliseconds: 300)
+        #expect(cluster.output(clients[0]).hasPrefix(Self.discarded))
+        #expect(cluster.output(clients[1]) == ":1\r\n")
+    }
+
+    @Test(arguments: ["SUNION a b", "ZUNION 2 a b", "ZINTER 1 a"])
+    func `a logged read cannot build a result beyond the limit`(read: String) throws {
+        let cluster = try Self.clusterWithSmallNode()
+        let filling =
+            "for i = 1, 30 do redis.call('sadd', KEYS[1], KEYS[1] .. i .. ('x'):rep(1e5)) end"
+        _ = try replies(
+            command("EVAL", filling, "1", "a") + command("EVAL", filling, "1", "b"), on: cluster)
+        let all = try replies("MULTI\r\n\(read)\r\nEXEC\r\n", on: cluster)
+        #expect(all.count == 4 && all.last == Self.refusal)
+    }
+
+    @Test func `the pending entries of consumer groups are charged`() throws {
+        let cluster = try Self.clusterWithSmallNode()
+        let filling = "for i = 1, 4000 do redis.call('xadd', 's', '*', 'f', 1) end"
+        let groups = (0..<20).map { "XGROUP CREATE s g\($0) 0\r\n" }.joined()
+        _ = try replies(command("EVAL", filling, "0") + groups, on: cluster)
+        let reads = (0..<20).map { "XREADGROUP GROUP g\($0) c STREAMS s >\r\n" }.joined()
+        #expect((5..<20).contains(try replies(reads, on: cluster).count { $0 == Self.refusal }))
+        #expect(
+            try replies("XREADGROUP GROUP g19 c COUNT 10 STREAMS s >\r\n", on: cluster).first
+                == "*1")
+    }
+
+    @Test(arguments: [
+        "ZRANGESTORE copy z 0 -1", "LMOVE l l LEFT RIGHT", "ZSCAN z 0 MATCH none COUNT 100",
+        "SCAN 0",
+    ])
+    func `commands whose work depends on the data count towards its bound`(text: String) throws {
+        let node = try SingleNode()
+        let client = try node.open()
+        _ = node.ask("ZADD z 1 a 2 b\r\nRPUSH l x\r\nSETRANGE s 4194303 x\r\n", client)
+        // Each counts 65,537 elements, so the bound is reached, without the work: the range is empty.
+        let spending = String(repeating: "BITCOUNT s 1 0\r\n", count: 1024)
+        _ = node.ask("MULTI\r\n" + spending + text + "\r\n", client)
+        let last = node.ask("EXEC\r\n", client).split(separator: "\r\n").suffix(3)
+        #expect(
+            last.first == ":0" && last.dropFirst().allSatisfy { $0.hasSuffix("67108864 elements") })
     }
 
     @Test func `the count of allocated bytes survives a snapshot`() throws {

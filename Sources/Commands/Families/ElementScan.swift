@@ -14,10 +14,13 @@ extension CommandContext {
 
     /// Writes the reply around the elements that `body` writes. `body` returns the next cursor and
     /// the number of values written.
+    ///
+    /// - Parameter size: the number of elements in the collection.
     mutating func replyScan(
-        _ options: consuming ScanOptions,
+        _ options: consuming ScanOptions, of size: Int,
         _ body: (inout CommandContext, inout ScanOptions) -> (next: UInt64, written: Int)
     ) {
+        guard mayLookAt(min(size, options.count)) else { return }
         // The cursor comes before the elements, but is known only after them.
         var elements = ByteBuffer()
         swap(&elements, &reply.bytes)

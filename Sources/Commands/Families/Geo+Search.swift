@@ -61,10 +61,12 @@ extension Geo {
             return .done
         }
         let result = SortedSetValue(order: context.keyspace.order)
-        for hit in hits.list {
+        var meter = ResultMeter(context)
+        for hit in hits.list where meter.add(hits.member(hit), trees: 2) {
             let score = query.storesDistance ? hit.distance / query.shape.unit : hit.score
             _ = result.set(hits.member(hit), score: score, limits: context.keyspace.limits)
         }
+        guard context.isComplete(meter) else { return .done }
         if !result.isEmpty {
             guard context.mayStore(result.logicalBytes, at: request[target]) else { return .done }
             context.noteIfNew(request[target])
@@ -321,6 +323,7 @@ extension CommandContext {
         var hits = GeoHits()
         guard let set else { return hits }
         let enough = query.takesAny ? query.count ?? .max : .max
+        var meter = ResultMeter(self)
         for cell in query.shape.cells where hits.list.count < enough {
             let scores = cell.scores
             let first = set.count(below: scores.lowerBound, orEqual: false)
@@ -329,11 +332,13 @@ extension CommandContext {
             guard mayLookAt(ranks.count * 4) else { return nil }
             set.forEach(in: ranks) { member, score in
                 if let distance = query.shape.distance(to: GeoPoint(score: score)) {
+                    guard meter.add(member) else { return false }
                     hits.append(member, distance: distance, score: score)
                 }
                 return hits.list.count < enough
             }
         }
+        guard isComplete(meter) else { return nil }
         if let isAscending = query.isAscending {
             // Members at the same distance stay in the order in which they were found.
             hits.list.sort {

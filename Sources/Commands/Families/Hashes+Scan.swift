@@ -10,7 +10,7 @@ extension Hashes {
             let hash = context.hash(request[1], orElse: Missing.emptyScan)?.value,
             let options = ScanOptions(parsing: request, from: 3, takesType: false, &context)
         else { return .done }
-        context.replyScan(options) { context, options in
+        context.replyScan(options, of: hash.count) { context, options in
             var written = 0
             let next = hash.scan(from: cursor, wanted: options.count) { field, value in
                 guard options.matches(field) else { return }

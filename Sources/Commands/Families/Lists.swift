@@ -183,6 +183,8 @@ enum Lists {
         guard let source = context.list(request[1], orElse: Missing.null)?.value else {
             return .done
         }
+        let bytes = source.withElement(at: from == .left ? 0 : source.count - 1) { $0.count }
+        guard context.mayLookAt(bytes: bytes ?? 0) else { return .done }
         // This also rejects a target of another type before anything changes.
         guard let target = context.listOrNew(request[2]) else { return .done }
         // Copied, because both may be the same list, whose memory can move.

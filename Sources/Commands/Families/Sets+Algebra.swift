@@ -93,10 +93,11 @@ extension Sets {
         _ context: inout CommandContext, _ request: borrowing Request, _ operation: Operation
     ) -> Outcome {
         guard let sets = context.sets(request, 1..<request.count, operation) else { return .done }
+        let union = operation == .union ? context.result(of: sets, operation) : nil
+        guard union != nil || operation != .union else { return .done }
         let mark = context.reply.openSet()
         var count = 0
-        if operation == .union {
-            let union = context.result(of: sets, operation)
+        if let union {
             union.forEach {
                 context.reply.bulk($0)
                 return !context.reply.isCut
@@ -116,8 +117,9 @@ extension Sets {
     private static func store(
         _ context: inout CommandContext, _ request: borrowing Request, _ operation: Operation
     ) -> Outcome {
-        guard let sets = context.sets(request, 2..<request.count, operation) else { return .done }
-        let result = context.result(of: sets, operation)
+        guard let sets = context.sets(request, 2..<request.count, operation),
+            let result = context.result(of: sets, operation)
+        else { return .done }
         if result.isEmpty {
             context.removeTarget(request[1])
         } else {
@@ -190,13 +192,12 @@ extension CommandContext {
         return sets
     }
 
-    /// The result as a new set.
-    fileprivate func result(of sets: [SetValue?], _ operation: Sets.Operation) -> SetValue {
+    /// The result as a new set. If it is too large, writes the error reply and returns nil.
+    fileprivate mutating func result(of sets: [SetValue?], _ operation: Sets.Operation) -> SetValue?
+    {
         let result = SetValue(order: keyspace.order)
-        Sets.run(operation, sets) {
-            _ = result.insert($0, limits: keyspace.limits)
-            return true
-        }
-        return result
+        var meter = ResultMeter(self)
+        Sets.run(operation, sets) { !result.insert($0, limits: keyspace.limits) || meter.add($0) }
+        return isComplete(meter) ? result : nil
     }
 }

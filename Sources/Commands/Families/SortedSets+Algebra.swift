@@ -66,9 +66,9 @@ extension SortedSets {
         _ context: inout CommandContext, _ request: borrowing Request, _ operation: Operation,
         command: StaticString
     ) -> Outcome {
-        guard let query = AlgebraQuery(&context, request, operation, .replying, command: command)
+        guard let query = AlgebraQuery(&context, request, operation, .replying, command: command),
+            let result = query.result(&context)
         else { return .done }
-        let result = query.result(order: context.keyspace.order)
         context.replyMembers(of: result, 0..<result.count, withScores: query.withScores)
         return .done
     }
@@ -77,9 +77,9 @@ extension SortedSets {
         _ context: inout CommandContext, _ request: borrowing Request, _ operation: Operation,
         command: StaticString
     ) -> Outcome {
-        guard let query = AlgebraQuery(&context, request, operation, .storing, command: command)
+        guard let query = AlgebraQuery(&context, request, operation, .storing, command: command),
+            let result = query.result(&context)
         else { return .done }
-        let result = query.result(order: context.keyspace.order)
         let count = result.count
         if count == 0 {
             context.removeTarget(request[1])
@@ -202,12 +202,13 @@ private struct AlgebraQuery {
     }
 
     /// The result as a new sorted set. It is never packed, so that it keeps scores of -0 as Redis's
-    /// replies do.
-    func result(order: SipHash) -> SortedSetValue {
-        let result = SortedSetValue(order: order)
+    /// replies do. If it is too large, writes the error reply and returns nil.
+    func result(_ context: inout CommandContext) -> SortedSetValue? {
+        let result = SortedSetValue(order: context.keyspace.order)
+        var meter = ResultMeter(context)
         func insert(_ member: Span<UInt8>, _ score: Double) -> Bool {
             _ = result.set(member, score: score, limits: .unpacked)
-            return true
+            return meter.add(member, trees: 2)
         }
         switch operation {
         case .intersection: intersect(insert)
@@ -220,11 +221,12 @@ private struct AlgebraQuery {
                     let sum = aggregate.combine(old, score)
                     // `set` takes 0 and -0 for the same score.
                     if sum == old, sum.sign != old.sign { _ = result.remove(member) }
-                    return insert(member, sum)
+                    _ = result.set(member, score: sum, limits: .unpacked)
+                    return true
                 }
             }
         }
-        return result
+        return context.isComplete(meter) ? result : nil
     }
 
     /// Calls `body` with the members of the intersection and their scores until it returns false.

@@ -55,10 +55,15 @@ extension SortedSets {
         case .missing: break
         case .found(let handle):
             let set = context.keyspace.sortedSet(handle)
-            set.forEach(in: query.ranks(in: set, request)) { member, score in
+            let ranks = query.ranks(in: set, request)
+            // Each member goes into two trees.
+            guard context.mayLookAt(2 * ranks.count) else { return .done }
+            var meter = ResultMeter(context)
+            set.forEach(in: ranks) { member, score in
                 _ = result.set(member, score: score, limits: context.keyspace.limits)
-                return true
+                return meter.add(member, trees: 2)
             }
+            guard context.isComplete(meter) else { return .done }
         }
         if result.isEmpty {
             context.removeTarget(request[1])

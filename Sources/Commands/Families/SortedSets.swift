@@ -90,7 +90,7 @@ enum SortedSets {
             let set = context.sortedSet(request[1], orElse: Missing.emptyScan)?.value,
             let options = ScanOptions(parsing: request, from: 3, takesType: false, &context)
         else { return .done }
-        context.replyScan(options) { context, options in
+        context.replyScan(options, of: set.count) { context, options in
             var written = 0
             let next = set.scan(from: cursor, wanted: options.count) { member, score in
                 guard options.matches(member) else { return }

@@ -278,7 +278,7 @@ extension CommandContext {
         _ request: borrowing Request, _ options: StreamReadOptions, _ name: Int
     ) -> [StreamID]? {
         var ids: [StreamID] = []
-        var effort = 0
+        var (effort, newEntries) = (0, 0)
         for position in options.keys {
             if isOther(request[position]) { return nil }
             let stream = streamIfAny(request[position])
@@ -288,9 +288,11 @@ extension CommandContext {
             }
             let text = request[position + options.keys.count].beforeZero
             let isNew = text.count == 1 && text[0] == UInt8(ascii: ">")
-            effort += min(
+            let entries = min(
                 limit(options),
                 isNew ? stream.countAtMost(after: group.lastID) : stream.pendingCount(of: group))
+            effort += entries
+            if isNew, !options.needsNoAck { newEntries += entries }
             if text.count == 1, text[0] == UInt8(ascii: "$") {
                 reply.error(
                     "ERR The $ ID is meaningless in the context of XREADGROUP: you want to read the history of this consumer by specifying a proper ID, or use the > ID to get new messages. The $ ID would just return an empty result set."
@@ -304,8 +306,22 @@ extension CommandContext {
                 return nil
             }
         }
-        return mayLookAt(effort) ? ids : nil
+        return mayLookAt(effort) && mayAddPending(newEntries) ? ids : nil
     }
+
+    /// Charges the pending entries that a delivery creates. Consumers must be able to drain a stream when memory is full,
+    /// so `maxmemory` does not stop them, and a delivery of the usual size is never refused.
+    private mutating func mayAddPending(_ count: Int) -> Bool {
+        guard mode == .apply, count > Self.unchargedPendingMax else { return true }
+        let enforcement = allocation.enforcement
+        if enforcement == .both { allocation.enforcement = .hard }
+        defer { allocation.enforcement = enforcement }
+        return mayAllocate(count * Self.pendingEntryBytes)
+    }
+
+    private static let unchargedPendingMax = 1000
+    /// In the trees by id and by consumer.
+    private static let pendingEntryBytes = 128
 
     private mutating func noGroup(
         _ group: Span<UInt8>, _ key: Span<UInt8>, hasStream: Bool

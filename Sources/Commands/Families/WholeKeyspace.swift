@@ -50,7 +50,9 @@ enum WholeKeyspace {
             context.reply.error("ERR invalid cursor")
             return .done
         }
-        guard var options = ScanOptions(parsing: request, &context) else { return .done }
+        guard var options = ScanOptions(parsing: request, &context),
+            context.mayLookAt(min(options.count, context.keyspace.keyCount(context.database)))
+        else { return .done }
         var visited: [KeyHandle] = []
         let start = ScanCursor(raw: cursor)
         let next =

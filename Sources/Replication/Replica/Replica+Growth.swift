@@ -2,6 +2,7 @@ internal import Bytes
 internal import Commands
 internal import RESP
 internal import Raft
+internal import Store
 
 /// Why a leader refuses commands that add data. The log holds this in place of their arguments.
 public enum GrowthRefusal: UInt8 {
@@ -149,27 +150,39 @@ extension LoggedTransaction {
 }
 
 extension LoggedTransaction {
-    /// Whether a transaction may begin, as far as its allocations can be predicted. If not, writes the error reply.
+    /// Whether `maxmemory` lets a transaction begin. If not, writes the error reply.
     static func admit(_ request: Request, _ context: inout CommandContext) -> Bool {
-        guard context.allocation.ceilings != nil else { return true }
-        var sizes: [[UInt8]: Int] = [:]
-        var growth = 0
-        let database = context.database
-        defer { context.database = database }
-        forEachCommand(of: request, database: database, withConditions: false) {
-            command, _, selected in
-            context.database = selected
-            guard let (position, before, after) = context.predictedGrowth(of: command),
-                after > before
-            else { return }
-            let key = [UInt8(selected)] + command[position].copied
-            let known = sizes[key] ?? before
-            growth += max(0, after - known)
-            sizes[key] = max(known, after)
-        }
-        let isBeyondMaxMemory = context.allocation.isBeyondSoftCeiling && addsData(request)
-        guard isBeyondMaxMemory || growth > context.allocation.available else { return true }
+        guard context.allocation.isBeyondSoftCeiling, addsData(request) else { return true }
         context.reply.error(text: GrowthRefusal.transactionMemory.error)
         return false
+    }
+
+    /// Whether none of the queued commands will be refused for memory. If one would, writes the error reply.
+    ///
+    /// A command's size can depend on those before it, so a transaction with charged commands is executed speculatively
+    /// first. Within a leader's trial that is not possible: there the caller looks at `hasRefused` afterwards.
+    static func fits(_ request: Request, from first: Int, _ context: inout CommandContext) -> Bool {
+        guard context.allocation.ceilings != nil, !context.keyspace.isInTrial else { return true }
+        var isCharged = false
+        forEachCommand(of: request, database: 0, withConditions: false) { _, spec, _ in
+            if spec.isCharged { isCharged = true }
+        }
+        guard isCharged else { return true }
+        let before = (context.allocation, context.database, context.random, context.lookedAt)
+        let (events, scripts) = (context.events.take(), context.scripts)
+        var unread = ReplyWriter(version: context.reply.version)
+        unread.limitAnswer(to: 1024)
+        swap(&unread, &context.reply)
+        context.allocation.hasRefused = false
+        context.keyspace.beginTrial()
+        runAll(request, from: first, &context)
+        context.keyspace.endTrial()
+        let hasRefused = context.allocation.hasRefused
+        swap(&unread, &context.reply)
+        context.events = events
+        context.scripts.restore(scripts)
+        (context.allocation, context.database, context.random, context.lookedAt) = before
+        if hasRefused { context.reply.error(text: GrowthRefusal.transactionMemory.error) }
+        return !hasRefused
     }
 }

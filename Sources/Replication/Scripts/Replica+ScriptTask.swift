@@ -87,7 +87,7 @@ extension Replica {
             return nil
         }
         if task.next == 0, !beginTransaction(request, &task) { return true }
-        guard task.next < request.count else { return true }
+        guard task.next < request.count, task.abortReason == nil else { return true }
         guard instructions > 0 else { return false }
         var decoder = ArgumentDecoder()
         let encoded = request[task.next]
@@ -125,7 +125,11 @@ extension Replica {
         if let script = spec.script { return begin(script, request, spec, &task) }
         state.context.database = task.database
         let start = state.context.reply.bytes.count
+        state.context.allocation.hasRefused = false
         LoggedTransaction.runOne(request, &state.context)
+        if state.context.allocation.hasRefused {
+            task.abortReason = GrowthRefusal.transactionMemory.error
+        }
         if spec.isWrite {
             let reply = state.context.reply.bytes.readable
             record(

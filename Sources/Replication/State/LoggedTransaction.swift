@@ -101,13 +101,20 @@ public enum LoggedTransaction {
         -> ReplyStatus
     {
         guard owns(request, slots) else { return .moved }
-        var decoder = ArgumentDecoder()
         let first = firstCommand(of: request)
         if first > 1, !context.areWatchedUnchanged {
             context.reply.nullArray()
             return .complete
         }
-        guard admit(request, &context) else { return .complete }
+        if admit(request, &context), fits(request, from: first, &context) {
+            runAll(request, from: first, &context)
+        }
+        return .complete
+    }
+
+    /// Executes the queued commands from position `first` on.
+    static func runAll(_ request: Request, from first: Int, _ context: inout CommandContext) {
+        var decoder = ArgumentDecoder()
         context.allocation.enforcement = .hard
         defer { context.allocation.enforcement = .both }
         context.reply.array(request.count - first)
@@ -122,7 +129,6 @@ public enum LoggedTransaction {
             }
             runOne(decoder.request(over: encoded), &context)
         }
-        return .complete
     }
 
     /// Executes a queued command.

@@ -89,7 +89,8 @@ extension ReplicatedState {
         }
     }
 
-    /// Executes a command or a transaction within a trial, for the scripts behind it. False if its keys are not here.
+    /// Executes a command or a transaction within a trial, for the scripts behind it. False if they cannot follow it: its
+    /// keys are not here, or replicas will refuse the whole transaction for memory.
     mutating func attempt(
         _ command: borrowing LoggedCommand, _ flags: LoggedCommand.Flags, _ random: SeededGenerator
     ) -> Bool {
@@ -107,9 +108,10 @@ extension ReplicatedState {
         guard (try? decoder.decode(command.arguments)) != nil else {
             invariantFailed("a checked command cannot be read")
         }
+        context.allocation.hasRefused = false
         let status = run(decoder.request(over: command.arguments), command.kind)
         context.reply.bytes.truncate(to: start)
-        return status == .complete
+        return status == .complete && !(command.kind.isTransaction && context.allocation.hasRefused)
     }
 
     /// Executes a command or a transaction.
