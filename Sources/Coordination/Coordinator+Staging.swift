@@ -51,6 +51,7 @@ extension Coordinator {
         guard let next = locks.first else {
             let planner = Planner(
                 surroundings: attempt.surroundings, workbench: workbench, scripts: attempt.scripts,
+                search: job.scriptSearch,
                 home: attempt.home)
             return follow(planner.plan(job), job, attempt)
         }

@@ -48,6 +48,7 @@ final class Job {
     /// What earlier attempts have needed besides the keys that the commands name.
     var foundKeys: Set<Word> = []
     var wholeGroups: Set<GroupID> = []
+    let scriptSearch = ScriptSearch()
     /// A watched key has changed.
     var isOutdated = false
 

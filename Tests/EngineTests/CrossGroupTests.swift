@@ -1,5 +1,6 @@
 import Bytes
 import Configuration
+import Coordination
 import TestSupport
 import Testing
 
@@ -54,6 +55,40 @@ import Testing
         node.send("EXEC\r\n", client)
         for _ in 0..<turns { node.turn() }
         return node.output(client)
+    }
+
+    @Test func `a script that EVAL has left in one group is known for the keys of all`() throws {
+        let node = try Self.node(groups: 4)
+        let client = try node.open()
+        func ask(_ text: String) -> String {
+            var output = node.ask(text, client)
+            for _ in 0..<100 {
+                node.turn()
+                output += node.output(client)
+            }
+            return output
+        }
+        let script = "return redis.call('incr', KEYS[1])"
+        let digest = String(ask(command("SCRIPT", "LOAD", script)).split(separator: "\r\n")[1])
+        let (send, unknown) = (
+            command("EVAL", script, "1", "a"), "-NOSCRIPT No matching script. Please use EVAL.\r\n"
+        )
+        #expect(ask("SCRIPT FLUSH\r\nEVALSHA \(digest) 1 b\r\n") == "+OK\r\n" + unknown)
+        // ioredis sends the text once per connection, in transactions and in pipelines.
+        #expect(
+            ask("MULTI\r\n\(send)EVALSHA \(digest) 1 b\r\nEXEC\r\n").hasSuffix("*2\r\n:1\r\n:1\r\n")
+        )
+        #expect(
+            ask("SCRIPT FLUSH\r\n\(send)SCRIPT EXISTS \(digest)\r\n") == "+OK\r\n:2\r\n*1\r\n:1\r\n"
+        )
+        #expect(
+            ask("EVALSHA \(digest) 1 c\r\nINCR c\r\nEVALSHA \(digest) 1 d\r\n")
+                == ":1\r\n:2\r\n:1\r\n")
+        // The group keeps it.
+        let fetched = node.engine.node.coordinated.coordinator?.counts.commands
+        #expect(ask("EVALSHA \(digest) 1 c\r\n") == ":3\r\n")
+        #expect(node.engine.node.coordinated.coordinator?.counts.commands == fetched)
+        #expect(ask("SCRIPT FLUSH\r\nEVALSHA \(digest) 1 c\r\n") == "+OK\r\n" + unknown)
     }
 
     @Test func `commands of a transaction that share no key share their rounds`() throws {

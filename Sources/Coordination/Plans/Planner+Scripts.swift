@@ -45,6 +45,17 @@ final class ScriptRunner {
     }
 }
 
+/// What the attempts at one job have learned about scripts in other groups.
+final class ScriptSearch {
+    /// After so many searches that some group did not answer, the reply is NOSCRIPT: the client can send the script itself,
+    /// and must not wait for a group that does not have its keys.
+    fileprivate static let unfinishedMax = 2
+
+    /// Scripts by their digests, as the client spells them.
+    fileprivate var found: [Word: Word] = [:]
+    fileprivate var unfinished = 0
+}
+
 // A script runs on the coordinator, and waits in each redis.call for the plan of that command.
 extension Planner {
     func run(script command: Command, place: Int) -> Plan {
@@ -68,11 +79,39 @@ extension Planner {
             .ask, [command.words[0], text, word("0")], in: firstGroup(of: command))
         let copies = KeyCopies(workbench, group: surroundings.group)
         return copies.ask(locks + [lookup], copying: [command]) { answers in
-            let remote = RemoteCalls { _, _ in true }
+            func run(_ code: Word?) -> Plan {
+                let remote = RemoteCalls { _, _ in true }
+                if let error = start(command, code: code, remote) { return .reply(.error(error)) }
+                runner.effects.place = place
+                return resume(command, remote, copies)
+            }
             let code = command.spec.script == .evaluate ? text : answers[0].bulk
-            if let error = start(command, code: code, remote) { return .reply(.error(error)) }
-            runner.effects.place = place
-            return resume(command, remote, copies)
+            guard code == nil, command.spec.script == .evaluateKnown else { return run(code) }
+            return fetchScript(of: command, then: run)
+        }
+    }
+
+    /// Asks all groups for the script of an EVALSHA, and gives it to the group that lacked it. So a script that EVAL has
+    /// left in one group is known for every key.
+    private func fetchScript(of command: Command, then: @escaping (Word?) -> Plan) -> Plan {
+        func adopt(_ code: Word) -> Plan {
+            let own = firstGroup(of: command)
+            return .first([command.call(.ask, [word("EVAL"), code, word("0")], in: own)]) { _ in
+                then(code)
+            }
+        }
+        let name = command.words[1]
+        if let code = search.found[name] { return adopt(code) }
+        guard search.unfinished < ScriptSearch.unfinishedMax else { return then(nil) }
+        search.unfinished += 1
+        let lookups = surroundings.groups.map {
+            command.call(.ask, [word("EVALSHA"), name, word("0")], in: $0)
+        }
+        return .first(lookups) { answers in
+            search.unfinished -= 1
+            guard let code = answers.lazy.compactMap(\.bulk).first else { return then(nil) }
+            search.found[name] = code
+            return adopt(code)
         }
     }
 

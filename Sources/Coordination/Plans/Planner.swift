@@ -14,6 +14,7 @@ struct Planner {
     let surroundings: Coordinator.Surroundings
     let workbench: Workbench
     let scripts: ScriptRunner?
+    let search: ScriptSearch
     let home: GroupID
 
     func plan(_ job: Job) -> Plan {
@@ -157,7 +158,7 @@ struct Planner {
                 let known = parts.map(\.elements)
                 return .array(
                     known[0].indices.map { at in
-                        .integer(known.allSatisfy { $0[at].number == 1 } ? 1 : 0)
+                        .integer(known.contains { $0[at].number == 1 } ? 1 : 0)
                     })
             }
         case .scripts where command.spec.script == .loadScript: return load(script: command)

@@ -180,7 +180,7 @@ extension Engine {
                     isWrite: true, now: now)
             case .exists:
                 beginGather(
-                    index, spec, merge: .minimum, request: request.arguments, isWrite: false,
+                    index, spec, merge: .maximum, request: request.arguments, isWrite: false,
                     now: now)
             case .kill:
                 beginGather(

@@ -18,8 +18,8 @@ struct Gather {
         case firstFound
         /// Keeps the leader's answer for EXEC: WATCH.
         case watch
-        /// Takes the smallest integer at each place of the arrays: SCRIPT EXISTS.
-        case minimum
+        /// Takes the greatest integer at each place of the arrays: SCRIPT EXISTS.
+        case maximum
         /// Takes the first answer that is no error: SCRIPT KILL.
         case firstSuccess
         /// Merges names in order, and asks on if some may be missing: SKEIN.RANGE.
@@ -173,11 +173,11 @@ struct Gather {
         switch merge {
         case .first, .firstFound, .firstSuccess, .watch:
             return parts[0]
-        case .minimum:
+        case .maximum:
             // All elements are `:0` or `:1`, so all arrays have the same length.
-            var least = parts[0]
-            for part in parts { for at in least.indices { least[at] = min(least[at], part[at]) } }
-            return least
+            var most = parts[0]
+            for part in parts { for at in most.indices { most[at] = max(most[at], part[at]) } }
+            return most
         case .names:
             return listing?.reply ?? []
         case .slot:

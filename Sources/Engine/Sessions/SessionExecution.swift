@@ -194,7 +194,7 @@ extension NodeState {
         case .node:
             guard session.wait == .nothing, session.leaseMark == nil else { return .wait }
             return .node
-        // With one group it may be pipelined. If that is split meanwhile, the client loads it again after NOSCRIPT.
+        // With one group it may be pipelined. If that is split meanwhile, the new group fetches the script when it needs it.
         case .everyGroup where spec.script == .loadScript && routes.ids.onlyData != nil:
             return executeKeyed(
                 &session, request, spec, keysOf: request, spec, now: now, mayRead: mayRead)

@@ -13,7 +13,7 @@ extension Replica {
         case paused
         /// It was killed, or has exceeded a limit. Nothing of it will happen.
         case failed
-        /// It needs keys that are locked or in other groups. Nothing of it happens here.
+        /// It needs keys that are locked or in other groups, or a script that only other groups may have. Nothing of it happens here.
         case returned
     }
 
@@ -34,6 +34,7 @@ extension Replica {
             machine.abandon()
             return .returned
         }
+        if task.needsOtherGroups { return .returned }
         if let reason = task.abortReason { return fail(&task, with: reason) }
         guard isDone else { return .paused }
         if let sample = task.sample { state.sampler.finish(sample) }
@@ -87,7 +88,9 @@ extension Replica {
             return nil
         }
         if task.next == 0, !beginTransaction(request, &task) { return true }
-        guard task.next < request.count, task.abortReason == nil else { return true }
+        guard task.next < request.count, task.abortReason == nil, !task.needsOtherGroups else {
+            return true
+        }
         guard instructions > 0 else { return false }
         var decoder = ArgumentDecoder()
         let encoded = request[task.next]
@@ -185,9 +188,11 @@ extension Replica {
             }
             machine.start(call, request, body: request[1], named: digest)
         case .evaluateKnown:
-            guard let digest = SHA1(hex: request[1]),
-                let body = state.context.scripts.body(of: digest)
-            else { throw ScriptProblem(text: ScriptMachine.error(forUnknown: request)) }
+            let digest = SHA1(hex: request[1])
+            guard let digest, let body = state.context.scripts.body(of: digest) else {
+                task.needsOtherGroups = digest != nil && state.slots != .all && spansGroups
+                throw ScriptProblem(text: ScriptMachine.error(forUnknown: request))
+            }
             machine.start(call, request, body: body.span, named: digest)
         case .call: callFunction(request, call)
         case .loadScript: try loadScript(request[2], &task)

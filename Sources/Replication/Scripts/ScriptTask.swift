@@ -36,6 +36,8 @@ struct ScriptTask: ~Copyable {
     var pending: PendingCode?
     /// The error of a script that has exceeded a limit.
     var abortReason: String?
+    /// EVALSHA names a script that this group lacks, and that EVAL may have left in another one.
+    var needsOtherGroups = false
     var seeds: SeededGenerator
     var reply: ReplyWriter
     var effects = ScriptEffects()
