@@ -77,7 +77,7 @@ public struct Hello: Equatable, Sendable {
     public static let versions: ClosedRange<UInt32> = 1...6
     /// Until the first release, the formats of frames and entries change without a new version. This number does, and
     /// builds in which it differs refuse each other.
-    public static let formatRevision: UInt64 = 2
+    public static let formatRevision: UInt64 = 3
     /// How precisely this machine's processor computes INCRBYFLOAT, in bits: see `LongDouble`.
     public static let floatBits = UInt8(LongDouble.significandBitCount)
     /// How many earlier starts of its node a hello lists.
@@ -132,6 +132,9 @@ public struct Hello: Equatable, Sendable {
     public var maxMemory = 0
     /// The memory that the process can have, in bytes; 0 if that is not known, and for a witness.
     public var processBytes = 0
+    /// The logged commands that the node does not execute, ascending (`skein recover --skip-command`). Replicas can only
+    /// agree when this is the same on all nodes.
+    public var skipList: [CommandPosition] = []
 
     public init(
         name: String, node: UInt16, storeID: StoreID, boot: UInt64, membership: Membership,
@@ -216,6 +219,7 @@ public struct Hello: Equatable, Sendable {
         bytes.append(varint: UInt64(maxMemory))
         bytes.append(varint: formatRevision)
         bytes.append(varint: UInt64(processBytes))
+        CommandPosition.encode(skipList, into: &bytes)
     }
 
     /// Reads the body of a hello frame. Ignores fields that a newer version has appended.
@@ -277,6 +281,8 @@ public struct Hello: Equatable, Sendable {
         formatRevision = try reader.readVarint()
         guard reader.remaining > 0 else { return }
         processBytes = Int(clamping: try reader.readVarint())
+        guard reader.remaining > 0 else { return }
+        skipList = try CommandPosition.readList(from: &reader)
     }
 
     private static func text(_ bytes: Span<UInt8>) throws(DecodeError) -> String {

@@ -18,7 +18,7 @@ extension DirectoryRecovery {
         var lines: [String] = []
         do {
             let sources = try paths.map { try DataDirectory(existing: $0) }
-            let remaining = try sources.map { try Self.read($0, &lines) }
+            let remaining = try sources.map { try Self.read($0, mayRepair: true, &lines) }
             let merge = try DirectoryMerge(remaining, nodeName: nodeName, random: random.next())
             self.init(lines + merge.account, .ready(merge.name)) {
                 try DirectoryRestoration.fill(target) {
@@ -32,12 +32,12 @@ extension DirectoryRecovery {
         }
     }
 
-    private static func read(_ directory: DataDirectory, _ lines: inout [String]) throws
+    static func read(_ directory: DataDirectory, mayRepair: Bool, _ lines: inout [String]) throws
         -> RemainingDirectory
     {
         let source = try LogFileSource(directory)
         let snapshots = try examine(directory, source, &lines)
-        var log = try directory.readLog(source, logParameters(), mayRepair: true)
+        var log = try directory.readLog(source, logParameters(), mayRepair: mayRepair)
         if let damage = log.damage { lines.append("  log: \(damage)") }
         return try RemainingDirectory(&log, in: source, snapshots: snapshots) { id, map in
             try BackupFile(id, at: directory.path(of: id.fileName), in: map).lastSlot

@@ -13,10 +13,10 @@ internal import WAL
 /// done. This also applies to a one-node cluster whose node refuses to start.
 public final class DirectoryRecovery {
     public enum Finding: Equatable, Sendable {
-        /// Recovery is possible; the name of the new cluster's member.
+        /// Recovery is possible; the name of the new cluster's member, or the command to skip.
         case ready(String)
-        /// Nothing to recover: this node is the whole cluster.
-        case alone(String)
+        /// There is nothing to do, with the reason.
+        case needless(String)
         /// Recovery from this directory is impossible, with the reason.
         case unusable(String)
     }
@@ -68,7 +68,7 @@ public final class DirectoryRecovery {
             }
         } catch let error as ClusterRecoveryError {
             if case .alone = error {
-                self.init(lines, .alone(error.description))
+                self.init(lines, .needless(error.description))
             } else {
                 self.init(lines, .unusable(error.description))
             }

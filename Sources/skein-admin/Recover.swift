@@ -1,10 +1,11 @@
 import ArgumentParser
 import Server
 
-/// `skein recover DIR` and `skein recover DIR... --into NEW`
+/// `skein recover DIR`, `skein recover DIR... --into NEW` and `skein recover DIR --skip-command GROUP:INDEX:N`
 struct Recover: ParsableCommand {
     static let configuration = CommandConfiguration(
-        abstract: "Makes a cluster of one from the directories that are left of a cluster.",
+        abstract:
+            "Brings back a cluster that has lost its majority, or that a command crashes at every start.",
         discussion: """
             For a cluster that has lost the majority of its directories for good. Without --force it \
             only prints what the directory holds, and what may be lost by going on from it: run it on \
@@ -18,6 +19,10 @@ struct Recover: ParsableCommand {
             With more nodes than replication-factor, no directory has all groups. Then name all that are \
             left, and a new one with --into. It gets the newest copy of each group; the others stay as \
             they are.
+
+            With --skip-command the cluster keeps its nodes. Stop the client that sends the command, and all \
+            nodes. Run this on the directory of every node, first without --force to see the command. Then \
+            start the nodes. Only that command is lost.
 
             Exits with 0 when it is done, or could be; with 1 when the directory is of no use for it; \
             with 2 when it cannot be looked at or written.
@@ -35,7 +40,17 @@ struct Recover: ParsableCommand {
     @Option(help: "The node's name in the new cluster; as before if it is not given.")
     var nodeName: String?
 
+    @Option(
+        help: ArgumentHelp(
+            "The command not to execute: group, entry and position from the line 'crashed' in a node's log.",
+            valueName: "group:index:n"))
+    var skipCommand: String?
+
     func validate() throws {
+        guard skipCommand == nil || directories.count == 1 && into == nil && nodeName == nil else {
+            throw ValidationError(
+                "--skip-command takes one directory, and neither --into nor --node-name")
+        }
         guard directories.count == 1 || into != nil else {
             throw ValidationError("Several directories need a new one to go into: --into DIR")
         }
@@ -48,6 +63,7 @@ struct Recover: ParsableCommand {
                 try into.map {
                     try DirectoryRecovery(merging: directories, into: $0, nodeName: nodeName)
                 }
+                ?? skipCommand.map { try DirectoryRecovery(directories[0], skipping: $0) }
                 ?? DirectoryRecovery(directories[0], nodeName: nodeName)
         } catch {
             complain("skein: \(error)")
@@ -58,16 +74,22 @@ struct Recover: ParsableCommand {
         case .unusable(let reason):
             print("refused: \(reason)")
             throw ExitCode(1)
-        case .alone(let reason):
+        case .needless(let reason):
             print(reason)
         case .ready(let name):
             guard force else {
-                print("nothing was changed; with --force this becomes the cluster of \(name) alone")
+                let effect =
+                    skipCommand == nil
+                    ? "becomes the cluster of \(name) alone" : "node skips \(name)"
+                print("nothing was changed; with --force this \(effect)")
                 return
             }
             do { try recovery.carryOut() } catch {
                 complain("skein: \(error)")
                 throw ExitCode(2)
+            }
+            guard skipCommand == nil else {
+                return print("done: do the same on every other node, then start them")
             }
             print(
                 """

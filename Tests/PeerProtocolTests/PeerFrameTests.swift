@@ -49,12 +49,13 @@ import Testing
             earlierProcesses: [80, .max],
             redirects: RedirectAddress(port: 7101, ip: "10.0.0.1", hostname: "n1.x", busPort: 9))
         hello.maxMemory = 1000
+        hello.skipList = [CommandPosition(group: 1, index: 2, ordinal: 3)]
         var bytes = ByteBuffer()
         hello.encode(into: &bytes)
         #expect(try Hello(decoding: bytes.readable) == hello)
         let whole = bytes.copyBytes()
         // Older programs end before the format revision, or before the memory limit.
-        let unrevised = whole.count - 2
+        let unrevised = whole.count - (2 + 7)
         #expect(try Hello(decoding: whole.span.extracting(0..<unrevised)).formatRevision == 0)
         let unlimited = unrevised - 2
         #expect(try Hello(decoding: whole.span.extracting(0..<unlimited)).maxMemory == 0)
@@ -64,7 +65,7 @@ import Testing
         let fromOlder = try Hello(decoding: whole.span.extracting(0..<older))
         #expect(fromOlder.redirects == RedirectAddress() && fromOlder.process == 79)
         for length in whole.indices
-        where ![older, unlimited, unrevised, unrevised + 1].contains(length) {
+        where ![older, unlimited, unrevised, unrevised + 1, unrevised + 2].contains(length) {
             #expect(throws: DecodeError.self) {
                 try Hello(decoding: whole.span.extracting(0..<length))
             }

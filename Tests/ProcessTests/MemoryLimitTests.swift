@@ -1,4 +1,5 @@
 import Foundation
+import TestSupport
 import Testing
 
 extension ProcessTests {
@@ -32,6 +33,76 @@ extension ProcessTests {
             let again = try cluster.nodes[1].client(timeout: .seconds(60))
             #expect(try again.call("DBSIZE") == keys)
             #expect(try again.call("FLUSHALL") == .simple("OK"))
+        }
+
+        @Test func `a cluster that a command crashes at every start comes back without it`() throws
+        {
+            let cluster = try TestCluster.running(directives: ["request-timeout 60000"])
+            let client = try cluster.nodes[0].client(timeout: .seconds(60))
+            let commands = ["INCR n", "SETRANGE large 500000000 x", "INCR n"]
+            try client.send(Array(commands.map { $0 + "\r\n" }.joined().utf8))
+            for _ in commands { #expect(try !client.reply().isError) }
+            // The third node has the memory, and a snapshot with the command's effect.
+            let survivor = cluster.nodes[2]
+            try #require(eventually(within: .seconds(30)) { survivor.residentBytes > 500_000_000 })
+            #expect(try !survivor.client(timeout: .seconds(60)).call("BGSAVE").isError)
+            try #require(
+                eventually(within: .seconds(60)) { survivor.log.contains("snapshot-durable id=g1") }
+            )
+            for node in cluster.nodes { node.kill() }
+            for node in cluster.nodes.prefix(2) {
+                node.launcher = [
+                    "/usr/bin/env", "SWIFT_BACKTRACE=enable=no", "/usr/bin/prlimit",
+                    "--as=450000000",
+                ]
+            }
+            for node in cluster.nodes { try node.start() }
+            try #require(
+                eventually(within: .seconds(30)) {
+                    !cluster.nodes.prefix(2).contains(where: \.isRunning)
+                })
+            let crash = try #require(
+                cluster.nodes[0].log.firstMatch(
+                    of: /crashed .* group=(\d+) entry=(\d+) position=(\d+) command=setrange/))
+            let position = "\(crash.1):\(crash.2):\(crash.3)"
+            for node in cluster.nodes.prefix(2) { try node.forgetLog() }
+
+            func recover(_ node: NodeProcess, _ options: String) throws -> (
+                code: Int32, output: String
+            ) {
+                try shell(
+                    "'\(Binary.tool)' recover '\(node.dataFolder.path)' --skip-command \(options) 2>&1"
+                )
+            }
+            #expect(try recover(cluster.nodes[0], "\(crash.1):\(crash.2):99 --force").code == 1)
+            let preview = try recover(cluster.nodes[0], position).output
+            #expect(
+                preview.contains("SETRANGE large 500000000 x")
+                    && preview.contains("nothing was changed"), "\(preview)")
+            for node in cluster.nodes.prefix(2) {
+                #expect(try recover(node, position + " --force").code == 0)
+                try node.start()
+            }
+            // A node that was forgotten must not take part with other data.
+            let advice = "stop n3, and run 'skein recover --skip-command \(position)'"
+            #expect(eventually(within: .seconds(20)) { survivor.log.contains(advice) })
+            survivor.stop()
+            #expect(try recover(survivor, position + " --force").output.contains("is removed"))
+            try cluster.start()
+            let added = try cluster.addNode(through: cluster.nodes[0])
+            try #require(
+                eventually(within: .seconds(30)) {
+                    try added.client().call("SKEIN.READY") == .simple("OK")
+                })
+            for node in cluster.nodes {
+                let isEqual = eventually(within: .seconds(30)) {
+                    try node.client().call("INFO", "keyspace").string?.contains("db0:keys=1,")
+                        == true
+                }
+                #expect(isEqual, "\(node.name)")
+                #expect(try node.client().call("GET", "n").string == "2")
+                #expect(node.residentBytes < 200_000_000)
+            }
         }
 
         @Test func `a soft output limit may last for centuries`() throws {

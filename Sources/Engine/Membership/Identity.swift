@@ -23,6 +23,8 @@ struct Identity {
     let earlierProcesses: [UInt64]
     /// Tests pretend to have another processor.
     var floatBits = Hello.floatBits
+    /// The logged commands that this node's replicas do not execute, ascending.
+    var skipList: [CommandPosition]
     /// The batch that holds the record of this start.
     private var startBatch: UInt64?
     /// Set once the record of this start is durable. The node sends nothing before that.
@@ -41,6 +43,7 @@ struct Identity {
             ?? StoreID(ClusterMap.storeID(random: random.next(), isWitness: isWitness))
         boot = history.boots + 1
         earlierProcesses = history.processes
+        skipList = history.skipList
     }
 
     /// Names this start as the origin of commands.

@@ -30,6 +30,7 @@ internal import WAL
 /// - `seen`: the latest start of each peer. A directory that was rolled back to an older copy does
 ///   not know its own latest start.
 /// - `lineage`: the clusters from which `skein recover` made this one, oldest first.
+/// - `skipList`: the logged commands that no replica executes (`CommandSkip`).
 enum NodeRecord: Equatable {
     case identity(
         name: String, storeID: StoreID, floatBits: UInt8 = Hello.floatBits)
@@ -44,6 +45,7 @@ enum NodeRecord: Equatable {
     case members(group: UInt32, [UInt8])
     case expelled(Expulsion)
     case seen([SeenStart])
+    case skipList([CommandPosition])
 
     private static let version: UInt8 = 1
 
@@ -59,6 +61,7 @@ enum NodeRecord: Equatable {
         case .lineage: 7
         case .expelled: 8
         case .seen: 9
+        case .skipList: 10
         case .members(let group, _): 1024 + group
         }
     }
@@ -128,6 +131,9 @@ enum NodeRecord: Equatable {
                 bytes.append(littleEndian: start.boot)
                 bytes.append(littleEndian: start.process)
             }
+        case .skipList(let list):
+            bytes.append(UInt8(11))
+            CommandPosition.encode(list, into: &bytes)
         }
         return bytes
     }
@@ -195,6 +201,8 @@ enum NodeRecord: Equatable {
                         process: try reader.read()))
             }
             self = .seen(starts)
+        case 11:
+            self = .skipList(try CommandPosition.readList(from: &reader))
         default:
             throw .invalid("node record kind")
         }

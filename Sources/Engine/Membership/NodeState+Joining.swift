@@ -41,6 +41,10 @@ extension NodeState {
             own.name == configuration.nodeName, !own.isLeaving,
             roster.versions.contains(map.clusterVersion)
         else { return }
+        if identity.skipList != hello.skipList {
+            identity.skipList = hello.skipList
+            wal.write(NodeRecord.skipList(hello.skipList))
+        }
         wal.write(NodeRecord.bound(body.copied))
         standing.join(map, in: wal.openBatch)
     }

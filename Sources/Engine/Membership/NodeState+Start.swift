@@ -40,6 +40,7 @@ struct NodeHistory {
     var members: [(group: GroupID, encoded: [UInt8])] = []
     var expulsion: Expulsion?
     var seen: [SeenStart] = []
+    var skipList: [CommandPosition] = []
 
     init(_ records: [[UInt8]]) throws(StartError) {
         for record in records {
@@ -65,6 +66,7 @@ struct NodeHistory {
                 case .members(let group, let bytes): members.append((GroupID(group), bytes))
                 case .expelled(let reason): expulsion = reason
                 case .seen(let starts): seen = starts
+                case .skipList(let list): skipList = list
                 }
             } catch {
                 throw .unreadable("a record of the node itself is damaged: \(error)")
@@ -240,6 +242,7 @@ extension NodeState {
                 "may-lack-entries reason=\"the \(lacksWritten ? "disk has lost writes" : "machine went down") while appendfsync was relaxed; no vote until caught up\""
             )
         }
+        for position in identity.skipList { log(.notice, "skips-command at=\(position)") }
         identity.startRecorded(in: wal.openBatch)
         // Peers may rely on a start only once its boot record is durable. A crash before that would
         // give the next start the same number, and the same epochs.

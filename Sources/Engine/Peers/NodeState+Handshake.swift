@@ -45,6 +45,7 @@ extension NodeState {
         hello.zone = me.zone
         hello.maxMemory = me.maxMemory
         hello.processBytes = room.announcedBytes
+        hello.skipList = identity.skipList
         // Older nodes would count on it for keys. This way they refuse it, and so does a cluster that may still have some.
         if me.witness { hello.oldestVersion = ClusterMap.witnessVersion }
         hello.events = me.notifiedEvents.allLetters
@@ -117,7 +118,20 @@ extension NodeState {
         let isFounder = hello.admitted.contains(identity.admitted)
         if standing.membership == .empty, hello.membership == .bound, !isFounder { return .hold }
         if let reason = objection(to: hello, dialed: dialed) { return .refuse(reason) }
-        return .admit
+        return compareSkipLists(hello)
+    }
+
+    /// Admits a member only if it executes the same commands as this node.
+    private func compareSkipLists(_ hello: Hello) -> Verdict {
+        guard let position = Set(hello.skipList).symmetricDifference(identity.skipList).min() else {
+            return .admit
+        }
+        let lacking =
+            identity.skipList.contains(position)
+            ? Self.printable(hello.name) : configuration.nodeName
+        return .refuse(
+            "only one of the two nodes skips a command: stop \(lacking), and run 'skein recover --skip-command \(position)' on its directory"
+        )
     }
 
     /// Why a founder is refused before genesis; nil if it is admitted.
@@ -187,7 +201,7 @@ extension NodeState {
             return .refuse("\(name) answers at the address of \(self.name(of: dialed))")
         }
         if roster.isRolledBack(hello) { return .expel(.rolledBack) }
-        return .admit
+        return compareSkipLists(hello)
     }
 
     /// An empty directory at a member's address means that this member has lost its data. At

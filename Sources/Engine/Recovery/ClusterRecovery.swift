@@ -171,6 +171,14 @@ extension ClusterRecovery {
 }
 
 extension ClusterRecovery.Plan {
+    /// The record of the skipped commands that the recovered logs hold. Later indexes will belong to other commands.
+    static func skipList(_ old: [CommandPosition], within groups: [RecoveryGroup]) -> NodeRecord {
+        let kept = Set(old).filter { position in
+            groups.contains { $0.id.raw == position.group && position.index <= $0.end }
+        }
+        return .skipList(Array(kept.sorted().suffix(CommandPosition.skipListMax)))
+    }
+
     /// For a directory that holds all groups.
     fileprivate init(
         _ log: borrowing RecoveredLog, _ snapshots: [SnapshotSummary], _ nodeName: String?,
@@ -211,7 +219,9 @@ extension ClusterRecovery.Plan {
         }
         self.groups = groups
         map = founding.map
-        records = founding.records + [.lineage(owner.lineage), .distrusted([]), .seen([])]
+        records =
+            founding.records + [.lineage(owner.lineage), .distrusted([]), .seen([])]
+            + [Self.skipList(history.skipList, within: groups)]
         changed = groupIDs.filter { id in
             recovered.first { $0.group == id }?.memberEntries.isEmpty == false
                 || history.members.contains { $0.group == id }

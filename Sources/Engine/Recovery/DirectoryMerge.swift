@@ -77,10 +77,12 @@ public struct DirectoryMerge {
             after: map, by: node, boots: directories.map(\.history.boots).max() ?? 0, seed: seed)
         self.directories = directories
         self.choices = choices
+        let groups = choices.map { RecoveryGroup(copying: $0.replica) }
+        let skipList = ClusterRecovery.Plan.skipList(
+            directories.flatMap(\.history.skipList), within: groups)
         plan = ClusterRecovery.Plan(
-            changed: choices.map(\.group),
-            groups: choices.map { RecoveryGroup(copying: $0.replica) }, map: founding.map,
-            records: founding.records + [.lineage(lineage)],
+            changed: choices.map(\.group), groups: groups, map: founding.map,
+            records: founding.records + [.lineage(lineage), skipList],
             account: Self.account(of: choices, directories, map, name: node.name))
     }
 

@@ -6,7 +6,8 @@ internal import Replication
 public import Snapshot
 public import WAL
 
-/// The directory of a stopped node, as one of several from which `DirectoryMerge` takes groups. It is only read.
+/// The directory of a stopped node, from which `DirectoryMerge` takes groups, or in which `CommandSkip` looks for a
+/// command. It is only read.
 public final class RemainingDirectory {
     /// Reads a snapshot of this directory to its end, and returns `SnapshotContents.lastSlot`.
     public typealias SlotReader = (SnapshotID, BackupMap) throws -> UInt16?
@@ -38,10 +39,10 @@ public final class RemainingDirectory {
     /// It may lack entries that it has acknowledged.
     let hasGaps: Bool
     let lastSlot: SlotReader
+    let snapshots: [SnapshotSummary]
 
     private let groups: [RecoveredGroup]
-    private let snapshots: [SnapshotSummary]
-    private let index: WALWriter
+    private var index: WALWriter
     private let files: any WALSource
 
     /// Entries are read in runs of about this many bytes.
@@ -97,6 +98,20 @@ public final class RemainingDirectory {
         else { return nil }
         return Replica(
             group: group, snapshot: nil, start: start, end: reaches(in: group), term: log.term)
+    }
+
+    /// The log from an entry on; nil if it does not hold that entry.
+    func entries(of group: GroupID, from first: LogIndex) -> Replica? {
+        log(of: group).flatMap { place(first - 1, in: $0) }.flatMap {
+            entries(of: group, after: $0)
+        }
+    }
+
+    /// A batch that would append a record to the log.
+    func batch(recording record: NodeRecord) -> WALBatch {
+        record.write(to: &index)
+        guard let batch = index.seal() else { invariantFailed("a record without a batch") }
+        return batch
     }
 
     /// The last entry of a group that the node may have acknowledged, also as a witness.

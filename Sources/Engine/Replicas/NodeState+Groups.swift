@@ -106,6 +106,7 @@ extension NodeState {
     ) {
         let group = state.group
         state.isWitness = configuration.witness && group != .system
+        state.skipList = identity.skipList.filter { $0.group == group.raw }
         replicas.add(
             group,
             Replica(core: core, state: state, seed: random.next(), scriptMemory: scripts.memory))

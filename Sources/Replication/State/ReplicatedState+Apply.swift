@@ -109,6 +109,7 @@ extension ReplicatedState {
         advance(to: time)
         context.allocation.beginEntry(with: ceilings)
         var ordinal: UInt64 = 0
+        let hasSkips = !skipList.isEmpty
         while reader.remaining > 0 {
             let run = try RunHeader(from: &reader)
             deduplication.confirm(run.answered, by: run.origin)
@@ -130,7 +131,9 @@ extension ReplicatedState {
                     executePlacedReads(seed: seed ^ ordinal, &delivery)
                 }
                 context.random = CommandPayload.random(seed: seed, ordinal: ordinal)
-                try apply(command, sequence: number, origin: run.origin, &delivery)
+                try apply(
+                    command, sequence: number, origin: run.origin,
+                    isOnSkipList: hasSkips && isOnSkipList(ordinal), &delivery)
                 if !present.isEmpty { try serveWritten(in: payload, &delivery) }
                 // Those that have waited for this very command.
                 if isOwn { executePlacedReads(seed: ~(seed ^ ordinal), &delivery) }
@@ -161,7 +164,7 @@ extension ReplicatedState {
     }
 
     private mutating func apply(
-        _ command: borrowing LoggedCommand, sequence: UInt64, origin: Origin,
+        _ command: borrowing LoggedCommand, sequence: UInt64, origin: Origin, isOnSkipList: Bool,
         _ delivery: inout Delivery
     ) throws(DecodeError) {
         let start = context.reply.bytes.count
@@ -192,6 +195,8 @@ extension ReplicatedState {
                 try dropFragments(of: command, from: origin)
             } else if command.flags.contains(.abandoned) {
                 try dropFragments(of: command, from: origin)
+            } else if isOnSkipList {
+                try skip(command, from: origin)
             } else if let keys = try awaitedKeys(of: command, sequence, from: origin) {
                 if queue(command, id, for: keys) { return }
                 status = .skipped

@@ -1,7 +1,7 @@
 public import Bytes
 public import Cluster
 public import Commands
-internal import PeerProtocol
+public import PeerProtocol
 internal import RESP
 public import Raft
 internal import Store
@@ -19,6 +19,8 @@ public struct ReplicatedState: ~Copyable {
     let slotsAtBirth: SlotRange?
     /// Of a witness: only `slots` and `applied` follow the log.
     public var isWitness = false
+    /// The group's commands that an operator has told all replicas not to execute. It is no part of a snapshot.
+    public var skipList: [CommandPosition] = []
     /// The keyspace and the context in which commands run.
     public internal(set) var context: CommandContext
     /// The cluster map, in the system group only. Genesis creates it, and entries of kind `nodes`

@@ -27,6 +27,9 @@ final class NodeProcess {
     /// The process's complete output, from standard output and standard error.
     var log: String { (try? String(contentsOf: output, encoding: .utf8)) ?? "" }
 
+    /// Empties the log, so that a crash which the test has caused does not fail it.
+    func forgetLog() throws { try Data().write(to: output) }
+
     var isRunning: Bool { process?.isRunning ?? false }
     var pid: Int32 { process?.processIdentifier ?? 0 }
 
