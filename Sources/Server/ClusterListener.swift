@@ -51,6 +51,8 @@ final class ClusterListener {
             }
             // Closes only this loop's descriptor; the liveness thread has a duplicate.
             stream.close()
+        case .relay(let node):
+            host.relays.open(stream, to: node)
         case nil:
             let address = stream.peerAddress?.description ?? "unknown"
             host.say(.notice, "unknown-protocol-at-cluster-port addr=\(address)")

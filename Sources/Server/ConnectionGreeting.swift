@@ -1,32 +1,36 @@
 internal import Bytes
+internal import Raft
 internal import UV
 
 /// The first eight bytes of a connection to the cluster port; they say what it is for. Nothing more
 /// is read at first, so that the rest is still in the socket when another thread takes it over.
-enum ConnectionGreeting: CaseIterable {
+enum ConnectionGreeting: Equatable {
     /// Frames of the peer protocol; handled by the node's loop.
     case peerLink
     /// Pings and pongs; handled by the liveness thread.
     case liveness
+    /// A connection to be passed on to another member (`PeerRelays`). The relay echoes this once it has reached it.
+    case relay(to: NodeID)
 
     static let length = 8
 
-    var text: StaticString {
-        switch self {
-        case .peerLink: "SKEINPR1"
-        case .liveness: "SKEINLV1"
-        }
-    }
-
     var bytes: ByteBuffer {
         var bytes = ByteBuffer(minimumCapacity: Self.length)
-        bytes.append(text)
+        switch self {
+        case .peerLink: bytes.append("SKEINPR1" as StaticString)
+        case .liveness: bytes.append("SKEINLV1" as StaticString)
+        case .relay(let node):
+            bytes.append("SKEINR" as StaticString)
+            bytes.append(littleEndian: node.raw)
+        }
         return bytes
     }
 
     /// Nil if the bytes are no known greeting.
     init?(_ bytes: [UInt8]) {
-        let greeting = Self.allCases.first { $0.bytes.copyBytes() == bytes }
+        guard bytes.count == Self.length else { return nil }
+        let relay = Self.relay(to: NodeID(UInt16(bytes[6]) | UInt16(bytes[7]) << 8))
+        let greeting = [.peerLink, .liveness, relay].first { $0.bytes.copyBytes() == bytes }
         guard let greeting else { return nil }
         self = greeting
     }

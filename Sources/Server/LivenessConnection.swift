@@ -12,6 +12,8 @@ final class LivenessConnection: TCPStreamOwner {
     private var input = ByteBuffer()
     /// The peer that this node dialed; nil if the peer dialed.
     let dialed: NodeID?
+    /// This node has dialed it through another member.
+    var isRelayed = false
     private unowned let exchange: LivenessExchange
 
     init(_ exchange: LivenessExchange, _ stream: TCPStream, dialed: NodeID? = nil) {

@@ -5,12 +5,14 @@ internal import UV
 
 /// Exchanges pings and pongs with all peers. Liveness thread only.
 ///
-/// Of two nodes the one with the lower id dials. Both ping over that one connection.
+/// Of two nodes the one with the lower id dials. Both ping over that one connection, which another member relays
+/// while there is no direct path.
 final class LivenessExchange {
     private struct Peer {
-        var settings: LivenessSettings.Peer
+        var settings: PeerEndpoint
         var connection: LivenessConnection?
-        var dial: PeerDial?
+        var dial: RelayedDial?
+        var relayChoice = RelayChoice()
         var dialAt = Instant(nanoseconds: .min)
     }
 
@@ -86,23 +88,35 @@ final class LivenessExchange {
 
     private func dialIfNeeded(_ at: Int, now: Instant) {
         let peer = peers[at].settings
-        guard settings.node < peer.node, peers[at].connection == nil, peers[at].dial == nil,
+        let isRelayed = peers[at].connection?.isRelayed == true
+        guard settings.node < peer.node, peers[at].connection == nil || isRelayed,
+            peers[at].dial == nil,
             now >= peers[at].dialAt,
             !pendingConnections.contains(where: { $0.dialed == peer.node })
         else { return }
         // Retry at a constant rate, without backoff: a peer that is back must be noticed at once,
         // and an attempt every two heartbeats costs little.
-        peers[at].dialAt = now + settings.heartbeat + settings.heartbeat
-        peers[at].dial = PeerDial(
-            loop, host: peer.host, port: peer.port, from: settings.bind, within: settings.silence
+        peers[at].dialAt =
+            now
+            + (isRelayed
+                ? ServerLimits.directProbeInterval : settings.heartbeat + settings.heartbeat)
+        let relay =
+            isRelayed
+            ? nil
+            : peers[at].relayChoice.next(to: peer.node, among: settings.peers, liveness, now: now)
+        peers[at].dial = RelayedDial(
+            loop, to: peer.node, host: peer.host, port: peer.port, through: relay,
+            from: settings.bind, within: settings.silence
         ) { [unowned self] result in
             // The peer list may have changed during the attempt.
             if let at = peers.firstIndex(where: { $0.settings.node == peer.node }) {
                 peers[at].dial = nil
             }
-            guard case .success(let stream) = result else { return }
-            stream.write(ConnectionGreeting.liveness.bytes)
-            greet(LivenessConnection(self, stream, dialed: peer.node))
+            guard case .success(let opened) = result else { return }
+            opened.stream.write(ConnectionGreeting.liveness.bytes)
+            let connection = LivenessConnection(self, opened.stream, dialed: peer.node)
+            connection.isRelayed = opened.relay != nil
+            greet(connection)
         }
     }
 

@@ -5,15 +5,8 @@ internal import UV
 
 /// The settings of the liveness thread.
 struct LivenessSettings: Sendable {
-    struct Peer: Sendable {
-        var node: NodeID
-        var name: String
-        var host: String
-        var port: UInt16
-    }
-
     var node: NodeID
-    var peers: [Peer]
+    var peers: [PeerEndpoint]
     /// Gives the local address of outgoing connections.
     var bind: BindAddresses
     /// The time between two pings.

@@ -16,7 +16,8 @@ internal import WAL
 ///
 ///     clients         sessions' sockets             ClientListener, ClientConnection
 ///     cluster         the cluster port              ClusterListener, ConnectionGreeting
-///     links           the peers' sockets            PeerLinks, PeerDial
+///     links           the peers' sockets            PeerLinks, RelayedDial, PeerDial
+///     relays          connections between peers     PeerRelays
 ///     livenessThread  pings, on their own loop      LivenessThread, LivenessExchange
 ///     logLink         the log's threads             LogLink, LogThread
 ///     snapshotLink    the snapshots' thread         SnapshotLink, SnapshotThread
@@ -30,6 +31,7 @@ public final class NodeHost {
     private(set) var clients: ClientListener!
     private(set) var cluster: ClusterListener!
     private(set) var links: PeerLinks!
+    private(set) var relays: PeerRelays!
     private(set) var logLink: LogLink!
     private(set) var snapshotLink: SnapshotLink!
     private(set) var livenessThread: LivenessThread!
@@ -78,6 +80,7 @@ public final class NodeHost {
             self, places.clientListeners, redirects: places.redirectListeners)
         cluster = ClusterListener(self, places.clusterListeners)
         links = PeerLinks(self, from: places.bind)
+        relays = PeerRelays(self, from: places.bind)
         logLink = try LogLink(
             self, directory, reserve, mode: LogThread.SyncMode(configuration.appendfsync),
             segmentBytes: segmentBytes, liveness)
@@ -198,6 +201,7 @@ public final class NodeHost {
 
     private func secondPassed() {
         manager.tell(.alive)
+        links.probeDirectPaths()
         var facts = facts.reading()
         facts.diskFreeBytes = directory.freeBytes ?? 0
         facts.diskTotalBytes = directory.totalBytes ?? 0
@@ -233,6 +237,7 @@ public final class NodeHost {
         clients.closeAll()
         cluster.close()
         links.closeAll()
+        relays.closeAll()
         livenessThread.beginStop()
         snapshotLink.stop()
         logLink.stop()

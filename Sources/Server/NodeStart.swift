@@ -256,10 +256,7 @@ extension LivenessSettings {
     /// - Parameter engine: provides this node's id and its current peers.
     init(_ configuration: Configuration, _ engine: borrowing Engine, from bind: BindAddresses) {
         node = engine.nodeID
-        peers = engine.peerAddresses.compactMap { peer in
-            guard let port = UInt16(exactly: peer.port) else { return nil }
-            return Peer(node: peer.node, name: peer.name, host: peer.host, port: port)
-        }
+        peers = PeerEndpoint.all(of: engine)
         self.bind = bind
         heartbeat = configuration.heartbeatInterval
         // After a silence of two election timeouts a new connection is the better choice, whatever

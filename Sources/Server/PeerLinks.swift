@@ -6,12 +6,16 @@ internal import UV
 /// The links to peers: dials the peers that the engine names, and moves bytes. Loop thread only.
 ///
 /// The engine does the handshake and decides when to retry; a failed attempt is reported to it as a
-/// closed link.
+/// closed link. It does not know whether a link is direct or relayed by another member.
 final class PeerLinks {
     private unowned let host: NodeHost
     private let bind: BindAddresses
     private var connections: [UInt64: PeerConnection] = [:]
-    private var dials: [UInt16: PeerDial] = [:]
+    private var dials: [UInt16: RelayedDial] = [:]
+    private var relayChoices: [UInt16: RelayChoice] = [:]
+    /// Attempts to replace a relayed link by a direct one.
+    private var probes: [UInt16: PeerDial] = [:]
+    private var probeAt = Instant(nanoseconds: .min)
     /// The last failure logged for each peer; the same failure is not logged twice in a row.
     private var toldFailures: [UInt16: String] = [:]
     private var nextLink: UInt64 = 1
@@ -35,18 +39,49 @@ final class PeerLinks {
     func dial(_ dial: Dial) {
         let peer = dial.peer
         guard dials[peer.raw] == nil, let port = UInt16(exactly: dial.port) else { return }
-        dials[peer.raw] = PeerDial(
-            host.loop, host: dial.host, port: port, from: bind, within: ServerLimits.connectTime
+        let peers = PeerEndpoint.all(of: host.engine)
+        // Other members do not know a node that is only being met.
+        let target = peers.first { $0.node == peer }
+        let relay = target.flatMap { _ in
+            relayChoices[peer.raw, default: RelayChoice()].next(
+                to: peer, among: peers, host.liveness, now: bootInstant())
+        }
+        dials[peer.raw] = RelayedDial(
+            host.loop, to: peer, host: dial.host, port: port, through: relay, from: bind,
+            within: relay == nil ? ServerLimits.connectTime : ServerLimits.connectTimeWithRelay
         ) { [unowned self] result in
             dials[peer.raw] = nil
             switch result {
-            case .success(let stream):
+            case .success(let connection):
                 toldFailures[peer.raw] = nil
-                stream.write(ConnectionGreeting.peerLink.bytes)
-                open(stream, dialed: peer)
+                if let relay = connection.relay, let target {
+                    host.say(.warning, "peer-relayed peer=\(target.name) through=\(relay.name)")
+                }
+                connection.stream.write(ConnectionGreeting.peerLink.bytes)
+                open(connection.stream, dialed: peer, isRelayed: connection.relay != nil)
             case .failure(let error):
                 tell(error, of: peer)
                 host.engine.linkClosed(newLink(), dialed: peer, now: SystemClock.reading())
+            }
+        }
+    }
+
+    /// Tries to reach directly the peers that this node has reached through a relay. The new link replaces the old one.
+    func probeDirectPaths() {
+        let relayed = connections.values.filter(\.isRelayed).compactMap(\.dialed)
+        guard !relayed.isEmpty, bootInstant() >= probeAt else { return }
+        probeAt = bootInstant() + ServerLimits.directProbeInterval
+        for peer in PeerEndpoint.all(of: host.engine)
+        where relayed.contains(peer.node) && probes[peer.node.raw] == nil {
+            probes[peer.node.raw] = PeerDial(
+                host.loop, host: peer.host, port: peer.port, from: bind,
+                within: ServerLimits.connectTime
+            ) { [unowned self] result in
+                probes[peer.node.raw] = nil
+                guard case .success(let stream) = result else { return }
+                host.say(.notice, "peer-direct peer=\(peer.name)")
+                stream.write(ConnectionGreeting.peerLink.bytes)
+                open(stream, dialed: peer.node)
             }
         }
     }
@@ -58,12 +93,13 @@ final class PeerLinks {
     }
 
     /// Takes over a connection for the peer protocol.
-    func open(_ stream: TCPStream, dialed: NodeID?) {
+    func open(_ stream: TCPStream, dialed: NodeID?, isRelayed: Bool = false) {
         let link = newLink()
         stream.setNoDelay()
         stream.readBytesPerTurn = ServerLimits.readBytesPerTurn
         stream.setUnacknowledgedTimeout(ServerLimits.unacknowledgedTime)
         let connection = PeerConnection(host, link, dialed: dialed, stream)
+        connection.isRelayed = isRelayed
         connections[link.raw] = connection
         stream.owner = connection
         host.engine.linkOpened(link, dialed: dialed, now: SystemClock.reading())
@@ -100,8 +136,10 @@ final class PeerLinks {
     /// Closes all links and cancels all attempts at the end of the process.
     func closeAll() {
         for dial in dials.values { dial.cancel() }
+        for probe in probes.values { probe.cancel() }
         for connection in connections.values { connection.stream.close() }
         dials = [:]
+        probes = [:]
         connections = [:]
     }
 }
@@ -112,6 +150,8 @@ final class PeerConnection: TCPStreamOwner {
     let link: LinkID
     let dialed: NodeID?
     let stream: TCPStream
+    /// This node has dialed it through another member.
+    var isRelayed = false
 
     init(_ host: NodeHost, _ link: LinkID, dialed: NodeID?, _ stream: TCPStream) {
         self.host = host

@@ -19,6 +19,18 @@ enum ServerLimits {
     static let greetingTime = Interval.seconds(3)
     /// Time limit for an attempt to connect to a peer.
     static let connectTime = Interval.seconds(2)
+    /// The same if another member can be asked to relay the connection. A lost SYN is repeated after a second.
+    static let connectTimeWithRelay = Interval.milliseconds(1200)
+    /// Time between two requests to relay a connection to one peer.
+    static let relayAttemptInterval = Interval.milliseconds(500)
+    /// Time between two attempts to replace a relayed connection by a direct one.
+    static let directProbeInterval = Interval.seconds(3)
+    /// Connections that this node relays, two for each pair of members; further requests are refused.
+    static let relaysMax = 64
+    /// Buffer for one read from a relayed connection. At most this much waits for each direction.
+    static let relayReadBytes = 64 * 1024
+    /// An idle relayed connection is probed after this time, so that one whose ends are gone does not stay.
+    static let relayKeepAliveSeconds: UInt32 = 10
     /// Threads of libuv's pool; half of them do name lookups. Two loops look up each peer's name.
     static let lookupThreads = 32
     /// If sent bytes stay unacknowledged for this long, the link to a peer is closed and made

@@ -34,7 +34,7 @@ import UV
         #expect(throws: UVError.self) { _ = try required.listen(port: 0, backlog: 16, on: loop) }
     }
 
-    @Test(arguments: ["SKEINPR1", "SKEINLV1", "SKEINXX1", "GET / HTTP/1.1\r\n", ""])
+    @Test(arguments: ["SKEINPR1", "SKEINLV1", "SKEINR12", "SKEINXX1", "GET / HTTP/1.1\r\n", ""])
     func `a greeting is read, byte by byte, and not a byte more`(text: String) throws {
         let loop = try Loop()
         defer { loop.closeAllHandles() }

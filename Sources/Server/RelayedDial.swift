@@ -1,0 +1,101 @@
+internal import Bytes
+internal import Engine
+internal import Raft
+internal import UV
+
+/// Where a member listens for its peers.
+struct PeerEndpoint: Sendable {
+    var node: NodeID
+    var name: String
+    var host: String
+    var port: UInt16
+
+    /// The current peers of a node.
+    static func all(of engine: borrowing Engine) -> [PeerEndpoint] {
+        engine.peerAddresses.compactMap { peer in
+            UInt16(exactly: peer.port).map {
+                PeerEndpoint(node: peer.node, name: peer.name, host: peer.host, port: $0)
+            }
+        }
+    }
+}
+
+/// Chooses the members through which to reach one peer: those that are up, in turn.
+struct RelayChoice {
+    private var attempts = 0
+    private var nextAt = Instant(nanoseconds: .min)
+
+    /// Nil if there is none, or if the last attempt was too recent: most unreachable peers are simply down.
+    mutating func next(
+        to target: NodeID, among peers: [PeerEndpoint], _ liveness: PairLiveness, now: Instant
+    ) -> PeerEndpoint? {
+        let candidates = peers.filter { $0.node != target && liveness.isUp($0.node, now: now) }
+        guard now >= nextAt, !candidates.isEmpty else { return nil }
+        nextAt = now + ServerLimits.relayAttemptInterval
+        attempts += 1
+        return candidates[attempts % candidates.count]
+    }
+}
+
+/// One attempt to reach a peer: directly, and if that fails, through another member (`PeerRelays`). Either way the result is
+/// a byte stream to the peer's cluster port, so a partial partition is hidden from everything above. Loop thread only.
+final class RelayedDial {
+    struct Connection {
+        let stream: TCPStream
+        /// Nil if it is direct.
+        let relay: PeerEndpoint?
+    }
+
+    private let loop: Loop
+    private let bind: BindAddresses
+    private let target: NodeID
+    private let limit: Interval
+    private var dial: PeerDial?
+    private var reader: GreetingReader?
+    private var onResult: ((Result<Connection, UVError>) -> Void)?
+
+    /// `onResult` is called exactly once, in a later turn, unless `cancel` is called. A failure is that of the direct attempt.
+    ///
+    /// - Parameters:
+    ///   - relay: nil to try only the direct way.
+    ///   - limit: for each step: connecting directly, connecting to the relay, and its reply.
+    init(
+        _ loop: Loop, to target: NodeID, host: String, port: UInt16, through relay: PeerEndpoint?,
+        from bind: BindAddresses, within limit: Interval,
+        onResult: @escaping (Result<Connection, UVError>) -> Void
+    ) {
+        (self.loop, self.bind, self.target, self.limit) = (loop, bind, target, limit)
+        self.onResult = onResult
+        dial = PeerDial(loop, host: host, port: port, from: bind, within: limit) {
+            [unowned self] result in
+            guard case .failure(let error) = result, let relay else {
+                return finish(result.map { Connection(stream: $0, relay: nil) })
+            }
+            ask(relay, after: error)
+        }
+    }
+
+    /// Ends the attempt without calling `onResult`.
+    func cancel() {
+        onResult = nil
+        dial?.cancel()
+        reader?.giveUp()
+    }
+
+    private func ask(_ relay: PeerEndpoint, after error: UVError) {
+        dial = PeerDial(loop, host: relay.host, port: relay.port, from: bind, within: limit) {
+            [unowned self] result in
+            guard case .success(let stream) = result else { return finish(.failure(error)) }
+            stream.write(ConnectionGreeting.relay(to: target).bytes)
+            reader = GreetingReader(stream, within: limit) { [unowned self] _, stream, reply in
+                guard reply == .relay(to: target) else {
+                    stream.close()
+                    return finish(.failure(error))
+                }
+                finish(.success(Connection(stream: stream, relay: relay)))
+            }
+        }
+    }
+
+    private func finish(_ result: Result<Connection, UVError>) { onResult.take()?(result) }
+}
