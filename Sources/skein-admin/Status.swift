@@ -144,7 +144,8 @@ struct Status: ParsableCommand {
                 [
                     group.number == 0 ? "system" : "\(group.number)", group.slots,
                     group.leader ?? "",
-                    "\(group.inSync)/\(group.wanted)", group.problems.joined(separator: ", "),
+                    "\(group.inSync)/\(group.wanted)",
+                    (group.problems + [group.notice].compactMap { $0 }).joined(separator: ", "),
                 ]
             })
         if groups.count > groupRowsMax {
@@ -154,7 +155,7 @@ struct Status: ParsableCommand {
     }
 
     private static func needingAttention(_ status: ClusterStatus) -> [ClusterStatus.Group] {
-        status.groups.filter { $0.verdict != .healthy }.sorted {
+        status.groups.filter { $0.verdict != .healthy || $0.notice != nil }.sorted {
             ($1.verdict, $0.number) < ($0.verdict, $1.number)
         }
     }
@@ -183,6 +184,7 @@ struct Status: ParsableCommand {
                 "leader": group.leader.map(quoted) ?? "null",
                 "in_sync": "\(group.inSync)", "wanted": "\(group.wanted)",
                 "problems": array(group.problems.map(quoted)),
+                "notice": group.notice.map(quoted) ?? "null",
             ])
         }
         return object([

@@ -1,11 +1,12 @@
 internal import Bytes
 internal import Cluster
 internal import Configuration
+internal import PeerProtocol
 internal import Raft
 internal import Replication
 
 /// The reply to SKEIN.STATUS, which `NodeStatus` reads. It needs no group to work, and keeps apart what the node knows first-hand
-/// (lines of the kinds `self` and `replica`) from its map, which may be stale (`member` and `group`).
+/// (lines of the kinds `self`, `replica` and `notice`) from its map, which may be stale (`member` and `group`).
 enum StatusReport {
     typealias Line = ClusterReport.Line
 
@@ -38,6 +39,18 @@ enum StatusReport {
                     voters: group.placement?.voters ?? map.members.map(\.id), parent: group.parent))
         }
         for group in node.replicas.ids { lines.append(replicaLine(group, node, reached: reached)) }
+        for group in node.replicas.ids.data where node.replicas[group].isLeader {
+            guard let notice = node.loads.meters[group].flatMap({ node.notice(of: $0) }) else {
+                continue
+            }
+            let what = notice.kind == .keptTogether ? "not split" : "split for its size"
+            let text =
+                "\(what): the keys \(notice.keys) are used together; \(NodeState.affinityRemedy)"
+            lines.append(
+                Line(
+                    texts: [("kind", "notice"), ("text", text)],
+                    numbers: [("number", Int(group.raw))]))
+        }
         return lines
     }
 
@@ -153,6 +166,8 @@ public struct NodeStatus {
     let mapVersion, replicasPossible: Int
     private(set) var groups: [Group] = []
     private(set) var replicas: [Int: Replica] = [:]
+    /// By group, what its leader says about keys that are used together.
+    private(set) var notices: [Int: String] = [:]
 
     /// Reads the lines of the reply, each with its numbers as text; nil if it is no such reply.
     public init?(_ lines: [[String: String]]) {
@@ -190,6 +205,7 @@ public struct NodeStatus {
                 commit: line.integer("commit"), unapplied: line.integer("unapplied"),
                 leader: line.integer("leader"), leads: line.integer("leads") == 1,
                 followers: followers)
+        case "notice": notices[number] = line.text("text")
         default: break
         }
     }

@@ -29,6 +29,8 @@ public struct ClusterStatus {
         public let inSync, wanted: Int
         /// Empty if the group is healthy.
         public let problems: [String]
+        /// Why the group is not split although it should be, or why its split is costly. It does not affect the verdict.
+        public fileprivate(set) var notice: String?
         /// Whether a majority of current voters would remain without any one of them.
         let toleratesFailure: Bool
     }
@@ -58,7 +60,8 @@ public struct ClusterStatus {
                 state: own ?? (heard.contains(member.number) ? "unreachable" : "down"))
         }
         for group in map.groups {
-            let judged = judge(group, replicasPossible: map.replicasPossible)
+            var judged = judge(group, replicasPossible: map.replicasPossible)
+            judged.notice = replies.lazy.compactMap { $0.notices[group.number] }.first
             groups.append(judged)
         }
     }
