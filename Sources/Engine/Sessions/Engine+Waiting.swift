@@ -65,7 +65,7 @@ extension Engine {
             timeOut(
                 item.session, item.ticket, of: group,
                 neverSent
-                    ? Self.downError : timeoutError(ofLogged: item.command, in: group, now: now),
+                    ? Self.downError : timeoutError(ofLogged: item, in: group, now: now),
                 command: item.command, since: item.queuedAt, now: now)
         }
         while let item = node.routes[group].giveUpRead(queuedBefore: limit) {
@@ -90,12 +90,28 @@ extension Engine {
         return spec.flags.contains(.readonly) && spec.script == nil
     }
 
+    /// Whether the command is an EXEC of which replicas execute only reads.
+    private func isReadOnlyTransaction(_ item: CommandQueue.Item) -> Bool {
+        guard item.command == NodeState.execID, let index = sessions.index(of: item.session),
+            item.ticket == sessions[index].order.next
+        else { return false }
+        // The node's own commands are not counted, and run only after a reply.
+        return sessions[index].executing.allSatisfy {
+            $0 == CommandStatistics.none || Self.isRead($0)
+                || LoggedTransaction.isAnswerable(CommandTable.all[Int($0)])
+        }
+    }
+
     /// The error for a command that was sent to the log and got no reply. Reads go there when they meet a lock, or
     /// stand between pipelined writes.
-    private func timeoutError(ofLogged command: UInt16, in group: GroupID, now: ClockReading)
+    private func timeoutError(
+        ofLogged item: CommandQueue.Item, in group: GroupID, now: ClockReading
+    )
         -> String
     {
-        guard Self.isRead(command) else { return Self.uncertainError }
+        guard Self.isRead(item.command) || isReadOnlyTransaction(item) else {
+            return Self.uncertainError
+        }
         guard let leader = node.routes[group].target?.node,
             leader == node.id || node.liveness.isUp(leader, now: now.boot)
         else { return Self.downError }
