@@ -114,7 +114,8 @@ paths:
       summary: Executes up to 1000 operations
       description: >-
         If one is malformed, none is executed. Otherwise each has a result of its own. They are not a transaction: others
-        may see some of them before the rest.
+        may see some of them before the rest. A reply holds 8 MB of values, or one longer value; a `get` beyond that has
+        status 413.
       parameters:
         - { $ref: '#/components/parameters/Encoding' }
       requestBody:

@@ -11,11 +11,31 @@ extension SkeinClient {
     /// - Parameters:
     ///   - cursor: `"0"` for the first page, then the previous page's.
     ///   - limit: how many keys the server looks at, at most 10000. A page can be empty although others follow.
+    ///   - valueBytes: shortens the page until its values take about this many bytes at most, or it has only one key. This
+    ///     costs another round trip.
     public func listPage(
-        prefix: some CommandArgument, cursor: String = "0", limit: Int = 1000
+        prefix: some CommandArgument, cursor: String = "0", limit: Int = 1000,
+        valueBytes: Int? = nil
     ) async throws -> KeyPage {
-        let page = try await keyPage(prefix: prefix, cursor: cursor, limit: limit)
+        var page = try await keyPage(prefix: prefix, cursor: cursor, limit: limit)
+        if var left = valueBytes {
+            let fitting = try await valueLengths(of: page.keys).prefix { length in
+                left -= length
+                return left >= 0
+            }
+            if fitting.count < page.keys.count {
+                page = try await keyPage(
+                    prefix: prefix, cursor: cursor, limit: max(1, fitting.count))
+            }
+        }
         return KeyPage(pairs: try await pairs(of: page.keys), cursor: page.cursor)
+    }
+
+    /// The lengths of the keys' strings, in bytes; 0 for a key that is missing, holds another type, or cannot be read now.
+    public func valueLengths(of keys: [[UInt8]]) async throws -> [Int] {
+        try await pipeline(keys.map { Command("STRLEN", $0) }).map {
+            Int((try? $0.get().integer) ?? 0)
+        }
     }
 
     /// Like `listPage`, but without the values, and perhaps with keys that hold other types.

@@ -59,8 +59,16 @@ extension Routes {
         }
         var answer = Answer()
         var firstFailure: Failure?
-        for (operation, outcome) in zip(operations, await client.executeInOrder(commands)) {
+        let fits = await Self.fitting(operations, commands, client)
+        var outcomes = await client.executeInOrder(zip(commands, fits).filter(\.1).map(\.0))[...]
+        for (operation, fits) in zip(operations, fits) {
             do {
+                guard fits, let outcome = outcomes.popFirst() else {
+                    throw Failure(
+                        .contentTooLarge,
+                        "the batch reads more than \(Self.valueBytesMax >> 20) MB: get this key in another one"
+                    )
+                }
                 answer.results.append(try Self.result(of: operation, outcome.get(), encoding))
                 answer.succeeded += 1
             } catch {
@@ -72,6 +80,27 @@ extension Routes {
         }
         answer.error = firstFailure?.message
         return .json(answer, succeeded: answer.succeeded, firstFailure: firstFailure)
+    }
+
+    /// For each operation, whether the reply has room for its value. The first value is never too long.
+    private static func fitting(
+        _ operations: [Operation], _ commands: [KeyCommand], _ client: SkeinClient
+    ) async -> [Bool] {
+        let read = zip(operations, commands).filter { $0.0.op == .get }.map(\.1.key)
+        // If this fails, so will the operations, each with its reason.
+        let stored = read.count > 1 ? (try? await client.valueLengths(of: read)) ?? [] : []
+        var lengths = Dictionary(zip(read, stored)) { first, _ in first }
+        var total = 0
+        return zip(operations, commands).map { operation, command in
+            guard operation.op == .get else {
+                lengths[command.key] = operation.value?.utf8.count
+                return true
+            }
+            let length = lengths[command.key] ?? 0
+            guard total == 0 || length == 0 || total + length <= valueBytesMax else { return false }
+            total += length
+            return true
+        }
     }
 
     private static func result(

@@ -7,6 +7,9 @@ import Skein
 struct Routes: Sendable {
     let clients: Clients
     let bodyBytesMax: Int
+    /// Bytes of values in one reply to a batch or a listing, unless a single value is longer. Building the JSON takes
+    /// several times as much memory.
+    static let valueBytesMax = 8 << 20
 
     func add(to router: Router<RequestInfo>) {
         router.post("/api/set") { request, _ in try await set(request) }
@@ -107,17 +110,20 @@ struct Routes: Sendable {
         let client = try clients.client(for: request)
         var pairs: [Page.Pair] = []
         var next: String?
+        var bytesLeft = Self.valueBytesMax
         let end = ContinuousClock.now + .milliseconds(500)
         repeat {
             let page = try await client.listPage(
-                prefix: prefix, cursor: next ?? cursor, limit: limit - pairs.count)
+                prefix: prefix, cursor: next ?? cursor, limit: limit - pairs.count,
+                valueBytes: bytesLeft)
             for pair in page.pairs {
+                bytesLeft -= pair.value.count
                 pairs.append(
                     Page.Pair(
                         key: try encoding.encode(pair.key), value: try encoding.encode(pair.value)))
             }
             next = page.cursor
-        } while next != nil && pairs.count < limit && ContinuousClock.now < end
+        } while next != nil && pairs.count < limit && bytesLeft > 0 && ContinuousClock.now < end
         return .json(Page(pairs: pairs, cursor: next))
     }
 

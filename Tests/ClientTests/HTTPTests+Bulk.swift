@@ -42,6 +42,24 @@ extension HTTPTests {
         #expect(http.ask("/get/%FF?encoding=base64") == #"200 "/w==""#)
     }
 
+    @Test func `a short request for many large values needs little memory`() async throws {
+        let cluster = try ExampleCluster()
+        let http = try GatewayProcess(cluster.nodes[0])
+        let client = try SkeinClient(nodes: cluster.nodes)
+        let value = String(repeating: "v", count: 1 << 20)
+        for number in 10..<70 { try await client.command("SET", "k\(number)", value) }
+        await client.close()
+        let gets = (10..<70).map { #"{"op":"get","key":"k\#($0)"}"# }.joined(separator: ",")
+        let batch = http.ask("/api/batch", json(#"{"operations":[\#(gets)]}"#))
+        #expect(batch.hasPrefix("207 ") && batch.hasSuffix(#""status":413}],"succeeded":8}"#))
+        let page = http.ask("/api/list?prefix=k&limit=1000")
+        #expect(
+            page.hasPrefix(#"200 {"cursor":"#) && (8 << 20..<10 << 20).contains(page.utf8.count))
+        let peak = try http.peakMemory()
+        #expect(peak < 150, "\(peak) MB")
+        print("measured: gateway's peak memory for a batch and a list of 60 MB = \(peak) MB")
+    }
+
     /// The pairs are larger than the memory that the gateway may use.
     @Test func `a large upload comes back by a download, and neither needs much memory`() throws {
         let cluster = try ExampleCluster()
