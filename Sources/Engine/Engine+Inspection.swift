@@ -32,6 +32,9 @@ extension Engine {
     /// The groups with keys whose replicas here do not sleep.
     public var awakeGroups: Int { node.replicas.awake.data.count }
 
+    /// Bytes of all keys on this node, including garbage that is not freed yet.
+    public var keyBytes: Int { node.keyBytes }
+
     /// Whether this node knows the cluster, and has exactly the replicas that the map gives to it.
     public var hasItsGroups: Bool {
         guard let map = node.map, node.replicas.contains(.system) else { return false }

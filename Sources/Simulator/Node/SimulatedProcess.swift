@@ -14,6 +14,10 @@ internal import WAL
 final class SimulatedProcess {
     let life: Int
     private var engine: Engine
+    /// What the host tells the engine about the machine at the end of the next turn.
+    var newFacts: HostFacts?
+    /// The most that the keys have taken before the end of a turn, which frees garbage; nil unless a scenario asks.
+    var peakKeyBytes: Int?
     private let liveness: PairLiveness
 
     /// Events for the next turn.
@@ -206,6 +210,8 @@ final class SimulatedProcess {
     func endTurn(now: ClockReading) -> Outbound {
         invariant(isTurning, "the end of no turn")
         isTurning = false
+        if let facts = newFacts.take() { engine.update(facts, now: now) }
+        if let peak = peakKeyBytes { peakKeyBytes = max(peak, engine.keyBytes) }
         engine.endTurn(now: now)
         liveness.stampLoop(now: now.boot)
         var outbound = Outbound()

@@ -23,7 +23,7 @@ public struct Scenario: Sendable {
     /// All scenarios, in the order in which they are listed and run.
     public static let all: [Scenario] =
         readScenarios + leaseScenarios + forwardingScenarios + largeAnswerScenarios
-        + clientMemoryScenarios
+        + clientMemoryScenarios + allocationScenarios
         + durabilityScenarios + snapshotScenarios + membershipScenarios + rolledBackScenarios
         + livenessScenarios + electionScenarios + logScenarios + relaxedScenarios
         + overtakingScenarios + turnScenarios + clockScenarios + dateScenarios + graphScenarios
