@@ -10,7 +10,9 @@ struct Proposals: ~Copyable {
     /// is applied.
     var hasScripts = false
     /// The commands that are being tried out, while a script among them spans several turns.
-    var batch: ScriptBatch?
+    var batch: ScriptBatch? { didSet { hasBatch = batch != nil } }
+    /// Every turn and every read asks this, and comparing so large an optional with nil takes a call.
+    private(set) var hasBatch = false
     /// When the script under way first had to wait for another turn, and its last turn.
     var scriptStartedAt: Instant?
     var scriptSeenAt = Instant(nanoseconds: 0)

@@ -24,7 +24,7 @@ public enum RunningScript: UInt8, Sendable {
 extension Replica {
     /// Whether a script spans several turns: the replica's state is not to be looked at meanwhile, and the
     /// next turn should begin at once.
-    public var isRunningScript: Bool { proposals.batch != nil }
+    public var isRunningScript: Bool { proposals.hasBatch }
 
     /// What has been running for longer than `limit`; nil if nothing has.
     public func script(runningLongerThan limit: Interval, now: Instant) -> RunningScript? {

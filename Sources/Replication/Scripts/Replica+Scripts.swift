@@ -12,7 +12,7 @@ enum RunsOutcome { case proposed, refused, waiting }
 /// Runs scripts, as leader.
 extension Replica {
     /// Whether scripts wait, or one runs. The leader proposes nothing else then.
-    public var isHeldByScripts: Bool { proposals.hasScripts || proposals.batch != nil }
+    public var isHeldByScripts: Bool { proposals.hasScripts || proposals.hasBatch }
 
     /// Everything that may have changed keys is applied.
     var isSettled: Bool {
