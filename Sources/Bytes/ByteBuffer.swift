@@ -103,7 +103,9 @@ public struct ByteBuffer: ~Copyable, @unchecked Sendable {
             tail = 0
         }
         if allocated - tail >= extra { return }
-        let wanted = max(tail + extra, allocated + allocated / 2, 64)
+        // Large blocks are remapped, not copied, so small steps cost little and leave less unused.
+        let step = allocated < 8 << 20 ? allocated / 2 : allocated / 8
+        let wanted = max(tail + extra, allocated + step, 64)
         guard let grown = unsafe realloc(base, wanted) else {
             invariantFailed("out of memory: a buffer of \(wanted) bytes")
         }

@@ -134,8 +134,11 @@ extension CommandContext {
         return mayAllocate(count - keyspace.string(handle).count)
     }
 
-    /// The most temporary memory that a command may take, in bytes. A little is allowed even if the keys must not grow.
-    var scratchBytesMax: Int { mode == .apply ? max(allocation.available, 4 << 20) : .max }
+    /// The most temporary memory that a command may take, in bytes. A little is allowed even if the keys must not grow. A
+    /// read may take as much as its reply: one that killed its leader would be sent to the next one.
+    var scratchBytesMax: Int {
+        mode == .apply ? max(allocation.available, 4 << 20) : max(reply.bytesLeft, 16 << 20)
+    }
 
     public mutating func refuseAllocation() {
         allocation.hasRefused = true

@@ -189,7 +189,6 @@ public struct Engine: ~Copyable {
     /// Updates the facts for INFO that only the host knows.
     public mutating func update(_ facts: HostFacts, now: ClockReading) {
         node.diagnostics.update(facts, now: now.boot)
-        node.scripts.limitMemory(toShareOf: facts.memoryBytes)
         node.noteProcessMemory(facts.memoryBytes)
         boundSilentOutput(now: now)
         closeIdle(now: now)

@@ -36,6 +36,9 @@ public struct ReplyWriter: ~Copyable {
         isCut = false
     }
 
+    /// How many more bytes the limit allows.
+    public var bytesLeft: Int { max(0, end - bytes.count) }
+
     /// Whether `count` more bytes may be written. Errors and similar replies do not check this,
     /// because they are short and there is at most one for each argument of the client.
     @inlinable

@@ -108,6 +108,10 @@ struct ScriptCommands: ~Copyable {
             effects.discard(from: start)
         }
         if effects.byteCount > ScriptEffects.bytesMax { stopReason = ScriptEffects.tooLongError }
+        // On its way into the log, the leader holds several copies of them.
+        if effects.byteCount > max(4 << 20, context.allocation.available / 3) {
+            stopReason = AllocationBudget.error.description
+        }
         guard stopReason == nil else { return SKEIN_STOP }
         switch result {
         case .refused: return SKEIN_REFUSED

@@ -61,6 +61,12 @@ struct SharedSlice {
 
 // Reading values: the meaning of the payload.
 extension Item {
+    /// The length of a shared string that `heapBytes` leaves out; 0 for any other value.
+    var unchargedBytes: Int {
+        guard form == .shared, unsafe !box(of: SharedSlice.self).pointee.isCharged else { return 0 }
+        return stringBytes.count
+    }
+
     /// The bytes of a shared string that the current trial changes in place; nil for any other value.
     var editableBytes: SharedBytes? {
         guard form == .shared, unsafe box(of: SharedSlice.self).pointee.isEditable else {

@@ -1,5 +1,7 @@
 import Bytes
 import Configuration
+import Raft
+import Replication
 import Testing
 
 @testable import Engine
@@ -172,6 +174,81 @@ import Testing
         let last = node.ask("EXEC\r\n", client).split(separator: "\r\n").suffix(3)
         #expect(
             last.first == ":0" && last.dropFirst().allSatisfy { $0.hasSuffix("67108864 elements") })
+    }
+
+    @Test(arguments: [1, 4])
+    func `a command that the replicas cannot reassemble is refused at its origin`(groups: Int)
+        throws
+    {
+        let cluster = try Self.clusterWithSmallNode(groups: groups)
+        let value = String(repeating: "v", count: 5 << 20)
+        let set = command("SET", "a", value)
+        let all = try replies(
+            set + command("MSET", "a", value, "b", "1") + "MULTI\r\n" + set + "EXEC\r\n",
+            on: cluster)
+        #expect(
+            all.prefix(2) == [Self.refusal, Self.refusal]
+                && all.last?.hasPrefix(Self.discarded) == true)
+        #expect(cluster.replica(cluster.leader()!)!.lastIndex < 20)
+    }
+
+    @Test func `large commands that do not fit together wait for each other`() throws {
+        let cluster = try Self.clusterWithSmallNode()
+        let leader = cluster.leader()!
+        let clients = try (0..<3).map { _ in try cluster.open(leader) }
+        for client in clients {
+            cluster.send(
+                command("EXISTS", String(repeating: "k", count: 3 << 20))
+                    + command("DEL", String(repeating: "k", count: 3 << 20)), client)
+        }
+        var (output, most) = ("", 0)
+        let isDone = cluster.run {
+            most = max(
+                most,
+                cluster.nodes[leader].process!.engine.node.routes[GroupID(1)].largeCommands
+                    .byteCount)
+            for client in clients { output += cluster.output(client) }
+            return output == String(repeating: ":0\r\n", count: 6)
+        }
+        #expect(isDone && (3 << 20..<4 << 20).contains(most))
+    }
+
+    @Test func `the shares of all consumers fit the process, however full it is`() {
+        let process = 540 << 20
+        for keyBytes in stride(
+            from: 0, through: MemoryLimits.capacity(ofProcess: process), by: 10 << 20)
+        {
+            var memory = MemoryLimits(
+                keyBytes: keyBytes, on: .init(processBytes: process, maxMemory: 0))
+            memory.divide(among: 1)
+            let elastic = memory.imageBytes + (memory.scriptBytes(besides: memory.imageBytes) ?? 0)
+            let others = elastic + memory.clientBytes(besides: elastic) + memory.logCacheBytes
+            #expect(keyBytes + (memory.share?.hard ?? 0) + others < process, "\(keyBytes)")
+        }
+    }
+
+    @Test
+    func
+        `a snapshot without memory for old values is abandoned, and the next one holds writes back`()
+        throws
+    {
+        let cluster = try EngineCluster.formed(nodes: 1)
+        #expect(try replies("SETRANGE a 5000000 x\r\n", on: cluster) == [":5000001"])
+        var facts = HostFacts()
+        facts.memoryBytes = 40 << 20
+        cluster.nodes[0].process!.engine.node.diagnostics.update(
+            facts, now: Instant(nanoseconds: 0))
+        let client = try cluster.open(0)
+        for (event, bit) in [("snapshot-abandoned", 0), ("snapshot-durable", 1)] {
+            let begun = cluster.lines.count { $0.contains("snapshot-begin id=g1") }
+            cluster.send("BGSAVE\r\n", client)
+            #expect(
+                cluster.run { cluster.lines.count { $0.contains("snapshot-begin id=g1") } > begun })
+            cluster.send("SETBIT a \(bit) 1\r\n", client)
+            cluster.run(milliseconds: 2000)
+            #expect(cluster.lines.count { $0.contains("\(event) id=g1") } == 1, "\(event)")
+            #expect(cluster.output(client).hasSuffix(":0\r\n"))
+        }
     }
 
     @Test func `the count of allocated bytes survives a snapshot`() throws {

@@ -144,6 +144,21 @@ import Testing
         }
     }
 
+    @Test func `an image at its limit keeps no more, and copies no long string`() {
+        let keys = TextKeyspace()
+        for key in ["a", "b"] { keys.set(key, String(repeating: key, count: 1 << 20)) }
+        let place = address(of: "b", in: keys)
+        keys.store.beginImage()
+        keys.store.limitImage(toBytes: 3 << 19)
+        _ = keys.overwrite("a", at: 0, with: "x")
+        #expect(keys.store.isImageOverLimit == false)
+        _ = keys.overwrite("b", at: 0, with: "x")
+        #expect(keys.store.isImageOverLimit == true && address(of: "b", in: keys) == place)
+        keys.store.abandonImage()
+        #expect(keys.store.isImageOverLimit == false)
+        keys.store.checkInvariants()
+    }
+
     /// Changes that the history will make again, because its generator goes back, too.
     private func attempt(_ steps: Int, on history: RandomHistory) {
         let generator = history.generator

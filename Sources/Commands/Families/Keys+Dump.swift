@@ -11,6 +11,10 @@ extension Keys {
             return .done
         }
         guard context.mayLookAt(context.keyspace.copyingEffort(handle)) else { return .done }
+        guard context.keyspace.logicalBytes(handle) <= context.scratchBytesMax else {
+            context.refuseAllocation()
+            return .done
+        }
         let payload = context.keyspace.dump(handle)
         // RESTORE could not take it: no argument is longer.
         if payload.count > Strings.bytesMax {

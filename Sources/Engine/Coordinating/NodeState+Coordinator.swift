@@ -51,6 +51,11 @@ extension NodeState {
             writeReply(to: &session) { $0.error("ERR The command is too large") }
             return .done
         }
+        guard request.argumentBytes <= room.memory.largeCommandBytes else {
+            return answerInPlace(&session, spec, isRejection: true) {
+                $0.error(AllocationBudget.error)
+            }
+        }
         var waitsUntil: Instant?
         if spec.mayWait(request) {
             if let refused = refuseLongWaiter(&session, request, spec) { return refused }
@@ -125,6 +130,7 @@ extension NodeState {
         if largeCommandBytes(of: bytes.count, arguments: 1) > limits.largeCommandBytes {
             return .error(Array("-ERR The command is too large\r\n".utf8))
         }
+        if locks, bytes.count > room.memory.largeCommandBytes { return Self.outOfMemory }
         if locks, let refusal = diskRefusal(adds: false, in: group) {
             return .error(Array("-\(refusal.error)\r\n".utf8))
         }
@@ -132,6 +138,10 @@ extension NodeState {
             return nil
         }
         return .verdict(.unavailable)
+    }
+
+    private static var outOfMemory: StepAnswer {
+        .error(Array("-\(AllocationBudget.error)\r\n".utf8))
     }
 
     private mutating func queue(
@@ -160,7 +170,10 @@ extension NodeState {
         round: UInt32, of group: GroupID, _ status: ReplyStatus, _ reply: Span<UInt8>
     ) {
         var answer = StepAnswer.unknown
-        if status == .complete { answer = StepAnswer(reply) }
+        if status == .complete {
+            answer =
+                reply.count > room.memory.largeCommandBytes ? Self.outOfMemory : StepAnswer(reply)
+        }
         if status == .tooLong { answer = .tooLong }
         coordinated.coordinator?.receive(answer, of: group, round: round)
     }

@@ -13,6 +13,12 @@ struct LargeCommands {
     var indices: Range<Int> { commands.indices }
     subscript(position: Int) -> LargeCommand { commands[position] }
 
+    /// Bytes of all commands that have no reply yet.
+    var byteCount: Int {
+        commands.reduce(0) { $0 + $1.command.count }
+            + queued.reduce(0) { $0 + $1.command.command.count }
+    }
+
     var hasUnsentPieces: Bool { commands.contains { $0.isComplete || $0.nextPiece() != nil } }
 
     /// When the one that waits longest was queued, or last made progress. A large command may take

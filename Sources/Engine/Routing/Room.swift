@@ -12,8 +12,7 @@ struct Room {
     private(set) var onDisk = LogSpace.ample
     /// Why this node currently refuses, as leader, commands that add data; nil if it accepts them.
     private(set) var refusal: GrowthRefusal?
-    /// What the commands of each group that this node leads may still allocate.
-    var memoryShare: MemoryShare?
+    var memory = MemoryLimits()
     /// The memory of this process, as the peers were last told.
     var announcedBytes = 0
     /// Since when the log's disk is short of room.

@@ -20,12 +20,15 @@ extension NodeState {
 
     /// Recomputes, once per turn, how much memory clients may use and how much the answers to and
     /// from peers use. The directive or the host's memory size may have changed.
-    mutating func checkClientMemory() {
+    ///
+    /// - Parameter spare: what the keys leave for clients, in bytes.
+    mutating func checkClientMemory(atMost spare: Int) {
         var answers = 0
         for at in 0..<peers.links.slotCount { answers += peers.links[at].answerBytes }
         for group in routes.awake { answers += routes[group].partialReplyBytes }
         clients.renew(
-            bytesMax: configuration.maxMemoryClients.bytes(of: diagnostics.host.memoryBytes),
+            bytesMax: min(
+                configuration.maxMemoryClients.bytes(of: diagnostics.host.memoryBytes), spare),
             peerAnswerBytes: answers)
     }
 

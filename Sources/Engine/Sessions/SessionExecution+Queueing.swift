@@ -150,6 +150,14 @@ extension NodeState {
                 writeReply(to: &session) { $0.error("ERR The command is too large") }
                 return .done
             }
+            switch admission(ofLargeCommand: bytes) {
+            case .admitted: break
+            case .mustWait: return blocked(&session, now: now)
+            case .refused:
+                return answerInPlace(&session, spec, isRejection: true) {
+                    $0.error(AllocationBudget.error)
+                }
+            }
             session.beginLargeCommand(to: group)
             session.sendsScript = runsScript
             return .taken

@@ -216,11 +216,18 @@ extension Engine {
                 $0.error("EXECABORT Transaction discarded because of: it is too large")
             }
         }
+        let admission =
+            bytes > node.limits.inlineCommandBytes
+            ? node.admission(ofLargeCommand: bytes) : .admitted
+        if admission == .refused {
+            sessions[index].endTransaction()
+            return reply(index) { $0.error(text: GrowthRefusal.transactionMemory.error) }
+        }
         let mustWait =
             if let group { node.routes[group].byteCount >= node.limits.queueBytes } else {
                 node.hasUncertainWrites(sessions[index].id)
             }
-        if mustWait {
+        if mustWait || admission == .mustWait {
             node.waiting.block(&sessions[index], now: now.boot)
             return nil
         }

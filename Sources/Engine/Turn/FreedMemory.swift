@@ -8,8 +8,8 @@ internal import Bytes
 struct FreedMemory {
     /// Dropped keys are waiting to be freed.
     private(set) var hasGarbage = false
-    /// The most bytes that keys took since memory was last returned.
-    private var keyBytesMark = 0
+    /// The most bytes that keys and scripts took since memory was last returned.
+    private var usedBytesMark = 0
     /// Memory was returned while garbage was left, so it is returned again when all garbage is
     /// freed.
     private var returnsAtEnd = false
@@ -17,12 +17,12 @@ struct FreedMemory {
     private var isDue = false
 
     /// Called once a turn, after some garbage was freed.
-    mutating func note(keyBytes: Int, hasGarbage: Bool) {
+    mutating func note(usedBytes: Int, hasGarbage: Bool) {
         self.hasGarbage = hasGarbage
-        keyBytesMark = max(keyBytesMark, keyBytes)
+        usedBytesMark = max(usedBytesMark, usedBytes)
         let isEnd = returnsAtEnd && !hasGarbage
-        guard isEnd || keyBytesMark - keyBytes >= EngineLimits.releaseBytes else { return }
-        keyBytesMark = keyBytes
+        guard isEnd || usedBytesMark - usedBytes >= EngineLimits.releaseBytes else { return }
+        usedBytesMark = usedBytes
         isDue = true
         returnsAtEnd = hasGarbage
     }

@@ -93,7 +93,9 @@ extension NodeState {
         }
         if let failure = replicas[group].state.failure { fail(failure) }
         reportAudits(group, now: now)
-        replicas[group].evictLog(toBytes: configuration.raftLogCache / replicas.ids.count)
+        replicas[group].evictLog(
+            toBytes: min(configuration.raftLogCache, room.memory.logCacheBytes) / replicas.ids.count
+        )
         replicas[group].serveReads(holdsPeers: clients.isFullOfPeerAnswers, moment(now))
         sendIndexAnswers(group)
         distribute(group, sessions: &sessions, now: now)

@@ -1,9 +1,11 @@
 internal import Bytes
+internal import Commands
 internal import Configuration
 internal import PeerProtocol
 internal import Raft
 internal import Replication
 internal import Scripting
+internal import Store
 internal import WAL
 
 /// The node's part of a turn's end: what its groups want done, and what leaves.
@@ -12,7 +14,7 @@ extension NodeState {
     func moment(_ now: ClockReading) -> Moment {
         Moment(
             now: now.boot, clock: clusterClock.time(at: now.boot), ahead: ahead, liveness: liveness,
-            memory: room.memoryShare)
+            memory: room.memory.share)
     }
 
     mutating func endTurn(now: ClockReading) {
@@ -23,8 +25,8 @@ extension NodeState {
         considerSpace(now: now)
         measureLoads(now: now)
         considerNodes(now: now)
-        checkGrowth(now: now)
-        checkClientMemory()
+        let keyBytes = keyBytes
+        checkGrowth(keyBytes: keyBytes, now: now)
         for group in snapshots.groups.awake { replicas.wake(group) }
         for group in routes.awake {
             if replicas.contains(group) {
@@ -54,9 +56,10 @@ extension NodeState {
         }
         sleepers.isBedtime = false
         summarizeSleepers()
-        reclaim(now: now)
+        reclaim(keyBytes: keyBytes, now: now)
         watchPeers(now: now)
         proceedSnapshots(now: now)
+        limitImages()
         if liveness.isLoading != snapshots.isLoading { liveness.isLoading = snapshots.isLoading }
         if shutdown.hasBegun, standing.membership != .empty {
             considerExit(now: now)
@@ -139,14 +142,16 @@ extension NodeState {
     // MARK: Memory
 
     /// Frees a slice of what FLUSHALL, UNLINK and the like left behind.
-    private mutating func reclaim(now: ClockReading) {
-        var hasGarbage = false
-        for group in replicas.awake
-        where replicas[group].reclaim(budget: EngineLimits.reclaimPerTurn) {
-            hasGarbage = true
+    ///
+    /// - Parameter before: the bytes of the keys earlier in this turn.
+    private mutating func reclaim(keyBytes before: Int, now: ClockReading) {
+        var (hasGarbage, hasFreed) = (false, false)
+        for group in replicas.awake where replicas[group].state.context.keyspace.hasChores {
+            hasFreed = true
+            if replicas[group].reclaim(budget: EngineLimits.reclaimPerTurn) { hasGarbage = true }
         }
-        let keyBytes = keyBytes
-        freedMemory.note(keyBytes: keyBytes + scripts.memory.usedBytes, hasGarbage: hasGarbage)
+        let keyBytes = hasFreed ? keyBytes : before
+        freedMemory.note(usedBytes: keyBytes + scripts.memory.usedBytes, hasGarbage: hasGarbage)
         defragment(keyBytes: keyBytes, now: now)
     }
 

@@ -21,8 +21,19 @@ extension Replica {
         _ image: inout StateImage, into bytes: inout ByteBuffer, budget: Int
     ) -> Bool {
         // A script must not leave anything in it.
-        guard !isRunningScript else { return false }
-        return image.proceed(&state.context.keyspace, into: &bytes, budget: budget)
+        guard !isRunningScript, !state.context.keyspace.isImageOverLimit else { return false }
+        let isOver = image.proceed(&state.context.keyspace, into: &bytes, budget: budget)
+        if isOver { pausesForImage = false }
+        return isOver
+    }
+
+    /// Limits the old values that the image in progress may keep. False if it has exceeded that, and must be abandoned.
+    /// Nothing is applied during the next image then, so that one succeeds.
+    public mutating func limitImage(toBytes bytes: Int) -> Bool {
+        state.context.keyspace.limitImage(toBytes: bytes)
+        guard state.context.keyspace.isImageOverLimit else { return true }
+        pausesForImage = true
+        return false
     }
 
     public mutating func abandonImage() {

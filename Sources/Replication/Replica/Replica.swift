@@ -52,6 +52,8 @@ public struct Replica: ~Copyable {
     var loader: StateImageLoader?
     /// Approximate log bytes of the entries applied since the last snapshot.
     public internal(set) var loggedBytes = 0
+    /// The last image had no memory for old values. Nothing is applied during the next one, so that it needs none.
+    var pausesForImage = false
     /// Committed entries are being read back from disk.
     var isFetching = false
     /// More entries are committed than one turn may apply.
@@ -128,6 +130,7 @@ public struct Replica: ~Copyable {
     private mutating func applyCommitted(_ allowance: inout ApplyAllowance) -> LogIndex? {
         hasMoreToApply = false
         guard hasState, !isRunningScript else { return nil }
+        if pausesForImage, state.context.keyspace.isImaging { return nil }
         while state.applied < core.commit, state.failure == nil, !isPaused {
             let next = state.applied + 1
             var work = scratch.take()
@@ -209,7 +212,7 @@ public struct Replica: ~Copyable {
 
     /// Frees a slice of what FLUSHALL, UNLINK, splits and the like left behind; whether there is more.
     public mutating func reclaim(budget: Int) -> Bool {
-        state.context.keyspace.hasChores && state.context.keyspace.reclaim(budget: budget)
+        state.context.keyspace.reclaim(budget: budget)
     }
 
     /// Whether `defragment` may be called now.

@@ -75,6 +75,9 @@ public struct ReplicatedState: ~Copyable {
             keyspace
     }
 
+    /// Bytes of commands that are logged and not executed yet: large ones in reassembly, and staged writes.
+    public var pendingCommandBytes: Int { reassembly.byteCount + transactions.byteCount }
+
     /// Whether the group was split since its birth.
     var wasSplit: Bool { slots != slotsAtBirth }
 

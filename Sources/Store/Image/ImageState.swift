@@ -48,6 +48,13 @@ struct ImageState: ~Copyable {
     /// Heap bytes of trees that both a kept copy and an item count: see `Keeping.counted`.
     private(set) var countedTwice = 0
 
+    /// Bytes of long strings that kept copies share with their keys. `bytes` leaves them out, but a change copies them.
+    var sharedStringBytes = 0
+    /// The most that `bytes` and `sharedStringBytes` may be together.
+    var bytesMax = Int.max
+    /// The image has exceeded `bytesMax`. It keeps nothing any more, and can only be abandoned.
+    private(set) var isOverLimit = false
+
     /// Writes the stream.
     var writer = ImageWriter()
 
@@ -113,9 +120,18 @@ struct ImageState: ~Copyable {
 
     /// Whether a key must be kept before it changes. Also sets `name` for `insert`.
     private mutating func mustKeep(_ site: Keyspace.Site, _ key: Span<UInt8>) -> Bool {
-        guard isFlushed & 1 << UInt16(site.database) == 0, isAhead(site, key) else { return false }
+        guard !isOverLimit, isFlushed & 1 << UInt16(site.database) == 0, isAhead(site, key) else {
+            return false
+        }
         setName(site, key)
         return !kept.contains(Self.prefix(site), name.readable)
+    }
+
+    /// Whether the image is within its limit with so many more bytes. If not, it is over the limit for good.
+    @discardableResult
+    mutating func checkLimit(adding more: Int = 0) -> Bool {
+        if bytes + sharedStringBytes + more > bytesMax { isOverLimit = true }
+        return !isOverLimit
     }
 
     private mutating func insert(_ site: Keyspace.Site, _ value: Span<UInt8>) {
@@ -159,6 +175,10 @@ struct ImageState: ~Copyable {
         let item = open.item
         let site = original(site)
         guard mustKeep(site, item.key) else { return false }
+        let isLong = item.form == .buffer || item.form == .shared
+        let shared = keeping == .shared && isLong ? item.stringBytes.count : 0
+        guard checkLimit(adding: shared) else { return false }
+        sharedStringBytes += shared
         let room = item.form == .embedded ? item.embeddedBytes.count : 0
         let copy = OpenItem(key: item.key, room: room, hasExpiry: item.hasExpiry)
         if item.hasExpiry { copy.expiry = item.expiry }
@@ -179,7 +199,7 @@ struct ImageState: ~Copyable {
     /// Offers an item removed from its table. Returns false if the image does not need it.
     mutating func take(_ open: OpenItem, _ site: Keyspace.Site) -> Bool {
         let site = original(site)
-        guard mustKeep(site, open.item.key) else { return false }
+        guard mustKeep(site, open.item.key), checkLimit() else { return false }
         insert(site, open)
         return true
     }
@@ -344,7 +364,7 @@ struct ImageState: ~Copyable {
         var tree = RankedTree()
         swap(&tree, &kept)
         queue.retire(kept: tree, bytes: bytes)
-        bytes = 0
+        (bytes, sharedStringBytes, bytesMax, isOverLimit) = (0, 0, .max, false)
         isFlushed = 0
         isActive = false
         advance(toDatabase: 0)

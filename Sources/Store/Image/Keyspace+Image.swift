@@ -22,6 +22,7 @@ extension Keyspace {
     /// changes. `reclaim` frees what the image has kept.
     public mutating func continueImage(into bytes: inout ByteBuffer, budget: Int) -> Bool {
         invariant(isImaging, "went on with no image")
+        invariant(!isImageOverLimit, "went on with an image that has lost old values")
         invariant(!isInTrial, "an image must wait for the end of a trial")
         let start = bytes.count
         var limit = start + max(budget, 1)
@@ -52,6 +53,16 @@ extension Keyspace {
         if isImaging { core.endImage() }
     }
 
+    /// Limits the old values that the image in progress may keep, in bytes. Beyond that it keeps no more, and must be abandoned.
+    public mutating func limitImage(toBytes bytes: Int) {
+        invariant(isImaging, "a limit for no image")
+        core.state.image.bytesMax = bytes
+        core.state.image.checkLimit()
+    }
+
+    /// Whether the image in progress has exceeded its limit.
+    public var isImageOverLimit: Bool { core.state.image.isOverLimit }
+
     /// Heap bytes in use only because of the image in progress: old contents of changed keys, and
     /// copied nodes of collections.
     public var imageHeldBytes: Int { core.state.image.bytes }
@@ -61,6 +72,7 @@ extension KeyspaceCore {
     fileprivate func finishImage(of key: ImageState.Next) {
         guard let kept = state.image.advance(over: key) else { return }
         state.image.bytes -= kept.item.heapBytes
+        state.image.sharedStringBytes -= kept.item.unchargedBytes
         state.dropQueue.dispose(of: kept)
     }
 
