@@ -71,6 +71,7 @@ extension NodeHost {
         if engine.outbox.arePeersNew {
             engine.outbox.arePeersNew = false
             tellPeers()
+            recordJoinIfDue()
         }
         let dials = engine.outbox.dials
         engine.outbox.dials = []

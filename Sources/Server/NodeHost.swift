@@ -41,6 +41,7 @@ public final class NodeHost {
     private let manager = ServiceManager()
     private var gateway: GatewayKeeper?
     private var joining: JoinRequest?
+    private var mustRecordJoin = false
 
     let turn: TurnTimers
     var spare = SpareLists()
@@ -109,10 +110,21 @@ public final class NodeHost {
     }
 
     /// Asks to be taken into a cluster if `join` names members.
-    public func startJoining() {
+    ///
+    /// - Parameter mustRecordJoin: whether to append `join yes` to the configuration file once the node has peers.
+    public func startJoining(mustRecordJoin: Bool) {
+        self.mustRecordJoin = mustRecordJoin
+        recordJoinIfDue()
         let places = engine.configuration.joinThrough
         guard !places.isEmpty else { return }
         joining = JoinRequest(self, from: bind, through: places)
+    }
+
+    /// Blocks the loop for one sync, once.
+    func recordJoinIfDue() {
+        guard mustRecordJoin, engine.memberIDs.count > 1 else { return }
+        mustRecordJoin = false
+        Self.recordJoin(in: configurationFile, log)
     }
 
     /// Lets a node that has run alone take others in. This blocks the loop for one sync.

@@ -131,7 +131,7 @@ extension NodeHost {
         """
 
     /// Keeps a member that was started without `join` from founding a cluster if it loses its directory, or warns of that.
-    private static func recordJoin(in file: String, _ log: Logger) {
+    static func recordJoin(in file: String, _ log: Logger) {
         var problem = "there is no configuration file"
         if !file.isEmpty {
             do {

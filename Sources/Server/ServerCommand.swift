@@ -89,7 +89,10 @@ public enum ServerCommand {
         let host = try NodeHost.start(configuration, file: file, sink: sink)
         try host.watchSignals()
         try host.startGateway()
-        host.startJoining()
+        // With `join` only on the command line, the file alone would found another cluster.
+        let fileFoundsAlone =
+            !file.isEmpty && (try? Self.configuration([file]))?.0.foundsAlone == true
+        host.startJoining(mustRecordJoin: configuration.join && fileFoundsAlone)
         log.notice(
             """
             ready version=\(ServerVersion.skein) commit=\(BuildVersion.label) \

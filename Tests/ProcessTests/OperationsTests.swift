@@ -129,6 +129,18 @@ extension ProcessTests {
             }
         }
 
+        @Test func `a node that joins by its command line records that at once`() throws {
+            let cluster = try TestCluster.running()
+            let node = try cluster.addNode()
+            node.stop()
+            try mustRun("sed -i '/^join /d' '\(node.configuration.path)'")
+            try node.start("--join", "127.0.0.1:\(cluster.nodes[0].port)")
+            let isRecorded = eventually(within: .seconds(30)) {
+                try String(contentsOf: node.configuration, encoding: .utf8).contains("\njoin yes\n")
+            }
+            #expect(isRecorded, "\(node.log.suffix(1000))")
+        }
+
         @Test func `a group that was split off and has no snapshot yet is no damage`() throws {
             let cluster = try TestCluster.running(nodes: 1)
             let node = cluster.nodes[0]
