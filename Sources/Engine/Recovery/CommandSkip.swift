@@ -33,7 +33,7 @@ public struct CommandSkip {
     public init(_ text: String, in directory: RemainingDirectory) throws {
         guard let position = CommandPosition(text) else {
             throw ClusterRecoveryError.unusable(
-                "\(text) is not GROUP:INDEX:N, with group, entry and position from the line 'crashed' in the log"
+                "\(text) is not GROUP:INDEX:N, with group, entry and position (from 1) as in the line 'crashed' in the log"
             )
         }
         self.directory = directory
@@ -51,6 +51,12 @@ public struct CommandSkip {
         let command = try replay.map { try describe(position, in: $0) }
         account.append(
             "command \(position): \(command ?? "not in this log, so it cannot be checked here")")
+        let last = directory.reaches(in: group).index
+        if command == nil, 1..<position.index ~= last {
+            account.append(
+                "WARNING: this log of \(group) ends at entry \(last). Go on only if the tool has printed the command on another node: otherwise a future command is skipped, and that cannot be undone"
+            )
+        }
         try checkReplay(of: position, replay, snapshots)
         account += staleSnapshots.map { "snapshot \($0) holds its effect, and is removed" }
     }
