@@ -85,7 +85,7 @@ public struct ByteBuffer: ~Copyable, @unchecked Sendable {
 
     @inline(never)
     @usableFromInline
-    mutating func grow(toFit extra: Int) {
+    mutating func grow(toFit extra: Int, isTight: Bool = false) {
         invariant(extra >= 0, "negative reservation")
         if head > 0, allocated - count >= extra, count <= head {
             // There is room at the front and little to move, so move instead of growing.
@@ -104,7 +104,7 @@ public struct ByteBuffer: ~Copyable, @unchecked Sendable {
         }
         if allocated - tail >= extra { return }
         // Large blocks are remapped, not copied, so small steps cost little and leave less unused.
-        let step = allocated < 8 << 20 ? allocated / 2 : allocated / 8
+        let step = allocated < 8 << 20 && !isTight ? allocated / 2 : allocated / 8
         let wanted = max(tail + extra, allocated + step, 64)
         guard let grown = unsafe realloc(base, wanted) else {
             invariantFailed("out of memory: a buffer of \(wanted) bytes")
@@ -117,6 +117,11 @@ public struct ByteBuffer: ~Copyable, @unchecked Sendable {
     @inlinable
     public mutating func reserve(_ extra: Int) {
         if allocated - tail < extra { grow(toFit: extra) }
+    }
+
+    /// Like `reserve`, but leaves at most an eighth unused. For stored values, of which very many may grow at once.
+    public mutating func reserveTightly(_ extra: Int) {
+        if allocated - tail < extra { grow(toFit: extra, isTight: true) }
     }
 
     /// Appends a copy of `bytes`.
@@ -302,9 +307,14 @@ public struct ByteBuffer: ~Copyable, @unchecked Sendable {
         unsafe readable.withUnsafeBufferPointer { unsafe [UInt8]($0) }
     }
 
-    /// Moves `range` out without copying it. Bytes before it are dropped, bytes after it are
-    /// copied.
+    /// Moves `range` out, and drops the bytes before it. The result keeps this buffer's memory only if it fills half of
+    /// it: otherwise each of many ranges would hold a block as large as all of them.
     public mutating func takeOut(_ range: Range<Int>) -> ByteBuffer {
+        guard range.count >= allocated / 2 else {
+            let copy = ByteBuffer(copying: readable.extracting(range))
+            consume(range.upperBound)
+            return copy
+        }
         var rest = ByteBuffer(copying: readable.extracting(range.upperBound..<count))
         truncate(to: range.upperBound)
         consume(range.lowerBound)

@@ -20,7 +20,8 @@ public struct AllocationBudget: Sendable {
         public var term: UInt64
         /// From `maxmemory`. As in Redis, a command may cross it, but not begin beyond it.
         public var soft: Int
-        /// From the memory that the smallest node has. Nothing may cross it.
+        /// From the memory that the smallest node has. Nothing may cross it, and its last `reserveBytes` are kept for
+        /// consumers.
         public var hard: Int
 
         public init(term: UInt64, soft: Int, hard: Int) {
@@ -52,6 +53,9 @@ public struct AllocationBudget: Sendable {
     public static let error: StaticString =
         "OOM command not allowed when used memory > 'maxmemory'."
 
+    /// Lets consumers drain a queue when memory is full, although their scripts and deliveries add a little first.
+    private static let reserveBytes = 512 << 10
+
     /// The term of `count`, and the bytes counted in it. These two are replicated state.
     public private(set) var term: UInt64 = 0
     public var count = 0
@@ -60,13 +64,15 @@ public struct AllocationBudget: Sendable {
     public var enforcement = Enforcement.both
     /// Set when a command is refused. Callers that must fail as a whole reset and read it.
     public var hasRefused = false
+    public var speculation = SpeculationMeter()
 
     public init(term: UInt64 = 0, count: Int = 0) { (self.term, self.count) = (term, count) }
 
     /// The ceilings that let the count grow by so many bytes from now on.
     public func ceilings(inTerm term: UInt64, soft: Int, hard: Int) -> Ceilings {
         let base = term == self.term ? count : 0
-        return Ceilings(term: term, soft: base + max(0, soft), hard: base + max(0, hard))
+        return Ceilings(
+            term: term, soft: base + max(0, soft), hard: base + max(0, hard + Self.reserveBytes))
     }
 
     public mutating func beginEntry(with ceilings: Ceilings?) {
@@ -78,9 +84,14 @@ public struct AllocationBudget: Sendable {
     public var isBeyondSoftCeiling: Bool { ceilings.map { count > $0.soft } ?? false }
 
     /// The most that a command can allocate now, in bytes.
-    public var available: Int {
+    public var available: Int { available(sparing: Self.reserveBytes) }
+
+    /// The same for a consumer.
+    var availableWithReserve: Int { available(sparing: 0) }
+
+    private func available(sparing reserve: Int) -> Int {
         guard let ceilings, enforcement != .none else { return .max }
-        return max(0, ceilings.hard - count)
+        return max(0, ceilings.hard - reserve - count)
     }
 
     /// Counts an allocation that takes the place of `replaced` bytes, or refuses it.
@@ -110,6 +121,20 @@ extension CommandContext {
         return true
     }
 
+    /// The same for what consuming a stream adds: pending entries and consumers. `maxmemory` does not stop that.
+    mutating func mayAllocateForConsumer(named name: Span<UInt8>, entries: Int) -> Bool {
+        guard mode == .apply, allocation.ceilings != nil else { return true }
+        // An entry is in the trees by id and by consumer.
+        let bytes = name.count + entries * 128
+        guard bytes <= (entries > 1000 ? allocation.available : allocation.availableWithReserve)
+        else {
+            refuseAllocation()
+            return false
+        }
+        allocation.count += bytes
+        return true
+    }
+
     /// The same for a value that will replace that of a key.
     ///
     /// - Parameter bytes: evaluated only if needed, because it may walk a collection.
@@ -124,6 +149,7 @@ extension CommandContext {
         {
             replaced = keyspace.logicalBytes(old)
             lookedAt += replaced / 64
+            guard mayKeepForRollback(replaced, ofKey: key) else { return false }
         }
         return mayAllocate(bytes, replacing: replaced)
     }
@@ -182,6 +208,7 @@ extension CommandSpec {
     private static let chargedNames: Set = [
         "setrange", "setbit", "bitfield", "bitop", "pfmerge", "copy", "restore", "sort",
         "sinterstore", "sunionstore", "sdiffstore", "zinterstore", "zunionstore", "zdiffstore",
-        "zrangestore", "georadius", "georadiusbymember", "geosearchstore", "xreadgroup",
+        "zrangestore", "georadius", "georadiusbymember", "geosearchstore", "xreadgroup", "xclaim",
+        "xautoclaim",
     ]
 }

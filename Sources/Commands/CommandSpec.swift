@@ -1,5 +1,6 @@
 internal import Bytes
 public import RESP
+internal import Store
 
 /// Everything known about a command or subcommand: the facts that redis-server 7.0's COMMAND INFO
 /// reports, and the code.
@@ -82,7 +83,12 @@ public struct CommandSpec: Sendable {
         guard let handler else { invariantFailed("\(name) has no handler") }
         let written = context.reply.bytes.count
         context.pastDue = false
-        if context.mode == .apply { CrashContext.note(command: name) }
+        if context.mode == .apply {
+            CrashContext.note(command: name)
+            if context.keyspace.isInTrial, isWrite, !context.maySpeculate(self, request) {
+                return .done
+            }
+        }
         let outcome = handler(&context, request)
         guard context.pastDue || outcome == .needsTime else { return .done }
         invariant(context.mode == .read, "a logged command asked for another time")

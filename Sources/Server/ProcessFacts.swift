@@ -6,6 +6,9 @@ struct ProcessFacts {
     private var facts = HostFacts()
     private let pageBytes = sysconf(Int32(_SC_PAGESIZE))
     private let controlGroupBytes = ControlGroup.memoryLimit() ?? .max
+    private let heapStart = Int(bitPattern: sbrk(0))
+    /// Mapped bytes that were not resident at the first reading, when all threads had started.
+    private var unusedAddresses: Int?
 
     init(configurationFile: String) {
         facts.processID = getpid()
@@ -29,7 +32,9 @@ struct ProcessFacts {
             facts.systemTime = Self.microseconds(usage.ru_stime)
             facts.peakBytes = Int(usage.ru_maxrss) * 1024
         }
-        facts.residentBytes = memory().resident
+        let (virtual, resident) = memory()
+        facts.residentBytes = resident
+        if unusedAddresses == nil { unusedAddresses = virtual - resident }
         facts.memoryBytes = memoryLimit()
         return facts
     }
@@ -40,9 +45,12 @@ struct ProcessFacts {
         least = min(least, Self.limit(__rlimit_resource_t(RLIMIT_DATA.rawValue)))
         let addresses = Self.limit(__rlimit_resource_t(RLIMIT_AS.rawValue))
         guard addresses < .max else { return least }
-        // Stacks and libraries take addresses, and use little of them.
+        // Stacks and libraries take addresses, and use little of them. The heap never returns its addresses, and no large
+        // value fits into its holes, so all of it is deducted although that counts the keys in it twice.
         let (virtual, resident) = memory()
-        return min(least, max(0, addresses - (virtual - resident)))
+        let heap = Int(bitPattern: sbrk(0)) - heapStart
+        return min(
+            least, max(0, addresses - max(virtual - resident, (unusedAddresses ?? 0) + heap)))
     }
 
     private static func limit(_ resource: __rlimit_resource_t) -> Int {

@@ -246,7 +246,10 @@ struct OpenItem {
         let present = item.stringBytes.count
         guard count > present else { return }
         guard item.form == .embedded else {
-            return appendBoxed { $0.append(repeating: 0, count: count - present) }
+            return appendBoxed {
+                $0.reserveTightly(count - present)
+                $0.append(repeating: 0, count: count - present)
+            }
         }
         invariant(count <= item.capacity, "no room for zeros")
         let target = unsafe item.base + item.valueOffset + present

@@ -107,7 +107,10 @@ extension Keyspace {
             if item.form == .embedded {
                 open.appendEmbedded(more)
             } else {
-                open.appendBoxed { $0.append(more) }
+                open.appendBoxed {
+                    $0.reserveTightly(more.count)
+                    $0.append(more)
+                }
             }
         }
         return item.stringBytes.count

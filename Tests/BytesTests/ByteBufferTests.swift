@@ -63,3 +63,24 @@ import Testing
         #expect(hash.hash(message.span) == 0xa129_ca61_49be_45e5)
     }
 }
+
+@Suite struct ByteBufferMemoryTests {
+    @Test func `ranges that are taken out hold little more memory than they use`() {
+        var buffer = ByteBuffer()
+        for number in 0..<50 { buffer.append(repeating: UInt8(number), count: 1000) }
+        for number in 0..<50 {
+            let taken = buffer.takeOut(0..<1000)
+            let (bytes, capacity) = (taken.copyBytes(), taken.capacity)
+            #expect(bytes == Array(repeating: UInt8(number), count: 1000))
+            #expect(capacity <= 2000)
+        }
+    }
+
+    @Test func `a tight reservation leaves at most an eighth unused`() {
+        var buffer = ByteBuffer()
+        buffer.append(repeating: 0, count: 80_000)
+        buffer.reserveTightly(1)
+        let capacity = buffer.capacity
+        #expect((80_001...90_000).contains(capacity))
+    }
+}

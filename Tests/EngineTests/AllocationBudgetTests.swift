@@ -29,7 +29,7 @@ import Testing
     private func replies(_ text: String, on cluster: EngineCluster) throws -> [String] {
         let client = try cluster.open(cluster.leader()!)
         cluster.send(text, client)
-        cluster.run(milliseconds: 300)
+        cluster.run(milliseconds: 2500)
         return cluster.output(client).split(separator: "\r\n").map(String.init)
     }
 
@@ -141,11 +141,72 @@ import Testing
     func `a logged read cannot build a result beyond the limit`(read: String) throws {
         let cluster = try Self.clusterWithSmallNode()
         let filling =
-            "for i = 1, 30 do redis.call('sadd', KEYS[1], KEYS[1] .. i .. ('x'):rep(1e5)) end"
-        _ = try replies(
-            command("EVAL", filling, "1", "a") + command("EVAL", filling, "1", "b"), on: cluster)
+            "for i = 1, 6 do redis.call('sadd', KEYS[1], ARGV[1] .. i .. ('x'):rep(1e5)) end"
+        // In steps, because one script may take only half of the free memory.
+        for step in 0..<7 {
+            let call = command("EVAL", filling, "1", step < 4 ? "a" : "b", "\(step)")
+            #expect(try replies(call, on: cluster) == ["$-1"])
+        }
         let all = try replies("MULTI\r\n\(read)\r\nEXEC\r\n", on: cluster)
-        #expect(all.count == 4 && all.last == Self.refusal)
+        #expect(all.count == 4 && all.last == Self.refusal, "\(all.count) lines")
+    }
+
+    @Test(arguments: [
+        "redis.call('del', KEYS[1]) return redis.call('set', KEYS[1], ('x'):rep(200000))",
+        "#!lua flags=allow-oom\nreturn redis.call('set', KEYS[1], ('x'):rep(200000))",
+    ])
+    func `a script that maxmemory does not stop still has to fit the node`(script: String) throws {
+        let cluster = try Self.clusterWithSmallNode()
+        let calls = (0..<60).map { command("EVAL", script, "1", "k\($0)") }.joined()
+        let all = try replies(calls, on: cluster)
+        #expect((20..<60).contains(all.count { $0.contains("OOM") }), "\(all)")
+        #expect(cluster.run(until: cluster.isConverged))
+    }
+
+    @Test func `the names of consumers are charged`() throws {
+        let cluster = try Self.clusterWithSmallNode()
+        let name = String(repeating: "c", count: 30_000)
+        let reads = (0..<300).map { "XREADGROUP GROUP g \($0)\(name) STREAMS s 0\r\n" }.joined()
+        let all = try replies("XGROUP CREATE s g 0 MKSTREAM\r\n" + reads, on: cluster)
+        #expect(all.last == Self.refusal)
+    }
+
+    @Test func `speculative execution does not copy a collection that fills the node`() throws {
+        let node = try SingleNode()
+        let client = try node.open()
+        let filling = "for i = 1, 10000 do redis.call('rpush', 'l', 'm', ('x'):rep(1000)) end"
+        for _ in 0..<2 {
+            _ = node.ask(command("EVAL", filling, "0"), client)
+            for _ in 0..<200 { _ = node.ask("", client) }
+        }
+        var facts = HostFacts()
+        facts.memoryBytes = 96 << 20
+        node.engine.update(facts, now: node.now)
+        node.turn()
+        #expect(
+            node.ask("MULTI\r\nSETBIT b 0 1\r\nLREM l 0 m\r\nEXEC\r\n", client).contains(
+                Self.discarded))
+        #expect(
+            node.ask(command("EVAL", "return redis.call('lrem', 'l', 0, 'm')", "0"), client)
+                .contains("OOM"))
+        // A few elements are cheap, and without speculation nothing is copied.
+        #expect(
+            node.ask("MULTI\r\nSETBIT b 0 1\r\nLREM l 0 none\r\nLREM l 2 m\r\nEXEC\r\n", client)
+                .hasSuffix(":2\r\n"))
+        #expect(node.ask("LREM l 0 m\r\n", client) == ":19998\r\n")
+    }
+
+    @Test func `large scripts of EVAL are evicted early`() throws {
+        let node = try SingleNode()
+        let client = try node.open()
+        for number in 0..<12 {
+            _ = node.ask(
+                command(
+                    "EVAL", "return \(number) --" + String(repeating: "x", count: 1 << 20), "0"),
+                client)
+            for _ in 0..<20 { _ = node.ask("", client) }
+        }
+        #expect(node.ask("INFO memory\r\n", client).contains("number_of_cached_scripts:4\r\n"))
     }
 
     @Test func `the pending entries of consumer groups are charged`() throws {

@@ -45,6 +45,9 @@ extension Lists {
             return .done
         }
         guard context.maySearch(list, for: request[3], upToMatch: Int(limit)) else { return .done }
+        let mayRemove = context.mayChange(
+            list.count(of: request[3], limit: Int(limit)), ofKey: request[1])
+        guard mayRemove else { return .done }
         let removed = list.remove(equalTo: request[3], limit: Int(limit))
         if removed > 0 { context.note(.list, "lrem", request[1]) }
         context.removeIfEmpty(handle, request[1])
@@ -116,6 +119,17 @@ extension CommandContext {
             }
         }
         return mayLookAt(effort)
+    }
+}
+
+extension ListValue {
+    /// An upper bound for the number of elements that LREM would remove.
+    fileprivate func count(of element: Span<UInt8>, limit: Int) -> Int {
+        let most = limit == 0 ? count : min(count, Int(clamping: limit.magnitude))
+        guard most > 128 else { return most }
+        var matches = 0
+        indices(of: element, rank: 1, maximum: most, comparisons: 0) { _ in matches += 1 }
+        return matches
     }
 }
 

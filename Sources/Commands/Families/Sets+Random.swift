@@ -30,6 +30,7 @@ extension Sets {
             context.remove(handle, request[1])
             return .done
         }
+        guard context.mayChange(wanted, ofKey: request[1]) else { return .done }
         context.reply.set(wanted)
         for _ in 0..<wanted { context.popRandom(from: set) }
         if wanted > 0 { context.note(.set, "spop", request[1]) }

@@ -54,6 +54,7 @@ extension SortedSets {
         _ context: inout CommandContext, _ request: borrowing Request, _ ranks: Range<Int>,
         _ handle: KeyHandle, _ set: SortedSetValue, _ event: StaticString
     ) -> Outcome {
+        guard context.mayChange(ranks.count, ofKey: request[1]) else { return .done }
         for rank in ranks.reversed() { set.remove(at: rank) }
         if !ranks.isEmpty { context.note(.sortedSet, event, request[1]) }
         context.removeIfEmpty(handle, request[1])
@@ -87,6 +88,7 @@ extension SortedSets {
             return .done
         }
         let popped = min(wanted, set.count)
+        guard context.mayChange(popped, ofKey: request[1]) else { return .done }
         // Pairs are nested arrays only in RESP3, and only if a count was given.
         let isNested = context.reply.version == .three && request.count == 3
         context.reply.array(isNested ? popped : popped * 2)
@@ -125,6 +127,7 @@ extension SortedSets {
     ) {
         let set = context.keyspace.sortedSet(handle)
         let popped = min(arguments.count, set.count)
+        guard context.mayChange(popped, ofKey: request[position]) else { return }
         context.reply.array(2)
         context.reply.bulk(request[position])
         context.reply.array(popped)

@@ -82,6 +82,9 @@ extension Streams {
             context.reply.error("ERR Invalid min-idle-time argument for XCLAIM")
             return .done
         }
+        guard context.mayAllocateForConsumer(named: request[3], entries: request.count - 5) else {
+            return .done
+        }
         var ids: [StreamID] = []
         while 5 + ids.count < request.count,
             let id = StreamIDText.parse(request[5 + ids.count])
@@ -119,7 +122,9 @@ extension Streams {
             context.reply.error("ERR Invalid min-idle-time argument for XAUTOCLAIM")
             return .done
         }
-        guard let first = context.firstID(request[5]) else { return .done }
+        guard let first = context.firstID(request[5]),
+            context.mayAllocateForConsumer(named: request[3], entries: 0)
+        else { return .done }
         var claim = Claim(idleMin: max(idleMin, 0), time: context.now)
         var limit = 100
         var position = 6

@@ -306,22 +306,13 @@ extension CommandContext {
                 return nil
             }
         }
-        return mayLookAt(effort) && mayAddPending(newEntries) ? ids : nil
+        // A name of the usual length is not worth refusing a read that delivers nothing.
+        let isFree = newEntries == 0 && request[name + 1].count <= 256
+        guard mayLookAt(effort),
+            isFree || mayAllocateForConsumer(named: request[name + 1], entries: newEntries)
+        else { return nil }
+        return ids
     }
-
-    /// Charges the pending entries that a delivery creates. Consumers must be able to drain a stream when memory is full,
-    /// so `maxmemory` does not stop them, and a delivery of the usual size is never refused.
-    private mutating func mayAddPending(_ count: Int) -> Bool {
-        guard mode == .apply, count > Self.unchargedPendingMax else { return true }
-        let enforcement = allocation.enforcement
-        if enforcement == .both { allocation.enforcement = .hard }
-        defer { allocation.enforcement = enforcement }
-        return mayAllocate(count * Self.pendingEntryBytes)
-    }
-
-    private static let unchargedPendingMax = 1000
-    /// In the trees by id and by consumer.
-    private static let pendingEntryBytes = 128
 
     private mutating func noGroup(
         _ group: Span<UInt8>, _ key: Span<UInt8>, hasStream: Bool

@@ -17,6 +17,8 @@ public struct ScriptRegistry {
 
     /// Scripts known only from EVAL.
     public static let evaluatedMax = 500
+    /// The same for the bytes of their texts, besides the newest one.
+    static let evaluatedBytesMax = 4 << 20
     /// Bytes of all scripts and libraries. Snapshots copy them at once.
     public static let bytesMax = 64 << 20
     /// Functions of all libraries. Replicas index a library's functions at once.
@@ -72,17 +74,25 @@ public struct ScriptRegistry {
         guard !isLoaded else { return }
         evaluated.append((lastSerial, digest))
         evaluatedCount += 1
-        while evaluatedCount > Self.evaluatedMax { removeOldest() }
+        var bytes = 0
+        if byteCount > Self.evaluatedBytesMax {
+            bytes = scripts.values.reduce(-body.count) { $0 + ($1.isLoaded ? 0 : $1.body.count) }
+        }
+        while evaluatedCount > Self.evaluatedMax || bytes > Self.evaluatedBytesMax {
+            bytes -= removeOldest()
+        }
     }
 
-    private mutating func removeOldest() {
+    /// Returns the length of the text that was removed.
+    private mutating func removeOldest() -> Int {
         let (serial, digest) = evaluated.removeFirst()
         guard let script = scripts[digest], !script.isLoaded, script.serial == serial else {
-            return
+            return 0
         }
         scripts[digest] = nil
         byteCount -= script.body.count + Self.overheadBytes
         evaluatedCount -= 1
+        return script.body.count
     }
 
     public mutating func removeScripts() {

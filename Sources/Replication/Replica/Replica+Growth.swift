@@ -175,6 +175,7 @@ extension LoggedTransaction {
         swap(&unread, &context.reply)
         context.allocation.hasRefused = false
         context.keyspace.beginTrial()
+        context.allocation.speculation = SpeculationMeter()
         runAll(request, from: first, &context)
         context.keyspace.endTrial()
         let hasRefused = context.allocation.hasRefused

@@ -122,6 +122,7 @@ extension Replica {
             invariantFailed("a command in the log that is not in the table")
         }
         state.context.lookedAt = 0
+        state.context.allocation.speculation.beginCommand()
         task.sample?.add(request, spec)
         let seed = task.seeds.next()
         state.context.random = SeededGenerator(seed: seed)

@@ -57,6 +57,7 @@ extension Replica {
         let allocation = state.context.allocation
         state.context.allocation.beginEntry(with: ceilings)
         state.context.keyspace.beginTrial()
+        state.context.allocation.speculation = SpeculationMeter()
         state.context.keyspace.logTime = max(time.time, proposals.newestTime)
         state.context.keyspace.ahead = time.ahead
         let time = LogTime(time: state.context.keyspace.logTime, ahead: time.ahead)

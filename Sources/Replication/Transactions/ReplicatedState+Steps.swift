@@ -141,6 +141,7 @@ extension ReplicatedState {
     ) -> Int? {
         let events = context.events.take()
         context.keyspace.beginTrial()
+        context.allocation.speculation = SpeculationMeter()
         // The bound on work must stop the same writes at the commit, where the reads are missing.
         let counted = context.allocation.count
         var effort = (writes: executeWrites(of: part), reads: 0)
