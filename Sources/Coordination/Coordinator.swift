@@ -32,6 +32,8 @@ public final class Coordinator {
         /// The cluster's time of day, in milliseconds.
         let date: Int64
         let timeout: Interval
+        /// Groups without a majority, as far as this node knows.
+        public var unavailableGroups: [GroupID] = []
 
         /// - Parameters:
         ///   - slotsEnds: each group's last slot plus one.

@@ -134,6 +134,20 @@ import Testing
         #expect(results[0].events == results[1].events)
     }
 
+    @Test func `the search for a script does not wait for a group that is down`() throws {
+        let cluster = try EngineCluster(nodes: 3, groups: 3) { $0.replicationFactor = 1 }
+        cluster.run(milliseconds: 3000)
+        let node = 0
+        cluster.stop(1)
+        cluster.run(milliseconds: 2000)
+        // The slots of these keys are in three groups.
+        let replies = try ["b", "c", "a"].map { key in
+            let client = try cluster.open(node)
+            return cluster.ask("EVALSHA \(String(repeating: "a", count: 40)) 1 \(key)\r\n", client)
+        }
+        #expect(replies.count { $0.hasPrefix("-NOSCRIPT") } == 2, "\(replies)")
+    }
+
     @Test func `a transaction can load a script and run it`() throws {
         let digest = "e0e1f9fabfc9d4800c877a703b823ac0578ff8db"
         let input =

@@ -104,7 +104,11 @@ extension Planner {
         if let code = search.found[name] { return adopt(code) }
         guard search.unfinished < ScriptSearch.unfinishedMax else { return then(nil) }
         search.unfinished += 1
-        let lookups = surroundings.groups.map {
+        // The command's keys are locked meanwhile. NOSCRIPT is better than waiting: the client then sends the text.
+        let own = firstGroup(of: command)
+        let lookups = surroundings.groups.filter {
+            $0 == own || !surroundings.unavailableGroups.contains($0)
+        }.map {
             command.call(.ask, [word("EVALSHA"), name, word("0")], in: $0)
         }
         return .first(lookups) { answers in

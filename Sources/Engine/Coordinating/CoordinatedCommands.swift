@@ -18,6 +18,9 @@ struct CoordinatedCommands {
     var peeks: [UInt32: [(group: GroupID, number: UInt64)]] = [:]
     /// When the groups that this node leads are searched for orphans next.
     var orphanCheckAt = Instant.distantFuture
+    /// The groups without a majority, and when that is computed again.
+    var unavailableGroups: [GroupID] = []
+    var availabilityCheckAt = Instant(nanoseconds: .min)
 
     var hasWork: Bool { coordinator?.hasWork ?? false }
     var deadline: Instant { min(orphanCheckAt, coordinator?.deadline ?? .distantFuture) }

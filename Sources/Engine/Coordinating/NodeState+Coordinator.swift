@@ -21,16 +21,30 @@ extension NodeState {
     /// The coordinator, which knows the present time and map then.
     mutating func coordinator(now: ClockReading) -> Coordinator {
         guard let map else { invariantFailed("a transaction before genesis") }
-        let surroundings = Coordinator.Surroundings(
+        var surroundings = Coordinator.Surroundings(
             origin: origin, map: map, slotsEnds: roster.slotsEnds, now: now.boot,
             date: clusterClock.time(at: now.boot).map { $0 - ahead } ?? now.wall,
             timeout: configuration.requestTimeout)
+        if now.boot >= coordinated.availabilityCheckAt {
+            coordinated.availabilityCheckAt = now.boot + .milliseconds(100)
+            coordinated.unavailableGroups = groupsWithoutMajority(in: map, now: now.boot)
+        }
+        surroundings.unavailableGroups = coordinated.unavailableGroups
         let coordinator =
             coordinated.coordinator
             ?? Coordinator(surroundings, seed: random.next(), scriptMemory: scripts.memory)
         coordinator.surroundings = surroundings
         coordinated.coordinator = coordinator
         return coordinator
+    }
+
+    private func groupsWithoutMajority(in map: ClusterMap, now: Instant) -> [GroupID] {
+        let down = peers.all.filter { !reaches($0.id, now: now) }.map(\.id.raw)
+        guard !down.isEmpty else { return [] }
+        return map.groups.filter { group in
+            let voters = group.placement?.voters ?? map.members.map(\.id)
+            return 2 * voters.count(where: down.contains) >= voters.count
+        }.map { GroupID($0.id) }
     }
 
     /// Whether a write of the session has timed out, and may still take effect. The coordinator's steps would overtake it.
