@@ -27,6 +27,8 @@ public struct HostFacts: Sendable {
     public var diskFreeBytes = 0
     public var diskTotalBytes = 0
     public var diskReserveBytes = 0
+    /// The names of the peers that this node reaches only through another member.
+    public var relayedPeers: [String] = []
     /// How long the syncs of the log took.
     public var syncTimes = LatencyHistogram()
     /// Processor time in microseconds.

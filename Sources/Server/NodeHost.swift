@@ -219,6 +219,8 @@ public final class NodeHost {
         facts.diskTotalBytes = directory.totalBytes ?? 0
         facts.diskReserveBytes = reserve.heldBytes
         facts.syncTimes = logLink.syncTimes
+        facts.relayedPeers = engine.peerAddresses.filter { links.relayedPeers.contains($0.node) }
+            .map(\.name)
         tellReserve(isWhole: reserve.isWhole)
         engine.update(facts, now: SystemClock.reading())
         sink.level = .init(engine.configuration.loglevel)

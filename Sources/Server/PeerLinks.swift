@@ -66,9 +66,12 @@ final class PeerLinks {
         }
     }
 
+    /// The peers that this node has dialed through a relay.
+    var relayedPeers: [NodeID] { connections.values.filter(\.isRelayed).compactMap(\.dialed) }
+
     /// Tries to reach directly the peers that this node has reached through a relay. The new link replaces the old one.
     func probeDirectPaths() {
-        let relayed = connections.values.filter(\.isRelayed).compactMap(\.dialed)
+        let relayed = relayedPeers
         guard !relayed.isEmpty, bootInstant() >= probeAt else { return }
         probeAt = bootInstant() + ServerLimits.directProbeInterval
         for peer in PeerEndpoint.all(of: host.engine)

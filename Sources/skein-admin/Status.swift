@@ -19,7 +19,7 @@ struct Status: ParsableCommand {
     @Option(name: .shortAndLong, help: "The format of the output.")
     var output = Format.text
 
-    @Flag(help: "Wait until the cluster is healthy, so that the next node can be stopped.")
+    @Flag(help: "Wait until the next node can be stopped safely, and exit with 0 only then.")
     var wait = false
 
     @Option(help: "Seconds after which --wait gives up.")
@@ -44,9 +44,12 @@ struct Status: ParsableCommand {
             let obstacle: String
             do {
                 let status = try survey()
-                if isLast || status.verdict == .healthy {
+                // With fewer than three replicas, waiting would not help.
+                let isFinal = status.verdict == .healthy && status.groups.contains { $0.wanted < 3 }
+                if isLast || isFinal || status.isSafeToStopNode {
                     print(output == .json ? Self.json(status) : Self.text(status))
-                    throw ExitCode(status.verdict.code)
+                    throw ExitCode(
+                        max(status.verdict.code, wait && !status.isSafeToStopNode ? 1 : 0))
                 }
                 obstacle = Self.summary(status)
             } catch let error as ConnectionError {
@@ -115,6 +118,9 @@ struct Status: ParsableCommand {
                     ? "all replicas in sync" : "system group degraded")
         }
         parts.append("\(status.nodes.count { $0.state == "up" }) of \(status.nodes.count) nodes up")
+        if status.nodes.contains(where: { !$0.relayed.isEmpty }) {
+            parts.append("some links are relayed")
+        }
         return parts.joined(separator: ", ")
     }
 
@@ -131,7 +137,8 @@ struct Status: ParsableCommand {
             status.nodes.map { node in
                 [
                     node.member.name, node.member.address,
-                    ([node.state] + node.member.flags).joined(separator: ","), "\(node.replicas)",
+                    ([node.state] + node.member.flags + node.relayed.map { "relayed-to-\($0)" })
+                        .joined(separator: ","), "\(node.replicas)",
                     node.state == "unreachable" ? "?" : "\(node.leaders)",
                 ]
             })
@@ -173,7 +180,8 @@ struct Status: ParsableCommand {
             object([
                 "name": quoted(node.member.name), "number": "\(node.member.number)",
                 "address": quoted(node.member.address), "state": quoted(node.state),
-                "flags": array(node.member.flags.map(quoted)), "replicas": "\(node.replicas)",
+                "flags": array(node.member.flags.map(quoted)),
+                "relayed_to": array(node.relayed.map(quoted)), "replicas": "\(node.replicas)",
                 "leads": node.state == "unreachable" ? "null" : "\(node.leaders)",
             ])
         }

@@ -65,6 +65,9 @@ def play(directory, processes):
         time.sleep(0.3)
         connect(2).call([b"RPUSH", b"queue", b"job"])
         assert client.reply() == ("*", [b"$queue", b"$job"])
+        status = subprocess.run([os.path.join(os.path.dirname(sys.argv[1]), "skein"), "status", "--host", "127.0.0.12",
+                                 "--port", str(PORT)], capture_output=True, text=True, check=False)
+        assert status.returncode == 1 and "relayed-to" in status.stdout, status
         firewall()
         wait("direct link", lambda: count("peer-direct") > direct)
         print("measured: node %d wrote %.1f s after its path to the leader was cut (%s)" % (node, seconds, verdict))

@@ -102,7 +102,7 @@ extension ProcessTests {
             let refused = try tool("status --wait --timeout 5", node)
             #expect(refused.code == 2 && !refused.output.contains("waiting"), "\(refused.output)")
             let alone = try tool("status --wait --timeout 60 -a secret", node)
-            #expect(alone.code == 0 && alone.output.contains("fewer than three"), "\(alone.output)")
+            #expect(alone.code == 1 && alone.output.contains("fewer than three"), "\(alone.output)")
         }
     }
 }

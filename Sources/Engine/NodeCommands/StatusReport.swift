@@ -67,6 +67,7 @@ enum StatusReport {
             texts: [
                 ("kind", "self"), ("cluster", node.map.map(ClusterReport.replicationID) ?? ""),
                 ("state", state), ("reason", node.whyNoMember ?? ""),
+                ("relayed", node.diagnostics.host.relayedPeers.joined(separator: ",")),
             ],
             numbers: [
                 ("number", Int(node.id.raw)), ("map-version", Int(clamping: changes)),
@@ -162,6 +163,8 @@ public struct NodeStatus {
     public let reason: String
     public private(set) var members: [Member] = []
     let state: String
+    /// The peers that it reaches only through another member.
+    let relayed: [String]
     public let replicationFactor: Int
     let mapVersion, replicasPossible: Int
     private(set) var groups: [Group] = []
@@ -174,6 +177,7 @@ public struct NodeStatus {
         guard let own = lines.first, own["kind"] == "self" else { return nil }
         (number, mapVersion) = (own.integer("number"), own.integer("map-version"))
         (cluster, state, reason) = (own.text("cluster"), own.text("state"), own.text("reason"))
+        relayed = own.words("relayed")
         replicationFactor = own.integer("replication-factor")
         replicasPossible = own.integer("replicas-possible")
         for line in lines { add(line) }

@@ -10,11 +10,15 @@ public struct ClusterStatus {
         /// `up`, `loading`, `stopping`, `disk-low`, `disk-full`; `outside` if it takes no part in the cluster; without a
         /// reply `down`, or `unreachable` if other nodes hear it.
         public let state: String
+        /// The peers that it reaches only through another member. Stopping that member would separate them.
+        public let relayed: [String]
         /// How many groups with keys it votes in, and leads.
         public fileprivate(set) var replicas = 0, leaders = 0
 
         /// A drained node may be stopped for as long as the operator likes.
-        public var needsAttention: Bool { state != "up" && !member.flags.contains("drained") }
+        public var needsAttention: Bool {
+            (state != "up" || !relayed.isEmpty) && !member.flags.contains("drained")
+        }
     }
 
     public struct Group {
@@ -54,10 +58,11 @@ public struct ClusterStatus {
         for reply in replies where reply.reason.isEmpty { reports[reply.number] = reply }
         let heard = Set(reports.values.flatMap { $0.members.filter(\.isHeard).map(\.number) })
         nodes = map.members.map { member in
-            let own = replies.first { $0.number == member.number }?.state
+            let own = replies.first { $0.number == member.number }
             return Node(
                 member: member,
-                state: own ?? (heard.contains(member.number) ? "unreachable" : "down"))
+                state: own?.state ?? (heard.contains(member.number) ? "unreachable" : "down"),
+                relayed: own?.relayed ?? [])
         }
         for group in map.groups {
             var judged = judge(group, replicasPossible: map.replicasPossible)
