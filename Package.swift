@@ -158,7 +158,7 @@ let package = Package(
         .target(name: "Skein", dependencies: client, swiftSettings: common),
         .executableTarget(
             name: "skein-sim", dependencies: ["Simulator", arguments], swiftSettings: common),
-        // Real processes under faults, judged by the simulator's checkers; scripts/torture runs it.
+        // Real processes under faults, judged by the simulator's checkers: scripts/test torture.
         .executableTarget(
             name: "skein-torture", dependencies: ["Simulator", "TestSupport", "Bytes", arguments],
             path: "Tests/Torture", swiftSettings: common),

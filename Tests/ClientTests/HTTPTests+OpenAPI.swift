@@ -16,7 +16,7 @@ extension HTTPTests {
             path: "skein-\(UUID().uuidString)")
         try FileManager.default.createDirectory(at: folder, withIntermediateDirectories: true)
         defer { try? FileManager.default.removeItem(at: folder) }
-        let tests = GatewayProcess.root + "/Tests/OpenAPI"
+        let tests = GatewayProcess.root + "/Tests/Tools/openapi"
         let run = try shell(
             "cd '\(folder.path)' && SCHEMATHESIS_HOOKS='\(tests)/hooks.py' '\(schemathesis)'"
                 + " --config-file '\(tests)/schemathesis.toml' run --checks all --no-color"

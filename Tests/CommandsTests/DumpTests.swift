@@ -5,8 +5,8 @@ import Testing
 
 @testable import Commands
 
-/// `scripts/differential` exchanges payloads with redis-server. These payloads are none that it would
-/// send.
+/// `scripts/test differential` exchanges payloads with redis-server. These payloads are none that
+/// it would send.
 @Suite struct `Payloads of RESTORE` {
     private func payload(of key: String, _ run: Runner) -> [UInt8] {
         let words = ["DUMP", key].map { Array($0.utf8) }

@@ -5,7 +5,7 @@ import Testing
 
 @testable import Engine
 
-/// `notify-keyspace-events`. `scripts/differential --events` compares all events with Redis.
+/// `notify-keyspace-events`. `scripts/test differential --events` compares all events with Redis.
 @Suite struct KeyspaceEventTests {
     @Test func `the setting is written as in Redis`() throws {
         let node = try SingleNode()

@@ -5,8 +5,8 @@ import Engine
 import Testing
 
 /// Extreme numbers at every position of every command. Whatever a client sends, it gets exactly one
-/// well-formed reply, and the node keeps running. `scripts/differential --edges` compares the
-/// replies with those of Redis.
+/// well-formed reply, and the node keeps running. `scripts/test differential --edges` compares
+/// the replies with those of Redis.
 @Suite struct NumericEdgeTests {
     /// Limits of 32 and 64 bits, limits of seconds that become milliseconds, and texts that
     /// resemble numbers. No offset here makes SETRANGE allocate much: 2^29 and more is refused, and

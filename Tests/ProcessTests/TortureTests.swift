@@ -2,7 +2,7 @@ import Foundation
 import TestSupport
 import Testing
 
-/// The program that `scripts/torture` runs.
+/// The program that `scripts/test torture` runs.
 private enum Program {
     static let path = URL(filePath: Binary.path).deletingLastPathComponent()
         .appending(path: "skein-torture").path
@@ -14,16 +14,16 @@ private enum Program {
 }
 
 extension ProcessTests {
-    /// A short run of `scripts/torture`. Run it for longer after changing what it tests.
+    /// A short run of `scripts/test torture`. Run it for longer after changing what it tests.
     @Suite(.enabled(if: Program.mayRun, "no binary at \(Program.path): run scripts/build first"))
     struct Torture {
         @Test func `five nodes survive kills, pauses, partitions and bad disks correctly`()
             throws
         {
-            let script = Binary.projectRoot.appending(path: "scripts/torture").path
+            let script = Binary.projectRoot.appending(path: "scripts/test").path
             let (code, output) = try shell(
                 "SKEIN_TORTURE='\(Program.path)' SKEIN_SERVER='\(Binary.path)'"
-                    + " SKEIN_PATIENCE=\(Binary.patience) '\(script)' --minutes 0.5 2>&1")
+                    + " SKEIN_PATIENCE=\(Binary.patience) '\(script)' torture --minutes 0.5 2>&1")
             for line in output.split(separator: "\n") {
                 // Faults that this machine does not allow. With
                 // SKEIN_REQUIRE_ALL=1 the script fails instead.

@@ -26,7 +26,7 @@ import Testing
     @Test(arguments: [RESPVersion.two, .three])
     func `replies equal those of redis-server`(version: RESPVersion) throws {
         let table = URL(fileURLWithPath: #filePath).deletingLastPathComponent()
-            .appending(path: "../Differential/scripts.txt")
+            .appending(path: "../Tools/differential/scripts.txt")
         let scripts = ("\n" + (try String(contentsOf: table, encoding: .utf8)))
             .split(separator: "\n===", omittingEmptySubsequences: false).dropFirst().map(
                 Script.init)

@@ -4,7 +4,7 @@ import Simulator
 import TestSupport
 
 /// Runs real processes on real sockets and disks and injects faults. The simulator's checkers judge
-/// the clients' histories. `scripts/torture` runs it where it can do no harm.
+/// the clients' histories. `scripts/test torture` runs it where it can do no harm.
 @main
 struct Torture: ParsableCommand {
     static let configuration = CommandConfiguration(

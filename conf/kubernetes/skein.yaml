@@ -1,4 +1,4 @@
-# Rendered from the Helm chart in conf/helm/skein: scripts/deployment render
+# Rendered from the Helm chart in conf/helm/skein: scripts/test deployment render
 apiVersion: v1
 kind: ConfigMap
 metadata:

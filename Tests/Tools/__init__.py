@@ -1,0 +1,15 @@
+"""Skein's test tools. `__main__` lists them; `nodes` starts servers for all of them, and `resp` is their client."""
+
+import os
+import signal
+
+ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+SERVER = os.environ.get("SKEIN_SERVER") or os.path.join(ROOT, ".build/release/skein-server")
+PATIENCE = float(os.environ.get("SKEIN_PATIENCE") or 1)  # multiplies the time limits, for a busy machine
+
+
+def execute(*command):
+    """Replaces this process with the command, which must not inherit the signals that Python ignores."""
+    for number in signal.SIGPIPE, signal.SIGXFSZ:
+        signal.signal(number, signal.SIG_DFL)
+    os.execvp(command[0], command)

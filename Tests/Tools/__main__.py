@@ -1,0 +1,53 @@
+"""usage: python3 -m Tests.Tools SUBCOMMAND [OPTION...]
+
+scripts/test, scripts/bench and scripts/check run these subcommands after installing and building what they need.
+"""
+
+import pkgutil
+import sys
+
+# A module is imported only when it runs, because some need packages from PyPI.
+SUBCOMMANDS = {
+    "applications": ("applications.main:main", "Celery, RQ, Django and other applications on a cluster"),
+    "bench": ("bench.throughput:main", "throughput and latency, compared with redis-server"),
+    "bench --failover": ("bench.failover:main", "how long a client waits when the leader is lost"),
+    "bench --growth": ("bench.growth:main", "what clients notice while nodes join, leave and die"),
+    "bench --http": ("bench.gateway:main", "requests per second through the HTTP gateway"),
+    "bench --listing": ("bench.listing:main", "the cost of the ordered index"),
+    "bench --mixed": ("bench.mixed:main", "pipelines that alternate reads and writes"),
+    "bench --overload": ("bench.overload:main", "open-loop load beyond the nodes' capacity"),
+    "bench --queues": ("bench.queues:main", "Sidekiq while the cluster grows; WATCH beside heavy writes"),
+    "bench --scale": ("bench.scale:main", "the cost of many groups, and of a lost node"),
+    "bench --storage": ("bench.storage:main", "memory, snapshots, restarts and large values"),
+    "bench --transfers": ("bench.transfers:main", "cross-group transactions while nodes are killed"),
+    "check": ("check:main", "imports, forbidden words and misplaced files"),
+    "clients redis-py": ("clients.redis_py:main", "the examples of docs/clients.md, also while nodes are killed"),
+    "clients cluster": ("clients.redis_cluster:main", "the same for clients of Redis Cluster"),
+    "deployment lint": ("deployment.lint:main", "the files for systemd, Docker, Kubernetes and Helm"),
+    "deployment render": ("deployment.lint:rewrite", "renders conf/kubernetes/skein.yaml from the chart, then lints"),
+    "deployment haproxy": ("deployment.haproxy:main", "HAProxy in front of a cluster that loses nodes"),
+    "differential": ("differential.main:main", "random commands, with every reply compared with redis-server's"),
+    "hostile": ("hostile.scripting:main", "Lua scripts that try to crash, stall or take over a node"),
+    "hostile --memory": ("hostile.memory:main", "commands that allocate more than the nodes have"),
+    "hostile --partition": ("hostile.partition:main", "a node that reaches the leader only through another node"),
+    "hostile --sanitized": ("hostile.sanitized:main", "the hostile scripts under AddressSanitizer"),
+    "mutate": ("mutate:main", "deliberate bugs that the simulator must find"),
+    "torture": ("torture:main", "five real nodes under load, with injected faults"),
+    "upgrade": ("upgrade:main", "a rolling upgrade under load"),
+}
+
+
+def main():
+    words = sys.argv[1:]
+    for count in 2, 1:
+        name = " ".join(words[:count])
+        if name in SUBCOMMANDS:
+            del sys.argv[1:1 + count]
+            return pkgutil.resolve_name("%s.%s" % (__package__, SUBCOMMANDS[name][0]))()
+    print(__doc__)
+    for name in [name for name in SUBCOMMANDS if name.split()[:1] == words[:1]] or SUBCOMMANDS:
+        print("  %-21s %s" % (name, SUBCOMMANDS[name][1]))
+    return 0 if {"-h", "--help"} & set(words) else 2
+
+
+sys.exit(main())

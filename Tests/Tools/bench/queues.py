@@ -1,0 +1,121 @@
+"""What job queues and locks depend on, with default settings:
+sidekiq   its rate before and after a cluster with 200 MB has grown from three nodes to five; it must keep 0.7
+spread    the same growth with only single-key traffic: the new nodes must get groups
+watch     transactions on untouched keys that each wait 20 ms, beside redis-benchmark: none may fail"""
+
+import argparse
+import contextlib
+import os
+import subprocess
+import sys
+import threading
+import time
+
+from .. import ROOT, SERVER
+from ..nodes import Skein, free_base_port
+from ..resp import Connection
+from .loading import call, load, numbered, table
+
+HERE = os.path.dirname(os.path.abspath(__file__))
+
+
+def start(cleanup, *command, **options):
+    process = subprocess.Popen(command, stdout=subprocess.DEVNULL, **options)
+    cleanup.callback(process.wait)
+    cleanup.callback(process.kill)
+    return process
+
+
+def three_nodes(cleanup, options):
+    nodes = Skein(3, parent=options.dir)
+    cleanup.callback(nodes.stop)
+    return nodes
+
+
+def grow(cleanup, nodes, seconds):
+    """Lets two nodes join, and waits until nothing has moved for `seconds`. Returns the replicas on each node."""
+    binary = SERVER
+    for name in ("n4", "n5"):
+        start(cleanup, binary, "--node-name", name, "--port", str(free_base_port(1)),
+              "--dir", os.path.join(nodes.dir, name), "--join", "127.0.0.1:%d" % nodes.base)
+    layout, since = None, time.monotonic()
+    while time.monotonic() - since < seconds:
+        time.sleep(1)
+        groups = table(nodes.base, "SKEIN.GROUPS")
+        now = (len(table(nodes.base, "SKEIN.NODES")), [(group["nodes"], group["state"]) for group in groups])
+        if now != layout or now[0] < 5:
+            layout, since = now, time.monotonic()
+    return [sum(str(node) in voters.split(",") for voters, _ in layout[1]) for node in range(1, 6)]
+
+
+def fill(nodes):
+    load(nodes.base, numbered(0, 200_000, b"SET", b"key:@", b"x" * 1000))
+
+
+def sidekiq(cleanup, options):
+    nodes = three_nodes(cleanup, options)
+    fill(nodes)
+    start(cleanup, "sidekiq", "-c", "10", "-r", os.path.join(HERE, "sidekiq_jobs.rb"), stderr=subprocess.DEVNULL,
+          env=dict(os.environ, REDIS_URL="redis://127.0.0.1:%d" % nodes.base))
+
+    def rate():
+        before = int(call(nodes.base, "INCRBY", "done", "0")[1:])
+        time.sleep(options.seconds)
+        return (int(call(nodes.base, "INCRBY", "done", "0")[1:]) - before) / options.seconds
+
+    time.sleep(10)
+    before = rate()
+    replicas = grow(cleanup, nodes, options.seconds)
+    after = rate()
+    print("sidekiq: %.0f jobs/s, then %.0f: %.2f; replicas on the nodes: %s" % (before, after, after / before, replicas))
+    return after >= 0.7 * before
+
+
+def spread(cleanup, options):
+    nodes = three_nodes(cleanup, options)
+    fill(nodes)
+    start(cleanup, "redis-benchmark", "-p", str(nodes.base), "-t", "set,get", "-c", "2", "-r", "100000", "-l", "-q")
+    replicas = grow(cleanup, nodes, options.seconds)
+    print("spread: replicas on the nodes: %s" % replicas)
+    return min(replicas) > 0
+
+
+def watch(cleanup, options):
+    nodes = three_nodes(cleanup, options)
+    noise = start(cleanup, "redis-benchmark", "-p", str(nodes.base), "-t", "set", "-P", "16", "-r", "1000000", "-l", "-q")
+    committed = []
+
+    def transact(number):
+        connection, key = Connection("127.0.0.1", nodes.base + number % 3), b"watched:%d" % number
+        for _ in range(500):
+            connection.call([b"WATCH", key])
+            time.sleep(0.02)
+            connection.call([b"MULTI"])
+            connection.call([b"INCR", key])
+            committed.append(isinstance(connection.call([b"EXEC"]), tuple))
+
+    clients = [threading.Thread(target=transact, args=(number,)) for number in range(20)]
+    for client in clients:
+        client.start()
+    for client in clients:
+        client.join()
+    print("watch: %d of %d transactions committed" % (sum(committed), len(committed)))
+    return sum(committed) == 10_000 and noise.poll() is None
+
+
+def main():
+    tests = {test.__name__: test for test in (sidekiq, spread, watch)}
+    parser = argparse.ArgumentParser(prog="scripts/bench --queues", description=__doc__,
+                                     formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--tests", default=",".join(tests))
+    parser.add_argument("--seconds", type=float, default=20, help="of each measurement (20)")
+    parser.add_argument("--dir", default=os.path.join(ROOT, "data"),
+                        help="where the nodes keep their files: on a real disk (data)")
+    options = parser.parse_args()
+    os.makedirs(options.dir, exist_ok=True)
+    failed = []
+    for name in options.tests.split(","):
+        with contextlib.ExitStack() as cleanup:
+            if not tests[name](cleanup, options):
+                failed.append(name)
+    sys.exit("FAILED: " + ", ".join(failed) if failed else 0)

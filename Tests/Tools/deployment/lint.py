@@ -1,0 +1,134 @@
+"""Checks the files under conf for systemd, Docker, Kubernetes and Helm, with tools that need neither a
+Docker daemon nor a cluster. requirements.txt lists them."""
+
+import os
+import re
+import subprocess
+import sys
+import tempfile
+
+import compose_spec
+import helm_python
+import kubernetes_validate
+import yaml
+
+from .. import ROOT, SERVER
+
+CHART, MANIFESTS = "conf/helm/skein", "conf/kubernetes/skein.yaml"
+COMPOSE = ["conf/docker/compose.yaml", "conf/docker/compose.5.yaml", "conf/docker/node.yaml"]
+TOOLS = os.path.dirname(sys.executable)
+YAML_RULES = """{extends: default, rules: {document-start: disable, comments-indentation: disable,
+    line-length: {max: 120, allow-non-breakable-words: true}, indentation: {indent-sequences: whatever}}}"""
+
+# Sets what the chart's defaults leave out, so that every line of it is rendered.
+EVERYTHING = {
+    "image": {"registry": "registry.example.com", "tag": "1"}, "imagePullSecrets": [{"name": "registry"}],
+    "fullnameOverride": "store", "replicaCount": 5, "skeinConfig": "maxmemory 1gb\nloglevel verbose\n",
+    "service": {"type": "LoadBalancer", "annotations": {"a": "b"}}, "dataStorage": {"className": "local"},
+    "resources": {"requests": {"memory": "1Gi"}, "limits": {"memory": "1Gi"}}, "affinity": {"nodeAffinity": {}},
+    "nodeSelector": {"disk": "nvme"}, "tolerations": [{"key": "store", "operator": "Exists"}],
+    "priorityClassName": "high", "podAnnotations": {"a": "b"}, "podLabels": {"a": "b"},
+    "metrics": {"podMonitor": {"enabled": True, "extraLabels": {"release": "prometheus"}}},
+}
+NO_SCHEMA = ["PodMonitor"]  # of the Prometheus Operator
+
+problems = []
+
+
+def run(*command):
+    done = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
+    if done.returncode != 0:
+        problems.append("%s\n%s" % (" ".join(command), done.stdout))
+
+
+def render(values):
+    """The chart's manifests as text, without its notes."""
+    with helm_python.Chart.load(CHART) as chart:
+        files = chart.render(values, name="skein", namespace="default")
+    texts = [text.strip() for path, text in sorted(files.items()) if path.endswith(".yaml")]
+    return "\n---\n".join(text for text in texts if text) + "\n"
+
+
+def check_manifests(values):
+    manifests = list(yaml.safe_load_all(render(values)))
+    for manifest in manifests:
+        if manifest["kind"] not in NO_SCHEMA:
+            try:
+                kubernetes_validate.validate(manifest, "1.37", strict=True)
+            except kubernetes_validate.ValidationError as error:
+                problems.append("%s: %s" % (manifest["kind"], error.message))
+    of_kind = {manifest["kind"]: manifest for manifest in manifests}
+    arguments = of_kind["StatefulSet"]["spec"]["template"]["spec"]["containers"][0]["args"]
+    name = of_kind["StatefulSet"]["metadata"]["name"]
+    check_node(of_kind["ConfigMap"]["data"]["skein.conf"], [
+        argument.replace("$(NAME)", name + "-0").replace("$(NAMESPACE)", "default") for argument in arguments])
+
+
+def check_node(configuration, arguments):
+    """Asks the server whether a node would start with this."""
+    with tempfile.NamedTemporaryFile("w", suffix=".conf") as file:
+        file.write(configuration)
+        file.flush()
+        run(SERVER, file.name, *arguments, "--check-config")
+
+
+def check_compose():
+    for path in COMPOSE:
+        with open(path, encoding="utf-8") as file:
+            text = file.read()
+        try:
+            compose_spec.PyCompose.from_yaml(text)
+        except ValueError as error:
+            problems.append("%s: %s" % (path, error))
+        for service in yaml.safe_load(text)["services"].values():
+            if "command" in service:
+                run(SERVER, "conf/docker/skein.conf", *service["command"], "--check-config")
+
+
+def check_unit():
+    """The unit with a program that exists here. With an exposure of more than 1.4 (of 10), a protection is gone."""
+    with open("conf/systemd/skein-server.service", encoding="utf-8") as file:
+        text = re.sub("(?m)^ExecStart=[^ ]*", "ExecStart=/bin/true", file.read())
+    with tempfile.TemporaryDirectory() as directory:
+        unit = os.path.join(directory, "skein-server.service")
+        with open(unit, "w", encoding="utf-8") as file:
+            file.write(text)
+        # It ends with 0 even if settings are misspelt, and also reports what is wrong with other units.
+        verify = ["systemd-analyze", "verify", "--man=no", unit]
+        done = subprocess.run(verify, capture_output=True, text=True, check=False)
+        problems.extend(line for line in done.stderr.splitlines() if "skein-server" in line)
+        run("systemd-analyze", "security", "--offline=true", "--no-pager", "--threshold=14", unit)
+
+
+def default_manifests():
+    return "# Rendered from the Helm chart in conf/helm/skein: scripts/test deployment render\n" + render({})
+
+
+def rewrite():
+    """Renders conf/kubernetes/skein.yaml from the Helm chart, then checks everything."""
+    os.chdir(ROOT)
+    manifests = default_manifests()
+    with open(MANIFESTS, "w", encoding="utf-8") as file:
+        file.write(manifests)
+    return main()
+
+
+def main():
+    os.chdir(ROOT)
+    with open(MANIFESTS, encoding="utf-8") as file:
+        if file.read() != default_manifests():
+            problems.append("%s differs from the chart: run scripts/test deployment render" % MANIFESTS)
+
+    # Pinned versions of Debian's packages are gone as soon as there is a fixed one.
+    run(os.path.join(TOOLS, "hadolint"), "--ignore", "DL3008", "conf/docker/Dockerfile")
+    run(os.path.join(TOOLS, "shellcheck"), "conf/docker/entrypoint", "conf/docker/serves")
+    run(os.path.join(TOOLS, "yamllint"), "--strict", "-d", YAML_RULES, *COMPOSE, MANIFESTS,
+        CHART + "/Chart.yaml", CHART + "/values.yaml")
+    problems.extend(message["error"] for message in helm_python.lint(CHART)["messages"] if message["severity"] > 1)
+    for values in {}, {"httpPort": 0}, EVERYTHING:
+        check_manifests(values)
+    check_compose()
+    check_unit()
+    for text in problems:
+        print("FAILED: " + text)
+    return 1 if problems else 0

@@ -1,0 +1,1 @@
+"""Attempts to crash, stall or take over real nodes."""

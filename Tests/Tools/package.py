@@ -1,0 +1,26 @@
+"""The targets of Package.swift, as SwiftPM reports them."""
+
+import collections
+import json
+import os
+import subprocess
+
+from . import ROOT
+
+# `folder` is relative to the repository. `settings` is the JSON text of the build settings.
+Target = collections.namedtuple("Target", "name type folder dependencies settings")
+
+
+def targets():
+    """Returns all targets by name."""
+    done = subprocess.run(["swift", "package", "--ignore-lock", "dump-package"], cwd=ROOT, capture_output=True, text=True,
+                          env={name: value for name, value in os.environ.items() if name != "SKEIN_ONLY"})
+    if done.returncode != 0:
+        raise SystemExit("swift package dump-package failed:\n" + done.stderr)
+    found = {}
+    for target in json.loads(done.stdout)["targets"]:
+        name, kind = target["name"], target["type"]
+        folder = os.path.normpath(target.get("path") or os.path.join("Tests" if kind == "test" else "Sources", name))
+        dependencies = {next(iter(each.values()))[0] for each in target["dependencies"]}
+        found[name] = Target(name, kind, folder, dependencies, json.dumps(target["settings"]))
+    return found
