@@ -1,4 +1,4 @@
-"""Starts and stops the servers: one redis-server as the reference, and Skein by scripts/cluster."""
+"""Starts, stops and observes the servers under test: Skein nodes, and redis-server as the reference."""
 
 import os
 import random
@@ -8,8 +8,8 @@ import subprocess
 import tempfile
 import time
 
-from . import ROOT
-from .resp import Connection, ConnectionLost
+from . import ROOT, SERVER
+from .resp import ConnectionLost, call
 
 
 def free_port():
@@ -29,7 +29,101 @@ def free_base_port(nodes):
             return base
         except OSError:
             continue
-    raise SystemExit("differential: no free ports")
+    raise SystemExit("no free ports")
+
+
+def new_directory(prefix, parent):
+    if parent:
+        os.makedirs(parent, exist_ok=True)
+    return tempfile.mkdtemp(prefix=prefix, dir=parent)
+
+
+def spawn(cleanup, *command, **options):
+    """Starts a process that is killed when the `ExitStack` closes."""
+    process = subprocess.Popen(command, **options)
+    cleanup.callback(process.wait)
+    cleanup.callback(process.kill)
+    return process
+
+
+def spawn_node(cleanup, parent, name, port, *directives):
+    """Starts a single node, for example one that joins a cluster. Its log is NAME.log in `parent`."""
+    directory = os.path.join(parent, name)
+    with open(directory + ".log", "w") as log:
+        return spawn(cleanup, SERVER, "--node-name", name, "--port", str(port), "--dir", directory, *directives,
+                     stdout=log, stderr=log)
+
+
+class Skein:
+    """A cluster that scripts/cluster runs in a temporary directory. Nodes are numbered from 1, and serve clients on
+    consecutive ports from `base` on."""
+
+    def __init__(self, count, *directives, parent=None, binary=None, base=None):
+        self.count, self.directives, self.binary = count, directives, binary or SERVER
+        self.base = base or free_base_port(count)
+        self.ports = list(range(self.base, self.base + count))
+        self.dir = new_directory("skein-nodes-", parent)
+        try:
+            self.start()
+        except BaseException:
+            self.stop(keep_files=True)
+            raise
+
+    def control(self, verb, *rest):
+        command = [os.path.join(ROOT, "scripts", "cluster"), verb, "--nodes", str(self.count),
+                   "--base-port", str(self.base), "--dir", self.dir, *map(str, rest)]
+        done = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=600,
+                              env=dict(os.environ, SKEIN_SERVER=self.binary))
+        if done.returncode != 0:
+            raise SystemExit("%s failed:\n%s" % (" ".join(command), done.stdout))
+
+    def start(self):
+        """Starts the nodes that are down, and waits until all accept writes."""
+        self.control("start", *self.directives)
+
+    def start_node(self, node):
+        """Starts a node without waiting for it."""
+        self.control("start-node", node)
+
+    def kill(self, node):
+        """Sends SIGKILL, and waits until the process has ended."""
+        self.control("kill", node)
+
+    def send_signal(self, node, number):
+        os.kill(self.pid(node), number)
+
+    def revive(self):
+        """Restarts the nodes after a crash, without their data: the cause of the crash may be in it."""
+        self.control("wipe")
+        self.start()
+
+    def stop(self, keep_files=False):
+        self.control("stop")
+        if not keep_files:
+            shutil.rmtree(self.dir, ignore_errors=True)
+
+    def leader(self):
+        """The number of the node that leads the first data group, or None. All nodes must be running."""
+        return max((node for node, port in enumerate(self.ports, 1) if is_leader(port)), default=None)
+
+    def nodes(self):
+        """The nodes' addresses, followers first."""
+        return [("127.0.0.1", port) for port in sorted(self.ports, key=is_leader)]
+
+    def pid(self, node):
+        with open(os.path.join(self.dir, "node%d.pid" % node)) as file:
+            return int(file.read())
+
+    def pids(self):
+        return [self.pid(node) for node in range(1, self.count + 1)]
+
+    def log(self):
+        """The lines of all nodes' logs, each prefixed with its node's name."""
+        lines = []
+        for node in range(1, self.count + 1):
+            with open(os.path.join(self.dir, "node%d.log" % node), errors="replace") as file:
+                lines += ["n%d %s" % (node, line.rstrip()) for line in file]
+        return lines
 
 
 class Redis:
@@ -37,7 +131,7 @@ class Redis:
 
     def __init__(self, *options, parent=None):
         self.port = free_port()
-        self.dir = tempfile.mkdtemp(prefix="skein-redis-", dir=parent)
+        self.dir = new_directory("skein-redis-", parent)
         self.process = subprocess.Popen(
             ["redis-server", "--port", str(self.port), "--save", "", "--appendonly", "no", "--dir", self.dir,
              "--enable-debug-command", "yes", "--loglevel", "warning",
@@ -54,51 +148,8 @@ class Redis:
         shutil.rmtree(self.dir, ignore_errors=True)
 
 
-class Skein:
-    """Nodes started by scripts/cluster in their own directory. With three nodes, `nodes()` lists the
-    followers first, so that sequences go through them."""
-
-    def __init__(self, count, *directives, parent=None, binary=None, base=None):
-        self.environment = dict(os.environ, SKEIN_SERVER=binary) if binary else None
-        self.count, self.base = count, base or free_base_port(count)
-        self.dir = tempfile.mkdtemp(prefix="skein-nodes-", dir=parent)
-        self.directives = directives
-        self.cluster("start", *directives)
-
-    def cluster(self, verb, *rest):
-        script = os.path.join(ROOT, "scripts", "cluster")
-        command = [script, verb, "--nodes", str(self.count), "--base-port", str(self.base), "--dir", self.dir, *rest]
-        done = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, env=self.environment)
-        if done.returncode != 0:
-            raise SystemExit("differential: %s\n%s" % (" ".join(command), done.stdout))
-
-    def nodes(self):
-        addresses = [("127.0.0.1", self.base + i) for i in range(self.count)]
-        leading = [address for address in addresses if is_leader(address)]
-        return [address for address in addresses if address not in leading] + leading
-
-    def revive(self):
-        """Restarts the nodes after a crash, without their
-        logs: the cause of the crash may be in them."""
-        self.cluster("wipe")
-        self.cluster("start", *self.directives)
-
-    def pids(self):
-        pids = []
-        for node in range(1, self.count + 1):
-            with open(os.path.join(self.dir, "node%d.pid" % node)) as file:
-                pids.append(int(file.read()))
-        return pids
-
-    def stop(self):
-        self.cluster("stop")
-        shutil.rmtree(self.dir, ignore_errors=True)
-
-
-def is_leader(address):
-    connection = Connection(*address)
-    text = connection.call([b"INFO", b"replication"])
-    connection.close()
+def is_leader(port):
+    text = call(port, "INFO", "replication")
     # Older builds, which scripts/bench compares against, report the Raft role as `role`.
     return (b"raft_role:leader" if b"raft_role:" in text else b"role:master") in text
 
@@ -107,11 +158,21 @@ def wait_until_answering(port, seconds=20):
     deadline = time.monotonic() + seconds
     while True:
         try:
-            connection = Connection("127.0.0.1", port)
-            connection.call([b"PING"])
-            connection.close()
+            call(port, "PING")
             return
         except (OSError, ConnectionLost):
             if time.monotonic() > deadline:
-                raise SystemExit("differential: nothing answers on port %d" % port)
+                raise SystemExit("nothing answers on port %d" % port)
             time.sleep(0.05)
+
+
+def resident(pid):
+    """The resident memory of a process, in bytes."""
+    with open("/proc/%d/statm" % pid) as file:
+        return int(file.read().split()[1]) * os.sysconf("SC_PAGESIZE")
+
+
+def processor_seconds(pid):
+    with open("/proc/%d/stat" % pid) as file:
+        fields = file.read().rsplit(")", 1)[1].split()
+    return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")

@@ -7,6 +7,7 @@ A reply is
   (char, [items])  an aggregate: "*" array, "%" map (flat), "~" set, ">" push
 """
 
+import contextlib
 import socket
 import time
 
@@ -41,6 +42,22 @@ def encode(argv):
     return b"".join(parts)
 
 
+def encoded(*words):
+    """Like `encode`, for words that may also be strings or numbers."""
+    return encode([word if isinstance(word, bytes) else str(word).encode() for word in words])
+
+
+def is_error(reply):
+    return isinstance(reply, bytes) and reply[:1] == b"-"
+
+
+def connect(port, host="127.0.0.1", timeout=None):
+    """A plain socket, for load generators that count reply bytes because parsing them would be too slow."""
+    client = socket.create_connection((host, port), timeout=timeout)
+    client.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+    return client
+
+
 class Connection:
     def __init__(self, host, port, resp=2):
         self.host = host
@@ -52,8 +69,7 @@ class Connection:
     def open(self):
         """(Re)connects and selects the protocol. The new session has database 0 and no name."""
         self.close()
-        self.socket = socket.create_connection((self.host, self.port), timeout=reply_timeout)
-        self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        self.socket = connect(self.port, self.host, reply_timeout)
         self.buffer = b""
         self.position = 0
         if self.resp == 3:
@@ -147,3 +163,21 @@ class Connection:
                 return received + b" [closed]"
             received += more
         return received + b" [no end]"
+
+
+def call(port, *words):
+    """Sends one command over a new connection, and returns its reply."""
+    with contextlib.closing(Connection("127.0.0.1", port)) as connection:
+        connection.send(encoded(*words))
+        return connection.reply()
+
+
+def info(port, section):
+    text = call(port, "INFO", section)[1:].decode()
+    return dict(line.split(":", 1) for line in text.split("\r\n") if ":" in line)
+
+
+def table(port, command):
+    """The maps of a reply such as that to SKEIN.NODES."""
+    _, lines = call(port, command)
+    return [{name[1:].decode(): value[1:].decode() for name, value in zip(line[1][::2], line[1][1::2])} for line in lines]

@@ -5,7 +5,6 @@ Takes a backup after each node. Then compares the replicas key by key."""
 import argparse
 import collections
 import os
-import re
 import signal
 import subprocess
 import sys
@@ -14,7 +13,7 @@ import time
 
 from . import SERVER
 from .nodes import Skein
-from .resp import Connection, ConnectionLost
+from .resp import Connection, ConnectionLost, info, is_error
 
 NODES = 3
 # Nodes hear of the new version one after the other.
@@ -46,7 +45,7 @@ class Client(threading.Thread):
             self.node = (self.node + 1) % NODES
             return None
         self.answered += 1
-        if isinstance(reply, bytes) and reply.startswith(b"-"):
+        if is_error(reply):
             return self.run_.judge(words[0], reply)
         if words[0] in NEW:
             self.run_.known_since = self.run_.known_since or time.monotonic()
@@ -151,14 +150,11 @@ class Run:
         os.kill(pid, signal.SIGTERM)
         while os.path.exists("/proc/%d" % pid):
             time.sleep(0.01)
-        self.cluster.environment = dict(os.environ, SKEIN_SERVER=binary)
-        self.cluster.cluster("start")
+        self.cluster.binary = binary
+        self.cluster.start()
 
     def version(self):
-        connection = Connection("127.0.0.1", self.cluster.base)
-        text = connection.call([b"INFO", b"raft"])
-        connection.close()
-        return int(re.search(rb"raft_cluster_version:(\d+)", text)[1])
+        return int(info(self.cluster.base, "raft")["raft_cluster_version"])
 
     def back_up(self, tool):
         folder = os.path.join(self.cluster.dir, "backups")

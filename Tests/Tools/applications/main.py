@@ -28,21 +28,19 @@ class Nodes(Skein):
 
     def __init__(self, options):
         super().__init__(options.nodes, "--initial-groups", str(options.groups), base=options.base_port)
-        self.ports = [self.base + number for number in range(self.count)]
 
     def fail(self):
-        leader = self.nodes()[-1][1] - self.base + 1
-        node = random.choice([leader, leader, leader % len(self.ports) + 1])
+        leader = self.leader() or self.count
+        node = random.choice([leader, leader, leader % self.count + 1])
         name = "leader" if node == leader else "follower"
         if random.random() < 0.6:
-            self.cluster("kill", str(node))
+            self.kill(node)
             time.sleep(random.uniform(0.2, 2))
-            self.cluster("start-node", str(node))
+            self.start_node(node)
             return "killed the " + name
-        pid = self.pids()[node - 1]
-        os.kill(pid, signal.SIGSTOP)
+        self.send_signal(node, signal.SIGSTOP)
         time.sleep(random.uniform(1, 5))
-        os.kill(pid, signal.SIGCONT)
+        self.send_signal(node, signal.SIGCONT)
         return "stopped the %s for some seconds" % name
 
 

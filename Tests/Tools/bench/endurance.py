@@ -7,7 +7,9 @@ import statistics
 import threading
 import time
 
-from .loading import benchmark, info, load, placed, resident, skein
+from ..nodes import resident
+from ..resp import info
+from .loading import benchmark, load, placed, skein
 from .snapshots import VALUE_BYTES, fill
 
 FIXED = 256e6  # bytes on disk that are allowed beside the multiple of the live data
@@ -91,14 +93,14 @@ def follower(options):
     server, port, _ = skein(options, "--wal-max-size", "512mb", nodes=3)
     try:
         gone = next(number for number in (1, 2, 3) if server.base + number - 1 != port)
-        server.cluster("kill", str(gone))
+        server.kill(gone)
         fill(port, options.megabytes, random.Random(1))
         while info(port, "persistence")["rdb_bgsave_in_progress"] == "1":
             time.sleep(0.1)
         rate = lambda: benchmark(port, 100000)[:3]
         before, term = [rate() for _ in range(3)], standing(port)
         begun = time.monotonic()
-        threading.Thread(target=server.cluster, args=("start-node", str(gone))).start()
+        threading.Thread(target=server.start_node, args=(gone,)).start()
         during, took = [], None
         caught = threading.Event()
 

@@ -1,7 +1,6 @@
 """Measures what clients see when the leader is lost. One client writes every 5 ms through a surviving node; the
 longest time between two of its OKs is the cost of the lost leader."""
 
-import argparse
 import os
 import random
 import signal
@@ -10,27 +9,22 @@ import sys
 import threading
 import time
 
-from .. import ROOT
 from ..nodes import Skein
-from ..resp import Connection
-from .loading import call, info
+from ..resp import Connection, info
+from .loading import wait
+from .options import as_arguments, new_parser
 
 EVERY = 0.005  # seconds between two writes
 
 
 def arguments():
-    parser = argparse.ArgumentParser(prog="scripts/bench --failover", description=__doc__)
+    parser = new_parser("--failover", __doc__, directives=True)
     parser.add_argument("--rounds", type=int, default=20, metavar="N", help="leaders lost in each way (20)")
     parser.add_argument("--nodes", type=int, default=3, help="Skein nodes (3)")
     parser.add_argument("--ways", default="kill,stop", help="kill -9, and a clean shutdown (kill,stop)")
-    parser.add_argument("--directive", action="append", default=[], metavar="'NAME VALUE'", help="for the nodes")
     parser.add_argument("--base-port", type=int, help="first of the nodes' ports (any free ones)")
     parser.add_argument("--logs", action="store_true", help="print what the nodes logged in the worst round")
-    parser.add_argument("--dir", default=os.path.join(ROOT, "data"),
-                        help="where the nodes keep their files: on a real disk (data)")
-    options = parser.parse_args()
-    os.makedirs(options.dir, exist_ok=True)
-    return options
+    return parser.parse_args()
 
 
 class Writer:
@@ -66,29 +60,24 @@ class Writer:
                    if after >= since)
 
 
-class Cluster:
+class Cluster(Skein):
+    """Nodes that are lost and restored, one at a time."""
+
     def __init__(self, options):
-        directives = [word for each in options.directive
-                      for word in ("--" + each.split(" ", 1)[0], each.split(" ", 1)[1])]
-        self.server = Skein(options.nodes, *directives, parent=options.dir, base=options.base_port)
-        self.ports = [self.server.base + number for number in range(options.nodes)]
+        super().__init__(options.nodes, *as_arguments(options.directive), parent=options.dir, base=options.base_port)
 
     def leader(self):
-        """The index of the node that leads the data group."""
-        for number, port in enumerate(self.ports):
-            if b"raft_role:leader" in call(port, "INFO", "replication"):
-                return number
-        sys.exit("bench: nobody leads")
+        return super().leader() or sys.exit("bench: nobody leads")
 
-    def lose(self, number, way):
-        os.kill(self.server.pids()[number], signal.SIGKILL if way == "kill" else signal.SIGTERM)
+    def lose(self, node, way):
+        self.send_signal(node, signal.SIGKILL if way == "kill" else signal.SIGTERM)
 
-    def restore(self, number):
+    def restore(self, node):
         """Restarts the lost node and waits until it has everything that the others have."""
-        pid = self.server.pids()[number]
-        wait(lambda: not os.path.exists("/proc/%d/task" % pid) or is_zombie(pid), "node %d does not end" % (number + 1))
-        self.server.cluster("start-node", str(number + 1))
-        wait(lambda: self.is_level(), "node %d does not catch up" % (number + 1))
+        pid = self.pid(node)
+        wait(lambda: is_zombie(pid), "node %d does not end" % node)
+        self.start_node(node)
+        wait(self.is_level, "node %d does not catch up" % node)
 
     def is_level(self):
         """Whether all nodes have applied the same entries and hear each other."""
@@ -103,13 +92,6 @@ class Cluster:
                 return False
         return not any("link=down" in value for report in reports for value in report.values())
 
-    def log(self):
-        lines = []
-        for number in range(len(self.ports)):
-            with open(os.path.join(self.server.dir, "node%d.log" % (number + 1))) as file:
-                lines += ["n%d %s" % (number + 1, line.rstrip()) for line in file]
-        return lines
-
 
 def is_zombie(pid):
     try:
@@ -119,18 +101,10 @@ def is_zombie(pid):
         return True
 
 
-def wait(condition, complaint, seconds=30):
-    end = time.monotonic() + seconds
-    while not condition():
-        if time.monotonic() > end:
-            sys.exit("bench: " + complaint)
-        time.sleep(0.02)
-
-
 def play(cluster, way):
     """Plays one round; returns the client's longest gap in ms and its errors."""
     leader = cluster.leader()
-    survivor = cluster.ports[(leader + 1) % len(cluster.ports)]
+    survivor = cluster.ports[leader % cluster.count]
     writer = Writer(survivor)
     try:
         # Random, so that the leader is not always lost at the same point of a heartbeat interval.
@@ -169,4 +143,4 @@ def main():
             if options.logs:
                 print("\n".join(told))
     finally:
-        cluster.server.stop()
+        cluster.stop()

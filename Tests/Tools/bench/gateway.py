@@ -1,7 +1,6 @@
 """HTTP requests per second through one gateway, measured with wrk beside three nodes, and how long a killed gateway is
 away."""
 
-import argparse
 import os
 import re
 import signal
@@ -9,10 +8,9 @@ import subprocess
 import time
 import urllib.request
 
-from .. import ROOT
 from ..nodes import free_base_port
-from .failover import wait
-from .loading import skein
+from .loading import skein, wait
+from .options import new_parser
 
 SET = """
 request = function()
@@ -23,13 +21,10 @@ GET = 'request = function() return wrk.format("GET", "/api/get?key=k" .. math.ra
 
 
 def arguments():
-    parser = argparse.ArgumentParser(prog="scripts/bench --http", description=__doc__)
+    parser = new_parser("--http", __doc__)
     parser.add_argument("--clients", type=int, default=50, help="connections (50)")
     parser.add_argument("--seconds", type=int, default=10, help="of each measurement (10)")
-    parser.add_argument("--dir", default=os.path.join(ROOT, "data"), help="for the nodes' files (data)")
-    options = parser.parse_args()
-    os.makedirs(options.dir, exist_ok=True)
-    return options
+    return parser.parse_args()
 
 
 def is_ready(url):

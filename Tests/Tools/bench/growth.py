@@ -4,42 +4,34 @@ A client of each node, and a RedisCluster client, read these counters; the latte
 of all of them must be linearizable. redis-benchmark --cluster runs again and again.
 Prints what they noticed in each phase, and how groups, leaders and data are spread."""
 
-import argparse
 import collections
-import os
+import contextlib
 import random
-import shutil
 import signal
 import statistics
 import subprocess
-import sys
 import threading
 import time
 
 import redis
 
-from .. import ROOT, SERVER
-from ..nodes import Skein, free_base_port
-from ..resp import Connection, ConnectionLost, encode
-from .failover import wait
+from ..nodes import Skein, free_base_port, spawn_node
+from ..resp import Connection, ConnectionLost, call, encode, info, table
 from .history import History, self_test
-from .loading import call, info, load, table
+from .loading import load, wait
+from .options import new_parser
 
 # The numbers of the nodes that go.
 DRAINED, KILLED = 2, 3
 
 
 def arguments():
-    parser = argparse.ArgumentParser(prog="scripts/bench --growth", description=__doc__)
+    parser = new_parser("--growth", __doc__)
     parser.add_argument("--groups", type=int, default=64, help="groups of keys (64)")
     parser.add_argument("--keys", type=int, default=200000, help="random keys of 100 bytes to begin with (200000)")
     parser.add_argument("--clients", type=int, default=6, help="clients that count (6)")
     parser.add_argument("--seconds", type=float, default=10, help="of the phases without changes (10)")
-    parser.add_argument("--dir", default=os.path.join(ROOT, "data"),
-                        help="where the nodes keep their files: on a real disk (data)")
-    options = parser.parse_args()
-    os.makedirs(options.dir, exist_ok=True)
-    return options
+    return parser.parse_args()
 
 
 class Counter(threading.Thread):
@@ -126,23 +118,6 @@ class ClusterBenchmark(Counter):
         print("runs of redis-benchmark --cluster: %s" % dict(ends))
 
 
-class Node:
-    """A node that joins the cluster by one line."""
-
-    def __init__(self, number, parent, through):
-        self.port = free_base_port(2)
-        self.dir = os.path.join(parent, "joined%d" % number)
-        os.makedirs(self.dir)
-        with open(self.dir + ".conf", "w") as file:
-            file.write('node-name n%d\nport %d\nredirect-port %d\ncluster-port %d\ndir "%s"\n' %
-                       (number, self.port, self.port + 1, self.port + 10000, self.dir))
-        binary = SERVER
-        with open(self.dir + ".log", "w") as log:
-            self.process = subprocess.Popen([binary, self.dir + ".conf", "--node-replace-after", "5",
-                                             "--join", "127.0.0.1:%d" % through],
-                                            stdout=log, stderr=log)
-
-
 def serves(port):
     try:
         return call(port, "EXISTS", "none") == b":0"
@@ -179,12 +154,13 @@ def spread(values):
 
 
 class Play:
-    def __init__(self, options):
-        self.options = options
+    def __init__(self, options, cleanup):
+        self.options, self.cleanup = options, cleanup
         redirect = free_base_port(8) + 5
         self.skein = Skein(3, "--initial-groups", str(options.groups), "--node-replace-after", "5",
                                    "--redirect-port", str(redirect), parent=options.dir)
-        self.base, self.joined = self.skein.base, []
+        cleanup.callback(self.skein.stop)
+        self.base = self.skein.base
         self.history = history = History()
         self.counters = [Counter(self.base, number, history) for number in range(options.clients)]
         self.counters += [Reader(self.base + at, at + 1, history) for at in range(3)]
@@ -193,6 +169,13 @@ class Play:
     def ports(self):
         return {int(node["number"]): int(node["port"]) for node in table(self.base, "SKEIN.NODES")
                 if node["state"] == "member" and node["link"] != "down"}
+
+    def add_node(self, number):
+        """Starts a node that joins the cluster, and returns its port."""
+        port = free_base_port(2)
+        spawn_node(self.cleanup, self.skein.dir, "n%d" % number, port, "--redirect-port", str(port + 1),
+                   "--node-replace-after", "5", "--join", "127.0.0.1:%d" % self.base)
+        return port
 
     def phase(self, name, until):
         begun = time.monotonic()
@@ -241,10 +224,9 @@ class Play:
             wait(lambda: leads_evenly(base), "some nodes lead too many groups", 120)
 
         def join():
-            self.joined = [Node(number, self.skein.dir, base) for number in (4, 5)]
-            for number, node in enumerate(self.joined, 4):
-                wait(lambda: serves(node.port), "node %d does not join" % number)
-                self.counters.append(Reader(node.port, number, self.history))
+            for number, port in [(number, self.add_node(number)) for number in (4, 5)]:
+                wait(lambda: serves(port), "node %d does not join" % number)
+                self.counters.append(Reader(port, number, self.history))
                 self.counters[-1].start()
             wait(lambda: is_settled(base, 5), "the new nodes do not get their share", 300)
         self.phase("two nodes join", join)
@@ -262,7 +244,7 @@ class Play:
         self.report()
 
         def lose():
-            os.kill(self.skein.pids()[KILLED - 1], signal.SIGKILL)
+            self.skein.send_signal(KILLED, signal.SIGKILL)
             time.sleep(6)
             wait(lambda: str(KILLED) not in ",".join(group["nodes"] for group in table(base, "SKEIN.GROUPS")).split(",")
                  and not moves_data(base), "node 3 is not replaced", 300)
@@ -291,14 +273,5 @@ class Play:
 
 def main():
     self_test()
-    play = Play(arguments())
-    try:
-        result = play.run()
-    finally:
-        for node in play.joined:
-            node.process.terminate()
-        for node in play.joined:
-            node.process.wait()
-        play.skein.stop()
-        shutil.rmtree(play.skein.dir, ignore_errors=True)
-    sys.exit(result)
+    with contextlib.ExitStack() as cleanup:
+        return Play(arguments(), cleanup).run()

@@ -5,8 +5,8 @@ import socket
 import statistics
 import time
 
-from ..resp import Connection, encode
-from .loading import call, info, load, numbered, redis, save, skein
+from ..resp import Connection, call, encode, info
+from .loading import load, numbered, redis, save, skein
 from .stalls import Watcher
 
 PER_BATCH = 1000

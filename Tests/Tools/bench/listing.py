@@ -1,23 +1,17 @@
 """The index of names (ordered-index) on one node: what it costs in memory and SET rate, how long others wait while all
 keys are listed in pages, and how long a split of the group takes with it."""
 
-import argparse
-import os
 import time
 
-from .. import ROOT
-from ..resp import Connection
-from .failover import wait
-from .loading import benchmark, call, info, load, skein, strings, table
+from ..resp import Connection, call, info, table
+from .loading import benchmark, load, skein, strings, wait
+from .options import new_parser
 
 
 def arguments():
-    parser = argparse.ArgumentParser(prog="scripts/bench --listing", description=__doc__)
+    parser = new_parser("--listing", __doc__)
     parser.add_argument("--keys", type=int, default=1000000, help="(1000000)")
-    parser.add_argument("--dir", default=os.path.join(ROOT, "data"), help="for the node's files (data)")
-    options = parser.parse_args()
-    os.makedirs(options.dir, exist_ok=True)
-    return options
+    return parser.parse_args()
 
 
 def longest_turn(port, action):

@@ -1,16 +1,15 @@
-"""Shared by the storage benchmarks: servers, their memory use and INFO, and clients that fill them."""
+"""Shared by the benchmarks: starting servers, waiting for them, and clients that fill them."""
 
 import csv
 import os
-import socket
 import subprocess
 import sys
 import threading
+import time
 
 from ..nodes import Redis, Skein
-from ..resp import Connection, encode
+from ..resp import call, connect, encode, info
 
-PAGE = os.sysconf("SC_PAGESIZE")
 BATCH = 500
 
 
@@ -27,27 +26,12 @@ def skein(options, *directives, nodes=1):
     return server, port, server.pids()[port - server.base]
 
 
-def resident(pid):
-    with open("/proc/%d/statm" % pid) as file:
-        return int(file.read().split()[1]) * PAGE
-
-
-def call(port, *words):
-    connection = Connection("127.0.0.1", port)
-    reply = connection.call([word.encode() if isinstance(word, str) else word for word in words])
-    connection.close()
-    return reply
-
-
-def info(port, section):
-    text = call(port, "INFO", section)[1:].decode()
-    return dict(line.split(":", 1) for line in text.split("\r\n") if ":" in line)
-
-
-def table(port, command):
-    """The maps of a reply such as that to SKEIN.NODES."""
-    _, lines = call(port, command)
-    return [{name[1:].decode(): value[1:].decode() for name, value in zip(line[1][::2], line[1][1::2])} for line in lines]
+def wait(condition, complaint, seconds=30):
+    end = time.monotonic() + seconds
+    while not condition():
+        if time.monotonic() > end:
+            sys.exit("bench: " + complaint)
+        time.sleep(0.02)
 
 
 def save(port):
@@ -59,8 +43,7 @@ def save(port):
 
 def load(port, commands, window=20):
     """Sends encoded commands in pipelines, as fast as they are answered. Every reply must be one line."""
-    client = socket.create_connection(("127.0.0.1", port))
-    client.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+    client = connect(port)
     answered = threading.Semaphore(window)
     sent, lines, done = [0], [0], threading.Event()
 

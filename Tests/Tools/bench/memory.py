@@ -3,7 +3,9 @@
 import statistics
 import time
 
-from .loading import benchmark, call, hashes, info, load, redis, resident, skein, strings
+from ..nodes import resident
+from ..resp import call, info
+from .loading import benchmark, hashes, load, redis, skein, strings
 
 KINDS = {
     "string": ("string, 16 + 64 bytes", strings),

@@ -3,41 +3,28 @@ write. Measures how long a hundred pairs of SET and GET take over one connection
 second fifty connections get answered that send sixteen at a time, half of them reads, with some keys much more
 popular than others."""
 
-import argparse
 import bisect
 import itertools
-import os
 import random
 import selectors
-import socket
 import statistics
 import time
 
-from .. import ROOT
 from ..nodes import Redis, Skein
-from ..resp import encode
+from ..resp import connect, encode
+from .options import new_parser
 
 VALUE = b"%08d"
 SET_REPLY, GET_REPLY = len(b"+OK\r\n"), len(b"$8\r\n12345678\r\n")
 
 
 def arguments():
-    parser = argparse.ArgumentParser(prog="scripts/bench --mixed", description=__doc__)
+    parser = new_parser("--mixed", __doc__)
     parser.add_argument("--rounds", type=int, default=3, help="runs of each; the median counts (3)")
     parser.add_argument("--seconds", type=float, default=4, help="of each run of the second kind (4)")
     parser.add_argument("--keys", type=int, default=10000, help="of the second kind (10000)")
     parser.add_argument("--nodes", type=int, default=3, help="Skein nodes (3)")
-    parser.add_argument("--dir", default=os.path.join(ROOT, "data"),
-                        help="where the servers keep their files: on a real disk (data)")
-    options = parser.parse_args()
-    os.makedirs(options.dir, exist_ok=True)
-    return options
-
-
-def connect(port):
-    connection = socket.create_connection(("127.0.0.1", port), timeout=30)
-    connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-    return connection
+    return parser.parse_args()
 
 
 def exchange(connection, request, length):
@@ -54,7 +41,7 @@ def exchange(connection, request, length):
 def pairs(port, times=50, count=100):
     """How many milliseconds `count` pairs of SET and GET take when sent at once; each GET must see its SET."""
     taken = []
-    with connect(port) as connection:
+    with connect(port, timeout=30) as connection:
         for turn in range(times):
             values = [VALUE % (turn * count + number) for number in range(count)]
             request = b"".join(encode([b"SET", b"pair", value]) + encode([b"GET", b"pair"]) for value in values)
@@ -86,7 +73,7 @@ def batches(keys, count=2000, size=16, seed=1):
 
 def rate(port, options, made, connections=50, size=16):
     """The number of commands answered per second."""
-    with connect(port) as connection:
+    with connect(port, timeout=30) as connection:
         for first in range(0, options.keys + 1, 500):
             request = b"".join(encode([b"SET", b"zipf:%d" % key, VALUE % 7]) for key in range(first, first + 500))
             exchange(connection, request, 500 * SET_REPLY)
@@ -98,7 +85,7 @@ def rate(port, options, made, connections=50, size=16):
         connection.sendall(request)
 
     for _ in range(connections):
-        connection = connect(port)
+        connection = connect(port, timeout=30)
         selector.register(connection, selectors.EVENT_READ)
         send(connection)
     begun = time.perf_counter()

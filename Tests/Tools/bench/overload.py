@@ -7,7 +7,6 @@ and the nodes share the others, because sending three times the load takes three
 taken from the nodes. Started by scripts/bench --overload.
 """
 
-import argparse
 import collections
 import os
 import select
@@ -15,15 +14,15 @@ import socket
 import sys
 import time
 
-from .. import ROOT
 from ..nodes import Skein
+from ..resp import connect, encode
+from .options import as_arguments, new_parser
 
 REFUSED = b"-TRYAGAIN Too many commands are waiting, this one was not executed"
 
 
 def arguments():
-    parser = argparse.ArgumentParser(prog="scripts/bench --overload", description=__doc__,
-                                     formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser = new_parser("--overload", __doc__, directives=True)
     parser.add_argument("--seconds", type=float, default=8, help="of each run; the first quarter is not counted (8)")
     parser.add_argument("--deadline", type=float, default=1.0, help="seconds within which an answer counts (1)")
     parser.add_argument("--connections", type=int, default=64, help="over all nodes (64)")
@@ -33,26 +32,21 @@ def arguments():
     parser.add_argument("--capacity", type=int, default=0, help="requests per second; 0: measure it first")
     parser.add_argument("--nodes", type=int, default=3, help="Skein nodes (3)")
     parser.add_argument("--shared", action="store_true", help="let the load and the nodes use the same processors")
-    parser.add_argument("--directive", action="append", default=[], metavar="'NAME VALUE'", help="for Skein's nodes")
-    parser.add_argument("--dir", default=os.path.join(ROOT, "data"), help="for the nodes' files (data)")
-    options = parser.parse_args()
-    os.makedirs(options.dir, exist_ok=True)
-    return options
+    return parser.parse_args()
 
 
 def command(prefix, keys):
     words = [b"MSET"] if keys > 1 else [b"SET"]
     for key in range(keys):
         words += [prefix + b"%d" % key, b"v" * 64]
-    return b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%s\r\n" % (len(word), word) for word in words)
+    return encode(words)
 
 
 class Client:
     """One connection, with its unanswered commands, burst by burst."""
 
     def __init__(self, port, number, options):
-        self.socket = socket.create_connection(("127.0.0.1", port))
-        self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        self.socket = connect(port)
         self.socket.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 1 << 17)
         self.socket.setblocking(False)
         self.bytes = b"".join(command(b"{%d}%d:" % (number, at), options.keys) for at in range(options.burst))
@@ -243,10 +237,9 @@ def measure(options, ports):
 
 def main():
     options = arguments()
-    directives = [word for each in options.directive for word in ("--" + each.split(" ", 1)[0], each.split(" ", 1)[1])]
     for_nodes, for_load = processors(options)
     os.sched_setaffinity(0, for_nodes)  # what is started here inherits it
-    skein = Skein(options.nodes, *directives, parent=options.dir)
+    skein = Skein(options.nodes, *as_arguments(options.directive), parent=options.dir)
     os.sched_setaffinity(0, for_load)
     try:
         measure(options, [port for _, port in skein.nodes()])

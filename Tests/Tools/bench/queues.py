@@ -3,7 +3,6 @@ sidekiq   its rate before and after a cluster with 200 MB has grown from three n
 spread    the same growth with only single-key traffic: the new nodes must get groups
 watch     transactions on untouched keys that each wait 20 ms, beside redis-benchmark: none may fail"""
 
-import argparse
 import contextlib
 import os
 import subprocess
@@ -11,19 +10,16 @@ import sys
 import threading
 import time
 
-from .. import ROOT, SERVER
-from ..nodes import Skein, free_base_port
-from ..resp import Connection
-from .loading import call, load, numbered, table
+from ..nodes import Skein, free_base_port, spawn, spawn_node
+from ..resp import Connection, call, table
+from .loading import load, numbered
+from .options import new_parser
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 
 
 def start(cleanup, *command, **options):
-    process = subprocess.Popen(command, stdout=subprocess.DEVNULL, **options)
-    cleanup.callback(process.wait)
-    cleanup.callback(process.kill)
-    return process
+    return spawn(cleanup, *command, stdout=subprocess.DEVNULL, **options)
 
 
 def three_nodes(cleanup, options):
@@ -34,10 +30,8 @@ def three_nodes(cleanup, options):
 
 def grow(cleanup, nodes, seconds):
     """Lets two nodes join, and waits until nothing has moved for `seconds`. Returns the replicas on each node."""
-    binary = SERVER
     for name in ("n4", "n5"):
-        start(cleanup, binary, "--node-name", name, "--port", str(free_base_port(1)),
-              "--dir", os.path.join(nodes.dir, name), "--join", "127.0.0.1:%d" % nodes.base)
+        spawn_node(cleanup, nodes.dir, name, free_base_port(1), "--join", "127.0.0.1:%d" % nodes.base)
     layout, since = None, time.monotonic()
     while time.monotonic() - since < seconds:
         time.sleep(1)
@@ -105,14 +99,10 @@ def watch(cleanup, options):
 
 def main():
     tests = {test.__name__: test for test in (sidekiq, spread, watch)}
-    parser = argparse.ArgumentParser(prog="scripts/bench --queues", description=__doc__,
-                                     formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser = new_parser("--queues", __doc__)
     parser.add_argument("--tests", default=",".join(tests))
     parser.add_argument("--seconds", type=float, default=20, help="of each measurement (20)")
-    parser.add_argument("--dir", default=os.path.join(ROOT, "data"),
-                        help="where the nodes keep their files: on a real disk (data)")
     options = parser.parse_args()
-    os.makedirs(options.dir, exist_ok=True)
     failed = []
     for name in options.tests.split(","):
         with contextlib.ExitStack() as cleanup:

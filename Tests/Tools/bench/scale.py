@@ -2,37 +2,32 @@
 and the nodes' processor time and traffic. leaders: how long until all groups that a killed node led take writes again.
 follower: p99.9 of writes at half the highest rate, before and after a follower is killed."""
 
-import argparse
 import binascii
 import itertools
-import os
 import statistics
 import sys
 import threading
 import time
 
-from .. import ROOT
-from .failover import Cluster, is_zombie, wait
-from .loading import call, info, table
+from ..nodes import processor_seconds
+from ..resp import call, info, table
+from .failover import Cluster, is_zombie
+from .loading import wait
+from .options import new_parser
 from .overload import Load, percentile
 
 
 def arguments():
-    parser = argparse.ArgumentParser(prog="scripts/bench --scale", description=__doc__)
+    parser = new_parser("--scale", __doc__, directives=True)
     parser.add_argument("--tests", default="idle,leaders,follower", help="(idle,leaders,follower)")
     parser.add_argument("--idle-groups", type=int, default=1000, help="(1000)")
     parser.add_argument("--led-groups", type=int, default=100, help="(100)")
     parser.add_argument("--rounds", type=int, default=5, help="nodes that are killed in each test (5)")
     parser.add_argument("--seconds", type=float, default=10, help="of each measurement (10)")
-    parser.add_argument("--directive", action="append", default=[], metavar="'NAME VALUE'", help="for the nodes")
     parser.add_argument("--base-port", type=int, help="first of the nodes' ports (any free ones)")
-    parser.add_argument("--dir", default=os.path.join(ROOT, "data"),
-                        help="where the nodes keep their files: on a real disk (data)")
     # For `Cluster` and `Load`: fifty clients that send single SETs.
     parser.set_defaults(nodes=3, connections=50, burst=1, keys=1, deadline=5)
-    options = parser.parse_args()
-    os.makedirs(options.dir, exist_ok=True)
-    return options
+    return parser.parse_args()
 
 
 def leaders_of(port):
@@ -45,12 +40,6 @@ def leaders_of(port):
 
 def is_led(port):
     return min(leaders_of(port), default=0) > 0
-
-
-def processor_seconds(pid):
-    with open("/proc/%d/stat" % pid) as file:
-        fields = file.read().rsplit(")", 1)[1].split()
-    return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
 
 
 def summary(values):
@@ -66,7 +55,7 @@ def idle(cluster, options):
 
     def sent():
         return [int(info(each, "all")["peer_output_bytes"]) for each in cluster.ports]
-    pids, sent_before = cluster.server.pids(), sent()
+    pids, sent_before = cluster.pids(), sent()
     before = [processor_seconds(pid) for pid in pids]
     time.sleep(options.seconds)
     used = [100 * (processor_seconds(pid) - then) / options.seconds for pid, then in zip(pids, before)]
@@ -75,11 +64,11 @@ def idle(cluster, options):
           summary([(now - then) / options.seconds for now, then in zip(sent(), sent_before)]))
     starts = []
     for _ in range(options.rounds):
-        pid = cluster.server.pids()[2]
-        cluster.lose(2, "kill")
+        pid = cluster.pid(3)
+        cluster.lose(3, "kill")
         wait(lambda: is_zombie(pid) and set(leaders_of(port)) <= {1, 2}, "the others do not take over", 60)
         begun = time.monotonic()
-        cluster.server.cluster("start-node", "3")
+        cluster.start_node(3)
         wait(lambda: is_led(cluster.ports[2]), "node 3 does not start", 60)
         starts.append(time.monotonic() - begun)
     print("   seconds from a start until the node follows in all: " + summary(starts))
@@ -101,7 +90,7 @@ def leaders(cluster, options):
         wait(lambda: set(leaders_of(port)) == {3}, "node 3 does not lead all groups", 60)
         time.sleep(1)
         begun = time.monotonic()
-        cluster.lose(2, "kill")
+        cluster.lose(3, "kill")
         replies = []
         writers = [threading.Thread(target=lambda key=key: replies.append(call(port, "SET", key, "1"))) for key in keys]
         for writer in writers:
@@ -111,7 +100,7 @@ def leaders(cluster, options):
         times.append(time.monotonic() - begun)
         if replies != [b"+OK"] * len(keys):
             sys.exit("bench: writes failed: %r" % set(replies))
-        cluster.restore(2)
+        cluster.restore(3)
     print("%d groups led by a killed node, seconds until each has taken a write: %s" % (len(keys), summary(times)))
 
 
@@ -119,7 +108,7 @@ def follower(cluster, options):
     rate, before, after, failed = 0, [], [], 0
     for _ in range(options.rounds):
         leader = cluster.leader()
-        victim, load = (leader + 1) % 3, Load([cluster.ports[leader]], options)
+        victim, load = leader % 3 + 1, Load([cluster.ports[leader - 1]], options)
         rate = rate or load.closed_loop(options.seconds, 1) / 2
         whole, _ = load.open_loop(rate, options.seconds)
         # The first quarter of a run is not counted, and the moment of the kill must be.
@@ -149,4 +138,4 @@ def main():
             test(cluster, options)
             sys.stdout.flush()
         finally:
-            cluster.server.stop()
+            cluster.stop()

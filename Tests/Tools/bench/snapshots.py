@@ -5,8 +5,9 @@ import statistics
 import threading
 import time
 
-from ..resp import Connection, ConnectionLost
-from .loading import benchmark, call, info, load, numbered, placed, resident, save, skein
+from ..nodes import resident
+from ..resp import ConnectionLost, call, info
+from .loading import benchmark, load, numbered, placed, save, skein
 from .stalls import Pacer, quantile
 
 VALUE_BYTES = 1000
@@ -77,9 +78,9 @@ def restart(options):
         behind = int(info(port, "persistence")["rdb_changes_since_last_save"])
         times = []
         for _ in range(options.rounds):
-            server.cluster("kill", "1")
+            server.kill(1)
             begun = time.monotonic()
-            starter = threading.Thread(target=server.cluster, args=("start-node", "1"))
+            starter = threading.Thread(target=server.start_node, args=(1,))
             starter.start()
             until_answered(port)
             times.append(time.monotonic() - begun)
@@ -94,10 +95,7 @@ def until_answered(port):
     deadline = time.monotonic() + 60
     while time.monotonic() < deadline:
         try:
-            client = Connection("127.0.0.1", port)
-            reply = client.call([b"STRLEN", b"big:000000000001"])
-            client.close()
-            if reply == b":%d" % VALUE_BYTES:
+            if call(port, "STRLEN", "big:000000000001") == b":%d" % VALUE_BYTES:
                 return
         except (OSError, ConnectionLost):
             pass

@@ -6,12 +6,10 @@ import multiprocessing
 import os
 import random
 import selectors
-import socket
 import sys
 import time
 
-from ..resp import encode
-from .loading import call
+from ..resp import call, connect, encode
 
 # One process each: threads of one Python program would block each other.
 processes = multiprocessing.get_context("fork")
@@ -27,8 +25,7 @@ class Watcher:
         self.process.start()
 
     def run(self, port):
-        client = socket.create_connection(("127.0.0.1", port))
-        client.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        client = connect(port)
         requests = [(encode([b"PING"]), 7), (encode([b"GET", b"watched"]), 71)]
         while True:
             for request, expected in requests:
@@ -73,8 +70,7 @@ class Pacer:
                             for _ in range(pipeline)) for _ in range(2000)]
         clients = []
         for _ in range(connections):
-            client = socket.create_connection(("127.0.0.1", port))
-            client.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            client = connect(port)
             clients.append((client, collections.deque(), [0]))
         # [due, milliseconds] of each pipeline.
         dues, waits = array.array("d"), array.array("d")

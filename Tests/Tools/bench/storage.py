@@ -1,12 +1,10 @@
 """Measures what data costs: memory, turns, snapshots, restarts, catching up, and delays from large values."""
 
-import argparse
-import os
 import signal
 import sys
 
-from .. import ROOT
 from . import endurance, large, memory, snapshots
+from .options import new_parser
 
 TESTS = {"memory": memory.run, "turns": memory.turns, "large": large.in_pieces, "whole": large.at_once,
          "snapshot": snapshots.under_load, "overwrite": endurance.run, "follower": endurance.follower,
@@ -14,7 +12,7 @@ TESTS = {"memory": memory.run, "turns": memory.turns, "large": large.in_pieces, 
 
 
 def arguments():
-    parser = argparse.ArgumentParser(prog="scripts/bench --storage", description=__doc__)
+    parser = new_parser("--storage", __doc__)
     parser.add_argument("--tests", default=",".join(TESTS), help="which (%s)" % ",".join(TESTS))
     parser.add_argument("--rounds", type=int, default=3, metavar="N", help="of what is compared; the median counts (3)")
     parser.add_argument("--keys", default="700000,1000000,1400000,2000000",
@@ -30,10 +28,7 @@ def arguments():
     parser.add_argument("--live", type=int, default=200, metavar="N", help="overwrite: megabytes of live data (200)")
     parser.add_argument("--times", type=int, default=20, metavar="N", help="overwrite: how often all is overwritten (20)")
     parser.add_argument("--share", type=float, default=0.5, help="snapshot: of full load (0.5)")
-    parser.add_argument("--dir", default=os.path.join(ROOT, "data"), help="where the files go (data)")
-    options = parser.parse_args()
-    os.makedirs(options.dir, exist_ok=True)
-    return options
+    return parser.parse_args()
 
 
 def main():

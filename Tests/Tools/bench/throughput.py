@@ -1,15 +1,14 @@
 """Runs redis-benchmark alternately against three Skein nodes and one redis-server. Started by scripts/bench."""
 
-import argparse
 import csv
 import os
 import statistics
 import subprocess
 import sys
 
-from .. import ROOT
-from ..nodes import Redis, Skein
-from ..resp import Connection
+from ..nodes import Redis, Skein, processor_seconds
+from ..resp import call
+from .options import as_arguments, new_parser
 
 TESTS = ("set", "get", "incr", "lpush", "hset")
 # EVALSHA deletes a key if it has the expected value, as clients do to give back a lock: one of many keys, or always the
@@ -31,11 +30,10 @@ SCRIPTS = {"evalsha": (RELEASE, "key:__rand_int__", VALUE), "evalsha-hot": (RELE
            "limiter": (LIMIT, "rate:__rand_int__", "60000", "10")}
 # MSET of ten random keys: anywhere, or with one hash tag and so in one group.
 PREFIXES = {"mset-spread": "", "mset-tagged": "{tag}"}
-TICK = os.sysconf("SC_CLK_TCK")
 
 
 def arguments():
-    parser = argparse.ArgumentParser(prog="scripts/bench", description=__doc__)
+    parser = new_parser("", __doc__, directives=True)
     parser.add_argument("--via", choices=("leader", "follower"), default="leader", help="Skein's port (leader)")
     parser.add_argument("--rounds", type=int, default=3, metavar="N", help="runs of each; the median counts (3)")
     parser.add_argument("--requests", type=int, default=50000, metavar="N",
@@ -45,17 +43,12 @@ def arguments():
     parser.add_argument("--pipelines", default="1,16", help="values for -P (1,16)")
     parser.add_argument("--clients", default="50", help="value for -c (50)")
     parser.add_argument("--nodes", type=int, default=3, help="Skein nodes (3)")
-    parser.add_argument("--directive", action="append", default=[], metavar="'NAME VALUE'", help="for Skein's nodes")
     parser.add_argument("--against", metavar="'NAME VALUE'",
                         help="instead of Redis: a second cluster with this directive, on the same machine and disk")
     parser.add_argument("--against-server", metavar="PATH",
                         help="instead of Redis: a second cluster of this skein-server, for example an older one")
     parser.add_argument("--no-redis", action="store_true", help="only Skein")
-    parser.add_argument("--dir", default=os.path.join(ROOT, "data"),
-                        help="where both keep their files: on a real disk, else fsync costs nothing (data)")
-    options = parser.parse_args()
-    os.makedirs(options.dir, exist_ok=True)
-    return options
+    return parser.parse_args()
 
 
 class Contender:
@@ -65,17 +58,7 @@ class Contender:
         self.name, self.server, self.port, self.pids = name, server, port, pids
 
     def cpu_seconds(self):
-        total = 0
-        for pid in self.pids:
-            with open("/proc/%d/stat" % pid) as file:
-                fields = file.read().rsplit(")", 1)[1].split()
-            total += int(fields[11]) + int(fields[12])
-        return total / TICK
-
-    def flush(self):
-        connection = Connection("127.0.0.1", self.port)
-        connection.call([b"FLUSHALL"])
-        connection.close()
+        return sum(map(processor_seconds, self.pids))
 
     def run(self, command, pipeline, clients, requests):
         return subprocess.run(
@@ -87,10 +70,8 @@ class Contender:
         command = ["-t", test]
         if test in SCRIPTS:
             self.run(["-t", "set"], 16, clients, 200000)
-            connection = Connection("127.0.0.1", self.port)
             script, *arguments = SCRIPTS[test]
-            digest = connection.call([b"SCRIPT", b"LOAD", script])[1:].decode()
-            connection.close()
+            digest = call(self.port, "SCRIPT", "LOAD", script)[1:].decode()
             command = ["evalsha", digest, "1", *arguments]
         if test in PREFIXES:
             command = ["mset"] + [PREFIXES[test] + "key:__rand_int__", VALUE] * 10
@@ -105,9 +86,7 @@ class Contender:
 
 
 def skein(options, *more, binary=None):
-    directives = [word for each in [*options.directive, *more]
-                  for word in ("--" + each.split(" ", 1)[0], each.split(" ", 1)[1])]
-    server = Skein(options.nodes, *directives, parent=options.dir, binary=binary)
+    server = Skein(options.nodes, *as_arguments([*options.directive, *more]), parent=options.dir, binary=binary)
     nodes = server.nodes()  # followers first
     port = nodes[-1][1] if options.via == "leader" else nodes[0][1]
     name = os.path.basename(binary or "") or " ".join(more) or "skein, %d nodes" % options.nodes
@@ -137,7 +116,7 @@ def main():
                     requests = options.requests * (4 if pipeline > 1 else 1)
                     for contender in contenders if turn % 2 == 0 else contenders[::-1]:
                         if test != "get":  # GET reads what SET left
-                            contender.flush()
+                            call(contender.port, "FLUSHALL")
                         results.setdefault((pipeline, test, contender.name), []).append(
                             contender.measure(test, pipeline, options.clients, requests))
         show(options, contenders, results)

@@ -1,35 +1,25 @@
 """Transfers between random accounts in many groups, through all nodes, while these are killed one after the other.
 Readers fetch all accounts at once, and check that the sum is 0."""
 
-import argparse
 import collections
-import os
 import random
 import threading
 import time
 
-from .. import ROOT
 from ..nodes import Skein
-from ..resp import Connection, ConnectionLost
-from . import loading
+from ..resp import Connection, ConnectionLost, call, is_error
+from .options import new_parser
 
 SCRIPT = b"redis.call('DECRBY', KEYS[1], ARGV[2]) return redis.call('INCRBY', ARGV[1], ARGV[2])"
 
 
 def arguments():
-    parser = argparse.ArgumentParser(prog="scripts/bench --transfers", description=__doc__)
+    parser = new_parser("--transfers", __doc__)
     parser.add_argument("--nodes", type=int, default=5, help="(5)")
     parser.add_argument("--groups", type=int, default=16, help="(16)")
     parser.add_argument("--accounts", type=int, default=100, help="(100)")
     parser.add_argument("--kills", type=int, default=10, help="(10)")
-    parser.add_argument("--dir", default=os.path.join(ROOT, "data"), help="for the nodes' files (data)")
-    options = parser.parse_args()
-    os.makedirs(options.dir, exist_ok=True)
-    return options
-
-
-def is_error(reply):
-    return isinstance(reply, bytes) and reply.startswith(b"-")
+    return parser.parse_args()
 
 
 def transfer(connection, accounts):
@@ -65,17 +55,17 @@ def main():
     skein = Skein(options.nodes, "--initial-groups", str(options.groups), parent=options.dir)
     outcomes, done = [], threading.Event()
     try:
-        loading.call(skein.base, "MSET", *(word for account in accounts for word in (account, b"0")))
+        call(skein.base, "MSET", *(word for account in accounts for word in (account, b"0")))
         clients = [threading.Thread(target=repeat, args=(action, skein.base + node, accounts, outcomes, done))
                    for node in range(options.nodes) for action in (transfer, transfer, audit)]
         for client in clients:
             client.start()
         for kill in range(options.kills):
-            node = str(kill % options.nodes + 1)
+            node = kill % options.nodes + 1
             time.sleep(random.uniform(1, 2))
-            skein.cluster("kill", node)
+            skein.kill(node)
             time.sleep(1)
-            skein.cluster("start-node", node)
+            skein.start_node(node)
         done.set()
         for client in clients:
             client.join()

@@ -3,18 +3,16 @@ redis-benchmark, also while nodes are killed:
     scripts/test clients cluster [BASE-PORT]
 """
 
-import random
 import re
 import subprocess
-import sys
-import tempfile
 import threading
 import time
 
 import redis
 
 from .. import ROOT
-from . import redis_py
+from ..nodes import Skein
+from .redis_py import base_port
 
 GROUPS = 6
 THREADS = 6
@@ -108,9 +106,9 @@ def count_through_failovers(nodes, page):
     threads = [threading.Thread(target=count, args=(each,)) for each in range(THREADS)]
     for thread in threads:
         thread.start()
-    for node in "123":
+    for node in (1, 2, 3):
         time.sleep(1)
-        nodes.run("kill", node)
+        nodes.kill(node)
         time.sleep(2)
         before = list(counted)
         time.sleep(1)
@@ -125,25 +123,15 @@ def count_through_failovers(nodes, page):
     print("measured: RedisCluster counted to %d while each node was killed once" % sum(found))
 
 
-class Nodes(redis_py.Nodes):
-    def __init__(self, base, directory):
-        super().__init__(base, directory)
-        self.redirect = base + 5
-
-    def start(self):
-        self.run("start", "--redirect-port", str(self.redirect), "--initial-groups", str(GROUPS))
-
-
 def main():
-    base = int(sys.argv[1]) if len(sys.argv) > 1 else random.randrange(20000, 22000, 10)
-    with tempfile.TemporaryDirectory(prefix="skein-clients-") as directory:
-        nodes = Nodes(base, directory)
-        try:
-            nodes.start()
-            spread(nodes)
-            page = run_examples(nodes.redirect)
-            use_redis_py(nodes, page)
-            use_tools(nodes)
-            count_through_failovers(nodes, page)
-        finally:
-            nodes.run("stop")
+    base = base_port()
+    nodes = Skein(3, "--redirect-port", str(base + 5), "--initial-groups", str(GROUPS), base=base)
+    nodes.redirect = base + 5
+    try:
+        spread(nodes)
+        page = run_examples(nodes.redirect)
+        use_redis_py(nodes, page)
+        use_tools(nodes)
+        count_through_failovers(nodes, page)
+    finally:
+        nodes.stop()

@@ -6,42 +6,21 @@ import random
 import re
 import select
 import socket
-import subprocess
 import sys
-import tempfile
 import threading
 import time
 
 import redis
 
 from .. import ROOT
+from ..nodes import Skein
 
 THREADS = 6
 
 
-class Nodes:
-    """Three nodes that scripts/cluster starts. Clients use the ports from `base` on."""
-
-    def __init__(self, base, directory):
-        self.base, self.directory = base, directory
-
-    def run(self, *verb):
-        command = [ROOT + "/scripts/cluster", *verb, "--base-port", str(self.base), "--dir", self.directory]
-        # Into a file: the nodes inherit a pipe, and it would never end.
-        with open(self.directory + "/output", "w+") as output:
-            code = subprocess.run(command, stdout=output, stderr=output, timeout=60).returncode
-            output.seek(0)
-            text = output.read()
-        if code:
-            sys.exit("%s failed:\n%s" % (" ".join(command), text))
-        return text
-
-    def leader(self):
-        while True:
-            found = re.search(r"node (\d): .* leader", self.run("status"))
-            if found:
-                return found.group(1)
-            time.sleep(0.1)
+def base_port():
+    """The first argument, or a port whose cluster port (+ 10000) lies below the kernel's ephemeral range."""
+    return int(sys.argv[1]) if len(sys.argv) > 1 else random.randrange(20000, 22000, 10)
 
 
 def section(base):
@@ -113,14 +92,15 @@ def count_through_failovers(nodes, page):
     threads += [threading.Thread(target=count_watched, args=(each,)) for each in range(3)]
     for thread in threads:
         thread.start()
-    first = nodes.leader()
-    for node in [first] + [each for each in "123" if each != first]:
+    while not (first := nodes.leader()):
+        time.sleep(0.1)
+    for node in [first] + [each for each in (1, 2, 3) if each != first]:
         time.sleep(1)
         before = sum(counted)
-        nodes.run("kill", node)
+        nodes.kill(node)
         time.sleep(2)
         assert sum(counted) > before, "nothing was counted after node %s was killed" % node
-        nodes.run("start")  # what does not run
+        nodes.start()
     stopping.set()
     for thread in threads:
         thread.join()
@@ -158,13 +138,13 @@ def listen_through_failovers(nodes, page):
     publisher = threading.Thread(target=publish)
     for thread in listeners + [publisher]:
         thread.start()
-    for node in "123":
+    for node in (1, 2, 3):
         time.sleep(1)
         before = [len(each) for each in heard]
-        nodes.run("kill", node)
+        nodes.kill(node)
         time.sleep(2)
         assert all(len(each) > most + 100 for each, most in zip(heard, before)), (before, list(map(len, heard)))
-        nodes.run("start")
+        nodes.start()
     stopping.set()
     for thread in listeners + [publisher]:
         thread.join()
@@ -241,18 +221,14 @@ def check_locks(page):
 
 
 def main():
-    # The nodes talk to each other on ports that are 10,000 higher.
-    base = int(sys.argv[1]) if len(sys.argv) > 1 else random.randrange(20000, 22000, 10)
-    with tempfile.TemporaryDirectory(prefix="skein-clients-") as directory:
-        nodes = Nodes(base, directory)
-        try:
-            nodes.run("start")
-            text = section(base)
-            page = run_examples(text)
-            check_what_fails(text, page)
-            check_locks(page)
-            check_lost_replies(nodes, page)
-            count_through_failovers(nodes, page)
-            listen_through_failovers(nodes, page)
-        finally:
-            nodes.run("stop")
+    nodes = Skein(3, base=base_port())
+    try:
+        text = section(nodes.base)
+        page = run_examples(text)
+        check_what_fails(text, page)
+        check_locks(page)
+        check_lost_replies(nodes, page)
+        count_through_failovers(nodes, page)
+        listen_through_failovers(nodes, page)
+    finally:
+        nodes.stop()

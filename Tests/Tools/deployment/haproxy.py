@@ -13,8 +13,8 @@ import time
 import urllib.error
 import urllib.request
 
-from .. import PATIENCE, ROOT, SERVER
-from ..nodes import Skein, free_port, wait_until_answering
+from .. import PATIENCE, ROOT
+from ..nodes import Skein, free_port, spawn, spawn_node, wait_until_answering
 from ..resp import Connection, ConnectionLost
 
 GATEWAY = os.environ.get("SKEIN_GATEWAY") or os.path.join(ROOT, ".build/gateway/release/skein-gateway")
@@ -61,7 +61,7 @@ class Proxy:
             file.write(text)
         self.log = os.path.join(directory, "haproxy.log")
         with open(self.log, "w", encoding="utf-8") as log:
-            self.process = start(cleanup, "haproxy", "-db", "-f", path, stdout=log, stderr=log)
+            self.process = spawn(cleanup, "haproxy", "-db", "-f", path, stdout=log, stderr=log)
 
     def nodes(self, section):
         """HAProxy's figures about each node."""
@@ -178,34 +178,25 @@ def http(port, path, method="GET", body=None):
         return 0, str(error).encode()
 
 
-def start(cleanup, *command, **options):
-    """Starts a process that ends with the test."""
-    process = subprocess.Popen(command, **options)
-    cleanup.callback(process.wait)
-    cleanup.callback(process.kill)
-    return process
-
-
 def test(cluster, proxy, gateways, cleanup):
     everyone = ["n1", "n2", "n3"]
     wait_until(lambda: proxy.up("resp") == everyone, 10, "all nodes get clients")
     wait_until(lambda: proxy.up("http") == everyone, 10, "all gateways get requests")
 
-    leader = cluster.nodes()[-1][1] - cluster.base + 1
+    leader = cluster.leader() or NODES
     others = [name for name in everyone if name != "n%d" % leader]
-    while_clients_write(proxy, "leader killed", "n%d" % leader, lambda: cluster.cluster("kill", str(leader)), 3)
+    while_clients_write(proxy, "leader killed", "n%d" % leader, lambda: cluster.kill(leader), 3)
     wait_until(lambda: proxy.up("resp") == others, 5, "a dead node gets no clients")
 
     # It answers PING, but serves nothing: it waits until a cluster takes it in.
-    port, directory = cluster.base + leader - 1, os.path.join(cluster.dir, "stranger")
-    stranger = start(cleanup, SERVER, "--join", "yes", "--node-name", "stranger", "--port", str(port), "--dir",
-                     directory, stdout=subprocess.DEVNULL)
+    port = cluster.ports[leader - 1]
+    stranger = spawn_node(cleanup, cluster.dir, "stranger", port, "--join", "yes")
     wait_until_answering(port)
     time.sleep(2)
     expect(proxy.up("resp") == others, "a node that belongs to no cluster gets no clients")
     stranger.terminate()
     stranger.wait()
-    cluster.cluster("start-node", str(leader))
+    cluster.start_node(leader)
     wait_until(lambda: proxy.up("resp") == everyone, 10, "a node that returns gets clients again")
 
     # A process that hangs keeps its connections open, like a machine that vanished.
@@ -239,9 +230,8 @@ def main():
     with contextlib.ExitStack() as cleanup:
         cluster = Skein(NODES, base=options.base_port)
         cleanup.callback(cluster.stop)
-        ports = [cluster.base + number for number in range(NODES)]
         gateway_ports = [free_port() for _ in range(NODES)]
-        gateways = [start(cleanup, GATEWAY, "--node", "127.0.0.1:%d" % node, "--port", str(port))
-                    for node, port in zip(ports, gateway_ports)]
+        gateways = [spawn(cleanup, GATEWAY, "--node", "127.0.0.1:%d" % node, "--port", str(port))
+                    for node, port in zip(cluster.ports, gateway_ports)]
         directory = cleanup.enter_context(tempfile.TemporaryDirectory(prefix="skein-haproxy-"))
-        test(cluster, Proxy(directory, ports, gateway_ports, cleanup), gateways, cleanup)
+        test(cluster, Proxy(directory, cluster.ports, gateway_ports, cleanup), gateways, cleanup)

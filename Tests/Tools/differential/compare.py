@@ -3,6 +3,8 @@
 
 import math
 
+from ..resp import is_error
+
 
 class Mismatch(Exception):
     """The two servers answered differently."""
@@ -33,10 +35,6 @@ def kind(reply):
     if reply[:1] == b"-":
         return b" ".join(reply.split(b" ")[:3])[:30].decode("latin-1")
     return reply[:1].decode("latin-1")
-
-
-def is_error(reply):
-    return isinstance(reply, bytes) and reply[:1] == b"-"
 
 
 def is_help(argv):

@@ -7,7 +7,7 @@ import sys
 import time
 
 from ..nodes import Redis, Skein, wait_until_answering
-from ..resp import NULL, NULL_ARRAY, NULL_BULK, Connection, ConnectionLost
+from ..resp import NULL, NULL_ARRAY, NULL_BULK, ConnectionLost, call
 from . import commands, libraries, scripts, values
 from .generator import EdgeCommands, Generator
 from .report import render
@@ -43,9 +43,7 @@ def arguments():
 
 def known_commands(address):
     """The names in commands.ALL_NAMES that a server supports, according to its COMMAND INFO."""
-    connection = Connection(*address)
-    reply = connection.call([b"COMMAND", b"INFO"] + [name.encode() for name in commands.ALL_NAMES])
-    connection.close()
+    reply = call(address[1], "COMMAND", "INFO", *commands.ALL_NAMES)
     if not isinstance(reply, tuple):
         print("COMMAND INFO is not answered with an array: %r" % (reply,))
         return set(commands.ALL_NAMES)

@@ -3,8 +3,8 @@ steps, which need more than one command to compare (random picks, cursors, expir
 
 import time
 
-from ..resp import ConnectionLost, encode
-from .compare import Mismatch, is_error, raw_accepted
+from ..resp import ConnectionLost, encode, is_error
+from .compare import Mismatch, raw_accepted
 
 
 class Plain:

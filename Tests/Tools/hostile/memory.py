@@ -13,17 +13,13 @@ import time
 
 from .. import SERVER, resp
 from ..nodes import Skein, wait_until_answering
-from ..resp import Connection, ConnectionLost, encode
+from ..resp import Connection, ConnectionLost, encoded
 
 ADDRESS_SPACE = 640_000_000
 BYTES_MAX = 512 << 20
 KEYS = {kind: ["%s%d" % (kind, number) for number in range(6)] for kind in "tszlx"}  # text, set, sorted set, list, stream
 RUN_ALL = "for i = 1, #ARGV do redis.pcall(unpack(cjson.decode(ARGV[i]))) end"
 FILL = "for i = 1, ARGV[2] do redis.call(ARGV[1], KEYS[1], unpack({i, ARGV[4] .. i .. ('m'):rep(ARGV[3])}, ARGV[5])) end"
-
-
-def encoded(*words):
-    return encode([word if isinstance(word, bytes) else str(word).encode() for word in words])
 
 
 class Client(threading.Thread):
@@ -108,7 +104,7 @@ def fill(address):
 
 def attack(nodes, options):
     """Returns the failures, and the number of replies of each kind."""
-    addresses = [("127.0.0.1", nodes.base + number) for number in range(3)]
+    addresses = [("127.0.0.1", port) for port in nodes.ports]
     failures, replies = [], collections.Counter()
     for half in range(2):
         deadline = time.monotonic() + options.minutes * 30
@@ -123,10 +119,10 @@ def attack(nodes, options):
             return failures, replies
         if half == 0:
             failures += fill(addresses[0])
-    for node in "123":
-        nodes.cluster("kill", node)
-    for node in "123":
-        nodes.cluster("start-node", node)
+    for node in 1, 2, 3:
+        nodes.kill(node)
+    for node in 1, 2, 3:
+        nodes.start_node(node)
     for address in addresses:
         wait_until_answering(address[1])
     deadline = time.monotonic() + 120
@@ -161,14 +157,10 @@ def main():
                 try:
                     failures, replies = attack(nodes, options)
                 finally:
-                    for node in "123":
-                        with open(os.path.join(nodes.dir, "node%s.log" % node), errors="replace") as log:
-                            failures += [line.strip() for line in log if "# crashed" in line or "state-diverged" in line]
+                    failures += [line for line in nodes.log() if "# crashed" in line or "state-diverged" in line]
+                    nodes.stop(keep_files=bool(failures))
                     if failures:
-                        nodes.cluster("stop")
                         failures.insert(0, "the logs are in " + nodes.dir)
-                    else:
-                        nodes.stop()
                     print("measured: groups=%d maxmemory=%s seed=%d replies=%s" % (groups, limit, options.seed, dict(replies)))
                     for failure in failures[:12]:
                         print("FAILED " + failure, flush=True)

@@ -1,6 +1,7 @@
 """Cuts a node off from the leader with firewall rules, while both reach a third node. Its clients must be served through that
 one."""
 
+import contextlib
 import os
 import signal
 import subprocess
@@ -9,6 +10,7 @@ import tempfile
 import time
 
 from .. import SERVER, execute
+from ..nodes import spawn_node
 from ..resp import Connection
 
 PORT, NODES = 7001, (1, 2, 3)  # at 127.0.0.11 and so on, so that no rule matches the clients
@@ -40,7 +42,7 @@ def firewall(*rules):
 
 def play(directory, processes):
     def count(event):
-        return sum(open(os.path.join(directory, "%d.log" % node)).read().count(event) for node in NODES)
+        return sum(open(os.path.join(directory, "n%d.log" % node)).read().count(event) for node in NODES)
 
     def writes(node):
         return connect(node).call([b"SET", b"k", b"v"]) == b"+OK"
@@ -64,7 +66,7 @@ def play(directory, processes):
         time.sleep(0.3)
         connect(2).call([b"RPUSH", b"queue", b"job"])
         assert client.reply() == ("*", [b"$queue", b"$job"])
-        status = subprocess.run([os.path.join(os.path.dirname(sys.argv[1]), "skein"), "status", "--host", "127.0.0.12",
+        status = subprocess.run([os.path.join(os.path.dirname(SERVER), "skein"), "status", "--host", "127.0.0.12",
                                  "--port", str(PORT)], capture_output=True, text=True, check=False)
         assert status.returncode == 1 and "relayed-to" in status.stdout, status
         firewall()
@@ -88,18 +90,12 @@ def main():
 
 def in_namespace():
     members = ",".join("n%d=127.0.0.1%d:%d" % (node, node, PORT + 10000) for node in NODES)
-    with tempfile.TemporaryDirectory(prefix="skein-partition-") as directory:
-        processes = {node: subprocess.Popen(
-            [SERVER, "--node-name", "n%d" % node, "--bind", "127.0.0.1%d" % node, "--port", str(PORT),
-             "--dir", os.path.join(directory, str(node)), "--initial-cluster", members,
-             "--leader-priority", "200" if node == 2 else "100"],
-            stdout=open(os.path.join(directory, "%d.log" % node), "w"), stderr=subprocess.STDOUT) for node in NODES}
+    with tempfile.TemporaryDirectory(prefix="skein-partition-") as directory, contextlib.ExitStack() as cleanup:
+        processes = {node: spawn_node(cleanup, directory, "n%d" % node, PORT, "--bind", "127.0.0.1%d" % node,
+                                      "--initial-cluster", members, "--leader-priority", "200" if node == 2 else "100")
+                     for node in NODES}
         try:
             play(directory, processes)
         except BaseException:
             subprocess.run("tail -n 25 %s/*.log" % directory, shell=True, check=False)
             raise
-        finally:
-            for process in processes.values():
-                process.kill()
-                process.wait()

@@ -14,8 +14,8 @@ import sys
 import threading
 import time
 
-from ..nodes import Skein
-from ..resp import Connection, encode
+from ..nodes import Skein, resident
+from ..resp import Connection, encode, is_error
 
 PING_SECONDS_MAX = 0.25  # of the loop's processor time, so that a busy machine does not count
 FINITE_SECONDS_MAX = 30  # of the same; a script that should end is killed after this
@@ -73,10 +73,6 @@ class Node:
     def info(self, field):
         return int(re.search(rb"\n%s:(\d+)" % field, self.call(b"INFO", b"memory"))[1])
 
-    def resident_bytes(self):
-        with open("/proc/%d/statm" % self.pid) as file:
-            return int(file.read().split()[1]) * os.sysconf("SC_PAGE_SIZE")
-
     def run(self, words, seconds, kill=b"SCRIPT"):
         """Returns the reply to a command, which is killed after this much processor time."""
         connection, begun = self.connect(), self.seconds()
@@ -112,7 +108,7 @@ def matches(reply, outcome, text):
         return isinstance(reply, bytes) and reply[:1] in b"$:" and reply[1:] == text
     if outcome == "slow":
         return True
-    return isinstance(reply, bytes) and reply[:1] == b"-" and (text or b"Script killed") in reply
+    return is_error(reply) and (text or b"Script killed") in reply
 
 
 def run_corpus(node, options):
@@ -185,19 +181,19 @@ def across_groups(script, client):
 
 def share_memory(node):
     """Many scripts at once, on the coordinator."""
-    idle, resident, counted = node.info(b"used_memory"), node.resident_bytes(), [0]
+    idle, baseline, counted = node.info(b"used_memory"), resident(node.pid), [0]
     script = b"local t = {} for i = 1, 50000 do t[i] = i .. ('x'):rep(20) end for i = 1, 3e6 do end return #t"
     replies = at_once(node, [across_groups(script, client) for client in range(32)],
                       lambda: counted.append(node.info(b"used_memory") - idle))
     node.check("32 scripts of 5 MB are counted", set(replies) == {b":50000"} and max(counted) > 100 << 20,
                (set(replies), max(counted)))
-    left = (node.info(b"used_memory") - idle, node.resident_bytes() - resident)
+    left = (node.info(b"used_memory") - idle, resident(node.pid) - baseline)
     node.check("their memory is returned", max(left) < 32 << 20, left)
 
     script = b"local t = {} while true do t[#t + 1] = ('x'):rep(1e6) .. #t for i = 1, 1e4 do end end"
     peak = [0]
     replies = at_once(node, [across_groups(script, client) for client in range(32)],
-                      lambda: peak.append(node.resident_bytes() - resident))
+                      lambda: peak.append(resident(node.pid) - baseline))
     node.check("32 scripts share one memory limit",
                all(b"not enough memory" in reply for reply in replies) and max(peak) < 1400 << 20, (set(replies), max(peak)))
 

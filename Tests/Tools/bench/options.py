@@ -1,0 +1,22 @@
+"""The command-line options that all benchmarks share."""
+
+import argparse
+import os
+
+from .. import ROOT
+
+
+def new_parser(mode, description, directives=False):
+    """A parser for `scripts/bench MODE`, with --dir and optionally --directive."""
+    parser = argparse.ArgumentParser(prog=("scripts/bench " + mode).strip(), description=description,
+                                     formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--dir", default=os.path.join(ROOT, "data"),
+                        help="where the servers keep their files: on a real disk, else fsync costs nothing (data)")
+    if directives:
+        parser.add_argument("--directive", action="append", default=[], metavar="'NAME VALUE'", help="for Skein's nodes")
+    return parser
+
+
+def as_arguments(directives):
+    """Converts "NAME VALUE" strings to the server's command-line form."""
+    return [word for each in directives for word in ("--" + each).split(" ", 1)]
