@@ -1,11 +1,13 @@
-"""The part of scripts/check that reads source files: imports, dependencies, words, file locations. Expects the
-output of `swift package dump-package` on standard input."""
+"""The part of scripts/check that reads source files: imports, words and file locations. Package.swift says what each
+target may import. Targets with strict memory safety are pure: they must be deterministic."""
 
 import ast
-import json
+import os
 import re
 import subprocess
 import sys
+
+from . import ROOT, package
 
 IMPORT = re.compile(r"^\s*(?:@\w+(?:\(\w+\))?\s+)*(?:(?:public|package|internal|fileprivate|private)\s+)?import\s+"
                     r"(?:(?:struct|class|enum|protocol|typealias|func|var|let|actor)\s+)?(\w+)", re.M)
@@ -20,6 +22,15 @@ FORBIDDEN = re.compile(r"\b(?:TO" r"DO|FIX" r"ME|HA" r"CK|XX" r"X)\b|/wo" r"rk/|
 TOP_LEVEL = {"Package.swift", "Sources", "Tests", "conf", "scripts", "docs", "README.md", "LICENSE"}
 SWIFT_LINES_MAX = 800  # a file holds one idea; most need 250 lines
 
+# What every target that is not pure may import, beside its dependencies.
+SYSTEM_MODULES = {"Glibc", "Synchronization", "Dispatch"}
+# What single files of pure targets may import, by file name.
+IMPORT_EXCEPTIONS = {
+    "ByteBuffer.swift": {"Glibc", "Darwin"},  # memcpy and memmove
+    "AddressOnly.swift": {"Synchronization"},  # for its smallest type that lives in memory; nothing is shared
+    "PairLiveness.swift": {"Synchronization"},  # shared by the engine's loop and the liveness thread
+}
+
 problems = []
 
 
@@ -32,67 +43,36 @@ def read(path):
         return file.read()
 
 
-def arrows():
-    """Returns (target -> allowed modules, pure targets, file -> additional modules, system modules)."""
-    allowed, pure, exceptions, system = {}, set(), {}, set()
-    for line in read("scripts/targets.txt").splitlines():
-        if not line or line.startswith("#"):
-            continue
-        left, right = line.split(":")
-        modules = set(right.split("(")[0].split())
-        name, *words = left.split()
-        if name == "system":
-            system = modules
-        elif "/" in name:
-            exceptions[name] = modules
-        else:
-            allowed[name] = modules
-            if words == ["pure"]:
-                pure.add(name)
-    return allowed, pure, exceptions, system
+def is_pure(target):
+    return "strictMemorySafety" in target.settings
 
 
-def check_package(allowed, pure):
-    for target in json.load(sys.stdin)["targets"]:
-        name = target["name"]
-        if target["type"] == "test" or name not in allowed:
-            if target["type"] in ("regular", "executable") and target["dependencies"]:
-                problem("Package.swift: target %s is not in scripts/targets.txt" % name)
-            continue
-        declared = {next(iter(each.values()))[0] for each in target["dependencies"]}
-        if declared != allowed[name]:
-            problem("Package.swift: %s depends on %s; scripts/targets.txt says %s" %
-                    (name, " ".join(sorted(declared)), " ".join(sorted(allowed[name]))))
-        if ("strictMemorySafety" in json.dumps(target["settings"])) != (name in pure):
-            problem("Package.swift: %s: pure targets, and only they, are built with strict memory safety" % name)
-        # A library with unsafe flags cannot be depended on.
-        if name == "Skein" and "unsafeFlags" in json.dumps(target["settings"]):
-            problem("Package.swift: %s has unsafe flags" % name)
+def has_import_rules(target):
+    """Test code is exempt unless it is pure, and so is the gateway, which uses what Hummingbird depends on."""
+    return is_pure(target) or target.folder.startswith("Sources/") and target.name != "skein-gateway"
 
 
-def check_source(path, text, allowed, pure, exceptions, system):
-    target, _, rest = path[len("Sources/"):].partition("/")
-    if target not in allowed:
-        return
-    permitted = allowed[target] | exceptions.get("%s/%s" % (target, rest), set())
-    if target not in pure:
-        permitted = permitted | system
+def check_source(path, text, target):
+    permitted = target.dependencies | IMPORT_EXCEPTIONS.get(os.path.basename(path), set())
+    if not is_pure(target):
+        permitted |= SYSTEM_MODULES
     for module in IMPORT.findall(text):
         if module not in permitted:
             problem("%s: may not import %s" % (path, module))
-    if target in pure:
-        for number, line in enumerate(text.splitlines(), 1):
-            if IMPURE.search(line.split("//")[0]):
-                problem("%s:%d: not deterministic: %s" % (path, number, line.strip()))
-    if target != "skein" and not target.startswith("skein-"):
-        for number, line in enumerate(text.splitlines(), 1):
-            if re.match(r"\s*(?:debugP|p)rint\(", line):
-                problem("%s:%d: libraries do not print" % (path, number))
+    for number, line in enumerate(text.splitlines(), 1):
+        if is_pure(target) and IMPURE.search(line.split("//")[0]):
+            problem("%s:%d: not deterministic: %s" % (path, number, line.strip()))
+        if target.type != "executable" and re.match(r"\s*(?:debugP|p)rint\(", line):
+            problem("%s:%d: libraries do not print" % (path, number))
 
 
 def main():
-    allowed, pure, exceptions, system = arrows()
-    check_package(allowed, pure)
+    os.chdir(ROOT)
+    targets = package.targets()
+    # A library with unsafe flags cannot be depended on.
+    if "unsafeFlags" in targets["Skein"].settings:
+        problem("Package.swift: Skein has unsafe flags")
+    checked = [target for target in targets.values() if has_import_rules(target)]
     listing = subprocess.run(["git", "ls-files", "-co", "--exclude-standard"], capture_output=True, text=True, check=True)
     for path in listing.stdout.splitlines():
         top = path.split("/")[0]
@@ -111,8 +91,9 @@ def main():
             problem("%s: %d lines; split it" % (path, text.count("\n")))
         if path.endswith("/Placeholder.swift"):
             problem("%s: an empty target" % path)
-        if path.startswith("Sources/") and path.endswith(".swift"):
-            check_source(path, text, allowed, pure, exceptions, system)
+        for target in checked:
+            if path.startswith(target.folder + "/") and path.endswith(".swift"):
+                check_source(path, text, target)
         if path.endswith(".py"):
             try:
                 ast.parse(text)
