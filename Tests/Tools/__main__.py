@@ -20,7 +20,7 @@ SUBCOMMANDS = {
     "bench --scale": ("bench.scale:main", "the cost of many groups, and of a lost node"),
     "bench --storage": ("bench.storage:main", "memory, snapshots, restarts and large values"),
     "bench --transfers": ("bench.transfers:main", "cross-group transactions while nodes are killed"),
-    "check": ("check:main", "imports, forbidden words and misplaced files"),
+    "check": ("check:main", "imports, sizes of types, forbidden words and misplaced files"),
     "clients redis-py": ("clients.redis_py:main", "the examples of docs/clients.md, also while nodes are killed"),
     "clients cluster": ("clients.redis_cluster:main", "the same for clients of Redis Cluster"),
     "deployment lint": ("deployment.lint:main", "the files for systemd, Docker, Kubernetes and Helm"),

@@ -1,13 +1,15 @@
-"""The part of scripts/check that reads source files: imports, words and file locations. Package.swift says what each
-target may import. Targets with strict memory safety are pure: they must be deterministic."""
+"""The part of scripts/check that reads source files: imports, sizes of types, words and file locations. Package.swift
+says what each target may import. Targets with strict memory safety are pure: they must be deterministic."""
 
 import ast
+import collections
 import os
 import re
 import subprocess
 import sys
 
 from . import ROOT, package
+from .declarations import declarations
 
 IMPORT = re.compile(r"^\s*(?:@\w+(?:\(\w+\))?\s+)*(?:(?:public|package|internal|fileprivate|private)\s+)?import\s+"
                     r"(?:(?:struct|class|enum|protocol|typealias|func|var|let|actor)\s+)?(\w+)", re.M)
@@ -21,6 +23,12 @@ FORBIDDEN = re.compile(r"\b(?:TO" r"DO|FIX" r"ME|HA" r"CK|XX" r"X)\b|/wo" r"rk/|
 
 TOP_LEVEL = {"Package.swift", "Sources", "Tests", "conf", "scripts", "docs", "README.md", "LICENSE"}
 SWIFT_LINES_MAX = 800  # a file holds one idea; most need 250 lines
+
+# Limits for the node's targets, so that no type becomes the place where all state and behaviour collect.
+NODE_FOLDER = "Sources/Node/"
+EXTENSION_FILES_MAX = 10
+STORED_PROPERTIES_MAX = 25
+ENGINE_PROPERTIES_MAX = 12
 
 # What every target that is not pure may import, beside its dependencies.
 SYSTEM_MODULES = {"Glibc", "Synchronization", "Dispatch"}
@@ -66,6 +74,24 @@ def check_source(path, text, target):
             problem("%s:%d: libraries do not print" % (path, number))
 
 
+def check_type_sizes(sources):
+    """`sources` holds the (target, path, text) of each Swift file of the node's targets."""
+    found = [(target.name, path, each) for target, path, text in sources for each in declarations(text)]
+    declared = {(target, each.name) for target, _, each in found if not each.is_extension}
+    extending_files = collections.defaultdict(set)
+    for target, path, each in found:
+        limit = ENGINE_PROPERTIES_MAX if each.name == "Engine" else STORED_PROPERTIES_MAX
+        if each.stored_properties > limit:
+            problem("%s: %s has %d stored properties; at most %d" % (path, each.name, each.stored_properties, limit))
+        if each.is_extension:
+            # Two targets may each declare a type of the same name. Extensions from other targets count, too.
+            owners = sorted(owner for owner, name in declared if name == each.name)
+            extending_files[each.name, target if target in owners else "".join(owners[:1])].add(path)
+    for (name, _), paths in sorted(extending_files.items()):
+        if len(paths) > EXTENSION_FILES_MAX:
+            problem("%s is extended in %d files; at most %d" % (name, len(paths), EXTENSION_FILES_MAX))
+
+
 def main():
     os.chdir(ROOT)
     targets = package.targets()
@@ -73,6 +99,7 @@ def main():
     if "unsafeFlags" in targets["Skein"].settings:
         problem("Package.swift: Skein has unsafe flags")
     checked = [target for target in targets.values() if has_import_rules(target)]
+    node_sources = []
     listing = subprocess.run(["git", "ls-files", "-co", "--exclude-standard"], capture_output=True, text=True, check=True)
     for path in listing.stdout.splitlines():
         top = path.split("/")[0]
@@ -94,11 +121,14 @@ def main():
         for target in checked:
             if path.startswith(target.folder + "/") and path.endswith(".swift"):
                 check_source(path, text, target)
+                if path.startswith(NODE_FOLDER):
+                    node_sources.append((target, path, text))
         if path.endswith(".py"):
             try:
                 ast.parse(text)
             except SyntaxError as error:
                 problem("%s: %s" % (path, error))
+    check_type_sizes(node_sources)
     for text in problems:
         print("check: " + text)
     sys.exit(1 if problems else 0)
