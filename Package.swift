@@ -233,7 +233,6 @@ let package = Package(
             swiftSettings: tests),
         .testTarget(
             name: "ProcessTests", dependencies: ["WAL", "Bytes", "TestSupport"],
-            exclude: ["Directories"],
             swiftSettings: tests),
     ],
     swiftLanguageModes: [.v6]

@@ -1,42 +1,29 @@
 // The bytes of a cluster map, all integers little-endian:
 //
-//   u8 format version (1 to 4) | u64 u64 cluster id | u64 u64 hash seed | u32 cluster version
+//   u8 format version (4) | u64 u64 cluster id | u64 u64 hash seed | u32 cluster version
 //   varint members, each: u16 id | name | host | u16 peer port | u16 client port | u64 store id
 //   varint groups, each: u32 id | u16 first slot | u16 last slot
-//   version 2: u64 epoch | u16 last node | varint founders, each u16 | varint leaving, each u16
-//   version 3: u64 revision | u8 replication factor | for each member: u8 flags (1: away, 2: drained) | zone
-//     for each group: u8 flags (1: voters follow, 2: a target follows) | founders | voters | target
-//       | varint since | varint term       a list of nodes is u8 count, and for each, as a varint, how
-//       much its id is above the one before it
+//   u64 epoch | u16 last node | varint founders, each u16 | varint leaving, each u16
+//   u64 revision | u8 replication factor | for each member: u8 flags (1: away, 2: drained) | zone
+//   for each group: u8 flags (1: voters follow, 2: a target follows) | founders | voters | target
+//       | varint since | varint term
+//   for each group: u16 last slot at birth | u32 parent, 0 if there is none
 //
-//   version 4: for each group: u16 last slot at birth | u32 parent, 0 if there is none
-//
-// A name, host or zone is a varint length and UTF-8. Version 1 is a map as it was at genesis: all
-// members are founders and none is leaving. Versions 3 and 4 are those of clusters since the same versions.
-// Nothing may follow the last field: another field needs a new format version, and unknown versions are
-// refused.
+// A name, host or zone is a varint length and UTF-8. A list of nodes is a u8 count, then the differences between
+// consecutive ids as varints. Nothing may follow the last field: another field needs a new format version, and
+// unknown versions are refused.
 
 public import Bytes
 
 extension ClusterMap {
-    /// The newest version of the format.
+    /// The first byte of the encoding.
     public static let formatVersion: UInt8 = 4
 
-    /// Whether version 1 of the format can represent this map.
-    private var isAsFounded: Bool {
-        clusterVersion < Self.placementVersion && epoch == 0 && founders == members.map(\.id)
-            && lastNode == founders.last
-    }
-
-    private var hasPlacements: Bool { clusterVersion >= Self.placementVersion }
-
-    /// The longest encoding since version 3: the map must fit one frame and one record of a node. A change that would
-    /// exceed it has no effect.
+    /// The map must fit one frame and one record of a node. A change that would exceed this has no effect.
     static let encodedBytesMax = 60_000
 
     /// Whether nodes can store the map, and tell it each other.
     var fits: Bool {
-        guard hasPlacements else { return true }
         var bytes = ByteBuffer()
         encode(into: &bytes)
         return bytes.count <= Self.encodedBytesMax
@@ -44,7 +31,7 @@ extension ClusterMap {
 
     /// Appends the bytes of the map.
     public func encode(into buffer: inout ByteBuffer) {
-        buffer.append(isAsFounded ? 1 : canSplit ? 4 : hasPlacements ? 3 : 2)
+        buffer.append(Self.formatVersion)
         buffer.append(littleEndian: clusterID.high)
         buffer.append(littleEndian: clusterID.low)
         buffer.append(littleEndian: hashSeed.key0)
@@ -65,15 +52,13 @@ extension ClusterMap {
             buffer.append(littleEndian: group.slots.first.raw)
             buffer.append(littleEndian: group.slots.last.raw)
         }
-        guard !isAsFounded else { return }
         buffer.append(littleEndian: epoch)
         buffer.append(littleEndian: lastNode)
         for list in [founders, members.filter(\.isLeaving).map(\.id)] {
             buffer.append(varint: UInt64(list.count))
             for id in list { buffer.append(littleEndian: id) }
         }
-        if hasPlacements { encodePlacements(into: &buffer) }
-        guard canSplit else { return }
+        encodePlacements(into: &buffer)
         for group in groups {
             buffer.append(littleEndian: group.slotsAtBirth.last.raw)
             buffer.append(littleEndian: group.parent ?? 0)
@@ -88,9 +73,7 @@ extension ClusterMap {
             buffer.append(lengthPrefixed: Array(member.zone.utf8).span)
         }
         for group in groups {
-            guard let placement = group.placement else {
-                invariantFailed("a group that is nowhere")
-            }
+            let placement = group.placement
             let hasChanged = placement.voters != placement.founders
             buffer.append(UInt8((hasChanged ? 1 : 0) | (placement.isMoving ? 2 : 0)))
             Self.append(placement.founders, to: &buffer)
@@ -113,8 +96,7 @@ extension ClusterMap {
     /// Decodes all of `bytes`. Throws for anything that `encode` would not write.
     public init(decoding bytes: Span<UInt8>) throws(DecodeError) {
         var reader = ByteReader(bytes)
-        let format = try reader.read(UInt8.self)
-        guard 1...Self.formatVersion ~= format else {
+        guard try reader.read(UInt8.self) == Self.formatVersion else {
             throw .invalid("format version of the cluster map")
         }
         let clusterID = (high: try reader.read(UInt64.self), low: try reader.read(UInt64.self))
@@ -132,7 +114,7 @@ extension ClusterMap {
         }
         let groupCount = try reader.readCount()
         guard groupCount <= Self.groupsMax else { throw .invalid("number of groups") }
-        var groups: [Group] = []
+        var ranges: [(id: UInt32, slots: SlotRange)] = []
         for _ in 0..<groupCount {
             let id = try reader.read(UInt32.self)
             let first = try reader.read(UInt16.self)
@@ -140,36 +122,24 @@ extension ClusterMap {
             guard first <= last, last < UInt16(HashSlot.count) else {
                 throw .invalid("slots of a group")
             }
-            groups.append(Group(id: id, slots: SlotRange(HashSlot(first), HashSlot(last))))
+            ranges.append((id, SlotRange(HashSlot(first), HashSlot(last))))
         }
-        var epoch: UInt64 = 0
-        var lastNode: UInt16?
-        var founders: [UInt16]?
-        if format > 1 {
-            epoch = try reader.read()
-            lastNode = try reader.read(UInt16.self)
-            founders = try Self.readIDs(&reader)
-            let leaving = try Self.readIDs(&reader)
-            for at in members.indices { members[at].isLeaving = leaving.contains(members[at].id) }
+        let (epoch, lastNode): (UInt64, UInt16) = (try reader.read(), try reader.read())
+        let (founders, leaving) = (try Self.readIDs(&reader), try Self.readIDs(&reader))
+        let (revision, factor): (UInt64, UInt8) = (try reader.read(), try reader.read())
+        for at in members.indices {
+            let flags: UInt8 = try reader.read()
+            guard flags <= 3 else { throw .invalid("flags of a member") }
+            members[at].isLeaving = leaving.contains(members[at].id)
+            members[at].isAway = flags & 1 != 0
+            members[at].isDrained = flags & 2 != 0
+            members[at].zone = try Self.readText(&reader)
         }
-        var (revision, factor): (UInt64, UInt8) = (0, 3)
-        if format > 2 {
-            revision = try reader.read()
-            factor = try reader.read()
-            for at in members.indices {
-                let flags: UInt8 = try reader.read()
-                guard flags <= (version >= Self.drainingVersion ? 3 : 1) else {
-                    throw .invalid("flags of a member")
-                }
-                members[at].isAway = flags & 1 != 0
-                members[at].isDrained = flags & 2 != 0
-                members[at].zone = try Self.readText(&reader)
-            }
-            for at in groups.indices { groups[at].placement = try Self.readPlacement(&reader) }
+        var groups: [Group] = []
+        for (id, slots) in ranges {
+            groups.append(Group(id: id, slots: slots, placement: try Self.readPlacement(&reader)))
         }
-        if format > 3 {
-            for at in groups.indices { groups[at] = try Self.readBirth(of: groups[at], &reader) }
-        }
+        for at in groups.indices { groups[at] = try Self.readBirth(of: groups[at], &reader) }
         guard reader.remaining == 0 else { throw .invalid("bytes after the cluster map") }
         try self.init(
             clusterID: clusterID, hashSeed: seed, clusterVersion: version, members: members,
@@ -204,7 +174,7 @@ extension ClusterMap {
 
     static func readVoters(_ reader: inout ByteReader) throws(DecodeError) -> [UInt16] {
         let count: UInt8 = try reader.read()
-        // A cluster of an earlier version may have been founded by more nodes than hold a group now.
+        // While a move is being taken back, a group may list more nodes than can vote.
         guard Int(count) <= membersMax else { throw .invalid("number of voters") }
         var nodes: [UInt16] = []
         for _ in 0..<count {

@@ -51,11 +51,11 @@ public struct ClusterMap: Equatable, Sendable {
         public let slotsAtBirth: SlotRange
         /// The group that this one is being split from; nil once it works on its own.
         public var parent: UInt32?
-        /// Where its replicas are; nil before cluster version 3, when they are on every node.
-        public var placement: Placement?
+        /// Where its replicas are.
+        public var placement: Placement
 
         public init(
-            id: UInt32, slots: SlotRange, placement: Placement? = nil,
+            id: UInt32, slots: SlotRange, placement: Placement,
             slotsAtBirth: SlotRange? = nil, parent: UInt32? = nil
         ) {
             self.id = id
@@ -123,11 +123,6 @@ public struct ClusterMap: Equatable, Sendable {
         for member in members where member.id > self.lastNode { throw .invalid("id of a member") }
         guard !self.founders.isEmpty, self.founders.count <= Self.membersMax else {
             throw .invalid("founders")
-        }
-        for group in groups {
-            guard (group.placement != nil) == (clusterVersion >= Self.placementVersion) else {
-                throw .invalid("placement of a group")
-            }
         }
         groupOfSlot = try Self.slotTable(groups)
         positionOfGroup = Dictionary(zip(groups.map(\.id), groups.indices)) { first, _ in first }

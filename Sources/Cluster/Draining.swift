@@ -1,8 +1,6 @@
-/// Nodes that an operator empties for a while, since cluster version 5. They stay members and serve clients, but hold no
+/// Nodes that an operator empties for a while. They stay members and serve clients, but hold no
 /// groups, and do not vote in the system group.
 extension ClusterMap {
-    public static let drainingVersion: UInt32 = 5
-
     /// The nodes that can hold groups.
     public var holders: [Member] { staying.filter { !$0.isAway && !$0.isDrained } }
 
@@ -10,9 +8,6 @@ extension ClusterMap {
     ///
     /// - Parameter down: nodes that cannot take its groups now.
     public func refusal(ofDraining id: UInt16, down: [UInt16] = []) -> String? {
-        guard clusterVersion >= Self.drainingVersion else {
-            return "not all nodes have a version that can drain nodes"
-        }
         let left = Self.votersPossible(on: holders.filter { $0.id != id && !down.contains($0.id) })
         let needed = max(1, min(replicationFactor, Self.votersPossible(on: holders)))
         guard left < needed else { return nil }

@@ -35,9 +35,8 @@ public struct LeaderPlan {
         priorities = conditions.priorities.filter { !drained.contains($0.key) }
         let mean = conditions.mean(of: groups)
         for group in groups {
-            guard let leader = conditions.leaders[group.id], let placement = group.placement else {
-                continue
-            }
+            guard let leader = conditions.leaders[group.id] else { continue }
+            let placement = group.placement
             let burden = Burden(leadership: conditions.loads[group.id] ?? GroupLoad(), mean: mean)
             // Another leader would send its snapshot from the start.
             let voters = placement.isMoving ? [] : placement.voters

@@ -50,9 +50,6 @@ public enum NodeChange: Equatable, Sendable {
 }
 
 extension ClusterMap {
-    /// The most nodes that are not leaving before cluster version 3: each is a voter of every group, and a
-    /// group has at most 15 (Raft/Limits). One more is refused.
-    public static let stayingMax = 15
     /// Ids from here on are never given to a node. They number attempts to reach a node that has no
     /// id yet. The ids above 0x7FFF stay free for other origins of commands (`Origin.ofWaiters`).
     public static let reservedNodes: UInt16 = 0x7F00
@@ -68,7 +65,6 @@ extension ClusterMap {
         var revision = revision
         var groups = groups
         var factor = replicationFactor
-        let hasPlacements = clusterVersion >= Self.placementVersion
         switch change {
         case .add(let new, let replaced):
             if let at = members.firstIndex(where: { $0.storeID == new.storeID }) {
@@ -86,8 +82,7 @@ extension ClusterMap {
                 }
                 members[at].isLeaving = true
             }
-            guard last + 1 < Self.reservedNodes, members.count < Self.membersMax,
-                hasPlacements || members.count(where: { !$0.isLeaving }) < Self.stayingMax
+            guard last + 1 < Self.reservedNodes, members.count < Self.membersMax
             else { return nil }
             last += 1
             members.append(
@@ -101,20 +96,14 @@ extension ClusterMap {
             members[at].isLeaving = true
         case .remove(let id):
             guard let at = members.firstIndex(where: { $0.id == id && $0.isLeaving }),
-                groups.allSatisfy({ $0.placement?.names(id) != true })
+                groups.allSatisfy({ !$0.placement.names(id) })
             else { return nil }
             members.remove(at: at)
         case .raise(let wanted):
             guard wanted > version else { return nil }
             version = wanted
             next = epoch
-            if !hasPlacements, version >= Self.placementVersion {
-                groups = groupsOnAllNodes
-                // Nothing moves because of the upgrade.
-                factor = min(max(staying.count, factor), Placement.votersMax)
-            }
         case .place, .settled, .replicate, .describe, .away, .split, .drain:
-            guard hasPlacements else { return nil }
             next = epoch
             revision += 1
             guard apply(change, to: &members, &groups, &factor) else { return nil }

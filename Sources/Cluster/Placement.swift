@@ -1,4 +1,4 @@
-/// Which nodes hold a group, since cluster version 3. Before that every node holds every group.
+/// Which nodes hold a group.
 ///
 /// `target` is what the system group has decided. The group's leader changes its members until they are the
 /// target's, then reports the result, and that becomes `voters`. So a change of `target` is all that it takes to
@@ -43,26 +43,22 @@ public struct Placement: Equatable, Sendable {
 }
 
 extension ClusterMap {
-    /// The first version in which a group need not be on every node.
-    public static let placementVersion: UInt32 = 3
     /// The most voters of the system group. All other nodes are learners there, so that they know the map.
     public static let systemVotersMax = 5
 
-    /// Where a group's replicas are; nil if it is unknown, or on every node.
+    /// Where a group's replicas are; nil for the system group, and for an unknown one.
     public func placement(of group: UInt32) -> Placement? {
         self.group(group)?.placement
     }
 
     /// Whether the node holds the group, or is to hold it.
     public func isHeld(_ group: Group, by node: UInt16) -> Bool {
-        group.placement?.names(node) ?? (member(node) != nil)
+        group.placement.names(node)
     }
 
     /// The nodes that vote in the system group, unless they are on their way out: the first ones by id that can hold
     /// groups, from each zone in turn.
     public var systemVoters: [UInt16] {
-        let staying = staying
-        guard clusterVersion >= Self.placementVersion else { return staying.map(\.id) }
         let present = holders.isEmpty ? staying : holders
         let turns = present.map { node in
             (turn: present.count { $0.zone == node.zone && $0.id < node.id }, id: node.id)
@@ -72,9 +68,8 @@ extension ClusterMap {
 
     /// The groups after a change of one placement; nil if it changes nothing.
     func groups(placing id: UInt32, _ change: (inout Placement) -> Void) -> [Group]? {
-        guard let at = groups.firstIndex(where: { $0.id == id }),
-            var placement = groups[at].placement
-        else { return nil }
+        guard let at = groups.firstIndex(where: { $0.id == id }) else { return nil }
+        var placement = groups[at].placement
         change(&placement)
         guard placement != groups[at].placement else { return nil }
         var groups = groups
@@ -96,7 +91,6 @@ extension ClusterMap {
 
     /// The groups after a leader has reported its members; nil if that is old news.
     func groups(settling id: UInt32, _ voters: [UInt16], since: UInt64, term: UInt64) -> [Group]? {
-        // A cluster that was upgraded may have more of them for a while.
         guard Self.areVoters(voters, atMost: Self.membersMax) else { return nil }
         return groups(placing: id) {
             guard (term, since) > ($0.term, $0.since) else { return }
@@ -109,24 +103,11 @@ extension ClusterMap {
         }
     }
 
-    /// The groups at the moment when each of them gets a placement of its own.
-    var groupsOnAllNodes: [Group] {
-        groups.map {
-            var group = $0
-            group.placement =
-                group.placement
-                ?? Placement(
-                    founders: founders, voters: members.map(\.id),
-                    target: staying.prefix(Placement.votersMax).map(\.id), since: 0, term: 0)
-            return group
-        }
-    }
-
     /// The groups of a cluster that one node begins anew with all of their data.
     public func groupsAlone(on node: UInt16) -> [Group] {
         groups.map {
             var group = $0
-            if group.placement != nil { group.placement = Placement(founders: [node]) }
+            group.placement = Placement(founders: [node])
             return group
         }
     }

@@ -90,7 +90,7 @@ public struct PlacementPlanner {
         let mean = conditions.mean(of: groups)
         weights = groups.map { Burden(replica: conditions.loads[$0.id] ?? GroupLoad(), mean: mean) }
         for (at, group) in groups.enumerated() {
-            guard let placement = group.placement else { continue }
+            let placement = group.placement
             for node in placement.target {
                 give(at, to: node)
                 guard !placement.voters.contains(node) else { continue }
@@ -132,8 +132,8 @@ public struct PlacementPlanner {
 
     func next() -> Decision? {
         for group in groups where !splitting.contains(group.id) {
-            guard let placement = group.placement,
-                let reason = flaw(of: placement, size(of: group)),
+            let placement = group.placement
+            guard let reason = flaw(of: placement, size(of: group)),
                 let target = mended(placement, size(of: group), reason),
                 placement.isMoving || canSend(group, to: target)
             else { continue }
@@ -145,13 +145,13 @@ public struct PlacementPlanner {
     mutating func plan(atMost most: Int) -> [Step] {
         (arrivals, departures) = ([:], [:])
         for at in groups.indices {
-            groups[at].placement = groups[at].placement.map { Placement(founders: $0.target) }
+            groups[at].placement = Placement(founders: groups[at].placement.target)
         }
         var steps: [Step] = []
         while steps.count < most, let decision = next(),
-            let at = groups.firstIndex(where: { $0.id == decision.group }),
-            let before = groups[at].placement?.target
+            let at = groups.firstIndex(where: { $0.id == decision.group })
         {
+            let before = groups[at].placement.target
             let step = Step(
                 decision: decision, arriving: decision.target.filter { !before.contains($0) },
                 leaving: before.filter { !decision.target.contains($0) })
@@ -167,7 +167,9 @@ public struct PlacementPlanner {
     public static func found(
         _ slots: [SlotRange], on members: [ClusterMap.Member], replicationFactor: Int
     ) -> [ClusterMap.Group] {
-        var groups = slots.enumerated().map { ClusterMap.Group(id: UInt32($0 + 1), slots: $1) }
+        var groups = slots.enumerated().map {
+            ClusterMap.Group(id: UInt32($0 + 1), slots: $1, placement: Placement(founders: []))
+        }
         var planner = PlacementPlanner(
             members: members, candidates: members, groups: groups,
             replicationFactor: replicationFactor, Conditions())
@@ -200,9 +202,8 @@ public struct PlacementPlanner {
 
     /// The node that sends a group to its new replicas: the leader, which first hands over if it is to leave.
     private func sender(of group: ClusterMap.Group, to target: [UInt16]) -> UInt16? {
-        guard let leader = conditions.leaders[group.id], let voters = group.placement?.voters else {
-            return nil
-        }
+        guard let leader = conditions.leaders[group.id] else { return nil }
+        let voters = group.placement.voters
         return target.contains(leader) ? leader : target.first(where: voters.contains) ?? leader
     }
 
@@ -212,7 +213,7 @@ public struct PlacementPlanner {
         guard let sender = sender(of: group, to: target),
             departures[sender] ?? 0 >= Self.departuresMax
         else { return true }
-        let names = (group.placement?.target ?? []).map { members[$0]?.name }
+        let names = group.placement.target.map { members[$0]?.name }
         return target.allSatisfy { names.contains(members[$0]?.name) }
     }
 
@@ -428,7 +429,8 @@ public struct PlacementPlanner {
         _ at: Int, from source: UInt16, to receivers: [UInt16]
     ) -> Decision? {
         let (group, own) = (groups[at], burden(of: source))
-        guard let placement = group.placement, !placement.isMoving, !splitting.contains(group.id),
+        let placement = group.placement
+        guard !placement.isMoving, !splitting.contains(group.id),
             placement.target.count >= replicationFactor,
             placement.target.allSatisfy(candidateIDs.contains)
         else { return nil }

@@ -1,4 +1,4 @@
-/// How a group is split in two, since cluster version 4.
+/// How a group is split in two.
 ///
 /// When the group has no locks and takes no new ones, the system group logs that its upper slots go to a new group
 /// (`NodeChange.split`). From then on all nodes send the commands for them there, where they wait. The old group's leader
@@ -8,11 +8,6 @@
 ///
 /// Until then neither group moves or is split again. An id is never given twice, because no group ever vanishes.
 extension ClusterMap {
-    /// The first version in which a group can be split.
-    public static let splittingVersion: UInt32 = 4
-
-    var canSplit: Bool { clusterVersion >= Self.splittingVersion }
-
     /// Whether the group is being split, or is new and does not work yet.
     public func isSplitting(_ id: UInt32) -> Bool { splittingGroups.contains(id) }
 
@@ -23,7 +18,6 @@ extension ClusterMap {
 
     /// Why a group cannot be split at a slot; nil if it can.
     public func refusal(ofSplitting id: UInt32, at slot: HashSlot) -> String? {
-        guard canSplit else { return "not all nodes have a version that can split groups" }
         guard let group = group(id) else {
             return "there is no group \(id)"
         }
@@ -35,7 +29,7 @@ extension ClusterMap {
             return "the slot must be a multiple of \(HashSlot.perBlock)"
         }
         guard !isSplitting(id) else { return "group \(id) is being split already" }
-        guard group.placement?.isMoving == false else {
+        guard !group.placement.isMoving else {
             return "a replica of group \(id) is moving"
         }
         guard groups.count < Self.groupsMax else {
@@ -58,15 +52,15 @@ extension ClusterMap {
     func groups(splitting id: UInt32, at slot: HashSlot) -> [Group]? {
         guard refusal(ofSplitting: id, at: slot) == nil,
             let at = groups.firstIndex(where: { $0.id == id }),
-            let placement = groups[at].placement, let last = groups.map(\.id).max()
+            let last = groups.map(\.id).max()
         else { return nil }
         var groups = groups
         let slots = groups[at].slots
         groups[at].slots = SlotRange(slots.first, HashSlot(slot.raw - 1))
+        let placement = Placement(founders: groups[at].placement.voters)
         groups.insert(
             Group(
-                id: last + 1, slots: SlotRange(slot, slots.last),
-                placement: Placement(founders: placement.voters), parent: id),
+                id: last + 1, slots: SlotRange(slot, slots.last), placement: placement, parent: id),
             at: at + 1)
         return groups
     }

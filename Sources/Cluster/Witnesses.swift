@@ -1,12 +1,10 @@
-/// Nodes that vote and keep the logs of groups, but none of their keys, since cluster version 6.
+/// Nodes that vote and keep the logs of groups, but none of their keys.
 ///
 /// The role is a part of the store id. So it is fixed when a data directory is made, and whoever knows of a directory knows
 /// its role: no hello, founding or map can say anything else.
 ///
 /// Invariant: the witnesses among a group's voters are fewer than half. So every committed entry is on a node with keys.
 extension ClusterMap {
-    public static let witnessVersion: UInt32 = 6
-
     /// The lowest bits of a witness's store id. Those of all other directories are odd.
     private static let witnessMark: UInt64 = 0x5754
 

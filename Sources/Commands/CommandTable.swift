@@ -44,9 +44,7 @@ public enum CommandTable {
     public static func resolve(
         _ request: borrowing Request, from start: Int = 0, version: UInt32 = .max
     ) -> Resolution {
-        guard let spec = lookup(request[start]), spec.since <= version,
-            version > 1 || !hasNewOption(request, from: start)
-        else { return .unknown }
+        guard let spec = lookup(request[start]), spec.since <= version else { return .unknown }
         let count = request.count - start
         guard !spec.subcommands.isEmpty, count > 1 else {
             return spec.accepts(argumentCount: count) ? .found(spec) : .wrongArity(spec)
@@ -57,17 +55,6 @@ public enum CommandTable {
         }
         return subcommand.accepts(argumentCount: count)
             ? .found(subcommand) : .wrongArity(subcommand)
-    }
-
-    /// Whether nodes of cluster version 1 would refuse the request, while newer ones execute it.
-    private static func hasNewOption(_ request: borrowing Request, from start: Int) -> Bool {
-        guard request.matches(start, "set") else { return false }
-        var position = start + 3
-        while position < request.count {
-            if request.matches(position, "ifeq") { return true }
-            position += 1
-        }
-        return false
     }
 
     /// The command with this name, in any case. Allocates nothing.

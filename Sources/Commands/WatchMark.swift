@@ -25,20 +25,17 @@ public struct WatchMark: Equatable, Sendable {
     }
 
     static let encodedBytes = 26
-    /// Logs of older builds have marks that end behind `dueAt`.
-    private static let shortEncodedBytes = 24
 
     /// The mark of a logged WATCH; nil if the request is another command.
     public init?(of request: Request) {
         guard request.matches(0, "watch"), request.count > 1,
-            request[1].count == Self.encodedBytes || request[1].count == Self.shortEncodedBytes
+            request[1].count == Self.encodedBytes
         else { return nil }
         var reader = ByteReader(request[1])
         guard let term: UInt64 = try? reader.read(), let index: UInt64 = try? reader.read(),
             let dueAt: Int64 = try? reader.read()
         else { return nil }
         self.init(term: term, index: index, dueAt: dueAt)
-        guard request[1].count == Self.encodedBytes else { return }
         database = Int(request[1][24])
         anyKeyExists = request[1][25] != 0
         guard database < Keyspace.databaseCount else { return nil }

@@ -45,17 +45,16 @@ extension Engine {
 
     /// Where the map says that each group is, and is to be.
     public var placements: [String] {
-        (node.map?.groups ?? []).compactMap { group in
-            group.placement.map {
-                "g\(group.id) on \($0.voters)" + ($0.isMoving ? " to \($0.target)" : "")
-            }
+        (node.map?.groups ?? []).map {
+            "g\($0.id) on \($0.placement.voters)"
+                + ($0.placement.isMoving ? " to \($0.placement.target)" : "")
         }
     }
 
     /// Whether all replicas are where they belong, as far as this node knows.
     public var isPlacementSettled: Bool {
         guard let map = node.map, hasItsGroups,
-            map.groups.allSatisfy({ $0.placement?.isMoving != true })
+            map.groups.allSatisfy({ !$0.placement.isMoving })
         else { return false }
         // Moves for bytes or load, and those to a disk that was full, may have to wait for minutes.
         var conditions = node.conditions

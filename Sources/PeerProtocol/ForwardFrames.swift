@@ -76,7 +76,7 @@ public enum ReplyStatus: UInt8, Sendable {
     /// The wait of a blocking command has ended as its node wished. The client got nothing.
     case unserved = 7
     /// Not executed, and to be sent again through the log: a read has met a lock, a script needs keys that the group cannot
-    /// give it, or the client's previous command was not executed either. Since cluster version 6.
+    /// give it, or the client's previous command was not executed either.
     case returned = 8
 }
 

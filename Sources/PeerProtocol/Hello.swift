@@ -69,12 +69,7 @@ public struct Hello: Equatable, Sendable {
     /// increases when the last member is upgraded. Until then nobody sends or logs anything newer.
     /// So nodes can be upgraded one after the other, and downgraded only until the last one is
     /// upgraded. This frame is the same in all versions, except that newer ones may append fields.
-    ///
-    /// Version 2 has blocking commands, scripts, pub/sub, WATCH and all commands whose `since` is 2.
-    /// Since version 3 a group need not be on every node (`Placement`). Since version 4 it can be split (`Splitting.swift`), and
-    /// since version 5 nodes can be drained (`Draining.swift`). Version 6 has commands over several groups, load
-    /// reports and witnesses.
-    public static let versions: ClosedRange<UInt32> = 1...6
+    public static let versions: ClosedRange<UInt32> = 6...6
     /// Until the first release, the formats of frames and entries change without a new version. This number does, and
     /// builds in which it differs refuse each other.
     public static let formatRevision: UInt64 = 3
@@ -119,16 +114,15 @@ public struct Hello: Equatable, Sendable {
     public var formatRevision = Hello.formatRevision
     /// The `process` numbers of earlier starts, newest first: those of `boot - 1`, `boot - 2` and
     /// so on; at most `earlierStartsMax`, and fewer than `boot`. They reveal an older copy of the
-    /// directory, which does not know the later ones. Empty from a program that does not send them,
-    /// and at the first start of one that does.
+    /// directory, which does not know the later ones.
     public var earlierProcesses: [UInt64]
-    /// `zone`. Empty from a program that does not send it.
+    /// `zone`.
     public var zone = ""
     /// The letters of `notify-keyspace-events`, for leaders of groups that the sender does not hold.
     public var events: [UInt8] = []
-    /// Without a port from a program that does not send it.
+    /// Where clients of Redis Cluster reach the node.
     public var redirects: RedirectAddress
-    /// `maxmemory` in bytes; 0 for no limit, and from a program that does not send it.
+    /// `maxmemory` in bytes; 0 for no limit.
     public var maxMemory = 0
     /// The memory that the process can have, in bytes; 0 if that is not known, and for a witness.
     public var processBytes = 0
@@ -228,7 +222,6 @@ public struct Hello: Equatable, Sendable {
         self.init(
             name: "", node: 0, storeID: StoreID(0), boot: 0, membership: .empty,
             cluster0: 0, cluster1: 0, clientHost: "", clientPort: 0, admitted: [])
-        formatRevision = 0
         version = try reader.read()
         node = try reader.read()
         storeID = StoreID(try reader.read())
@@ -267,7 +260,6 @@ public struct Hello: Equatable, Sendable {
             throw .invalid("earlier starts")
         }
         for _ in 0..<starts { earlierProcesses.append(try reader.read()) }
-        guard reader.remaining > 0 else { return }
         zone = try Hello.text(reader.readLengthPrefixed())
         events = try reader.readLengthPrefixed().copied
         guard events.count <= PeerLimits.nameBytesMax else { throw .invalid("events") }
@@ -275,13 +267,11 @@ public struct Hello: Equatable, Sendable {
         redirects.busPort = try reader.read()
         redirects.ip = try Hello.text(reader.readLengthPrefixed())
         redirects.hostname = try Hello.text(reader.readLengthPrefixed())
-        guard reader.remaining > 0 else { return }
         maxMemory = Int(clamping: try reader.readVarint())
-        guard reader.remaining > 0 else { return }
         formatRevision = try reader.readVarint()
-        guard reader.remaining > 0 else { return }
+        // The sender is refused then, and the rest may have another layout.
+        guard formatRevision == Self.formatRevision else { return }
         processBytes = Int(clamping: try reader.readVarint())
-        guard reader.remaining > 0 else { return }
         skipList = try CommandPosition.readList(from: &reader)
     }
 

@@ -26,9 +26,6 @@ public struct LoadReport: Equatable, Sendable {
     /// So many reports fit one frame.
     public static let perFrameMax = 256
 
-    /// The first cluster version with such reports.
-    public static let version: UInt32 = 6
-
     public var group: UInt32
     /// The term in which the sender leads.
     public var term: UInt64

@@ -53,7 +53,7 @@ public enum OperatorRequest: Equatable, Sendable {
     /// Kind 3, `u16 slot`: split the group there.
     case split(at: HashSlot)
     /// Kind 4, `u32 group | u16 slot`, from that group's leader to the system group's: split it there, unless there are
-    /// enough groups. Since cluster version 6.
+    /// enough groups.
     case suggestSplit(group: UInt32, at: HashSlot)
 
     public func encode(into bytes: inout ByteBuffer) {

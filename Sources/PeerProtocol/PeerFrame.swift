@@ -78,11 +78,11 @@ public enum PeerFrameKind: UInt8, Sendable {
     /// A script has been running for long in a group that the sender leads, or has ended: see
     /// `BusyGroups`.
     case busy = 25
-    /// Who leads a group: varint term, u16 node. Since cluster version 3.
+    /// Who leads a group: varint term, u16 node.
     case leader = 26
-    /// How large and how busy the sender's groups are; see `LoadReport`. Since cluster version 6.
+    /// How large and how busy the sender's groups are; see `LoadReport`.
     case loads = 30
-    /// A witness wants to cut its log, and asks the leader for `heldEntries`. Since cluster version 6.
+    /// A witness wants to cut its log, and asks the leader for `heldEntries`.
     case heldEntriesWanted = 31
     /// See `HeldEntriesFrame`.
     case heldEntries = 32

@@ -123,9 +123,6 @@ public final class Simulation {
                 wallOffset: Int64(random.integer(-options.wallOffset...options.wallOffset)))
             nodes.append(SimulatedNode(number: number, clock: clock, random: random.split()))
         }
-        if options.mixesVersions {
-            for node in nodes { node.version = options.oldVersion }
-        }
         for node in nodes where node.number > options.nodes {
             node.joins = true
             node.raftID = 0

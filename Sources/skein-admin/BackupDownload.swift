@@ -120,20 +120,13 @@ struct BackupDownload {
         throw ConnectionError("no member could give group \(group)")
     }
 
-    /// Marks one moment in all groups, and returns its name; nil if the nodes are too old for that.
-    private func markAll(_ groups: [(id: UInt32, holder: Source)]) throws -> String? {
+    /// Marks one moment in all groups, and returns its name.
+    private func markAll(_ groups: [(id: UInt32, holder: Source)]) throws -> String {
         let name = "backup-\(UInt64.random(in: 0 ... .max))"
         defer { for node in sources { node.disconnect() } }
-        do {
-            for (group, holder) in groups { try holder.call(["EXPECT", "\(group)", name]) }
-            try sources[0].call(["MARK", name])
-            return name
-        } catch {
-            guard error.reason.hasPrefix("unknown subcommand") else { throw error }
-            complain(
-                "skein: until all nodes are upgraded, each group is saved as of its own moment")
-            return nil
-        }
+        for (group, holder) in groups { try holder.call(["EXPECT", "\(group)", name]) }
+        try sources[0].call(["MARK", name])
+        return name
     }
 
     private mutating func fetch(_ group: UInt32, from node: Source, at mark: String? = nil) throws {

@@ -89,10 +89,10 @@ struct Group: ParsableCommand {
 struct GroupLine {
     let number, first, last, leader: Int
     let state, nodes: String
-    /// As the node that was asked sees it, and the voters that it does not hear. Empty from an older node.
+    /// As the node that was asked sees it, and the voters that it does not hear.
     let health, down: String
 
-    var isWell: Bool { health == "ok" || health.isEmpty }
+    var isWell: Bool { health == "ok" }
 
     private init(_ reply: NodeReply) {
         let fields = ReplyFields(reply)

@@ -362,8 +362,8 @@ struct NodeLine {
     var port: Int { fields.integer("port") }
     var clusterPort: Int { fields.integer("cluster-port") }
     var groups: Int { fields.integer("groups") }
-    /// All groups of the cluster; an older node has all of them.
-    var clusterGroups: Int { Int(fields["cluster-groups"]) ?? groups }
+    /// All groups of the cluster.
+    var clusterGroups: Int { fields.integer("cluster-groups") }
     var voting: Int { fields.integer("voting") }
 
     private init(_ reply: NodeReply) { fields = ReplyFields(reply) }

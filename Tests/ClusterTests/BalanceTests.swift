@@ -35,7 +35,7 @@ import Testing
         for node in 1...nodes { conditions.priorities[UInt16(node)] = 100 }
         for group in groups {
             conditions.loads[group.id] = load(group.id)
-            conditions.leaders[group.id] = group.placement?.voters[0]
+            conditions.leaders[group.id] = group.placement.voters[0]
         }
         return conditions
     }
@@ -73,7 +73,7 @@ import Testing
         let loads = conditions.loads
         var (bytes, rates) = ([UInt16: Int](), [UInt16: Int]())
         for group in groups {
-            for node in group.placement!.voters {
+            for node in group.placement.voters {
                 bytes[node, default: 0] += loads[group.id]!.bytes
             }
             rates[conditions.leaders[group.id]!, default: 0] += loads[group.id]!.rate
@@ -101,7 +101,7 @@ import Testing
         }
         _ = settle(nodes: nodes, &groups, &conditions)
         for node in 1...UInt16(nodes) {
-            let held = groups.count { $0.placement!.names(node) }
+            let held = groups.count { $0.placement.names(node) }
             let led = conditions.leaders.values.count { $0 == node }
             #expect(abs(held * nodes - 192) <= 192 / 5)
             #expect(abs(led * nodes - 64) <= 64 / 5)
@@ -137,7 +137,7 @@ import Testing
     {
         var bytes: [UInt16: Int] = [:]
         for group in groups {
-            for node in group.placement!.voters {
+            for node in group.placement.voters {
                 bytes[node, default: 0] += conditions.loads[group.id]!.bytes
             }
         }
@@ -209,7 +209,7 @@ import Testing
         while let next = PlacementPlanner.next(map, conditions) {
             map = try #require(map.applying(next.change))
         }
-        #expect(map.groups.count { $0.placement!.isMoving } == moves)
+        #expect(map.groups.count { $0.placement.isMoving } == moves)
     }
 
     /// Prints the figures of "Toward a thousand nodes" in `docs/decisions.md`.

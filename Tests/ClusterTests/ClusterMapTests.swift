@@ -14,9 +14,7 @@ import Testing
         return try ClusterMap(
             clusterID: (high: .max, low: 1), hashSeed: SipHash(key0: 2, key1: 3),
             clusterVersion: 1, members: members,
-            groups: ranges.enumerated().map {
-                ClusterMap.Group(id: UInt32($0.offset + 1), slots: $0.element)
-            })
+            groups: PlacementPlanner.found(ranges, on: members, replicationFactor: 3))
     }
 
     @Test func `a map is the same after encoding and decoding`() throws {
@@ -27,7 +25,7 @@ import Testing
             let decoded = try ClusterMap(decoding: buffer.readable)
             #expect(decoded == map)
             let size = buffer.count
-            #expect(size < 16 << 10)
+            #expect(size < 32 << 10)
         }
     }
 
@@ -116,8 +114,8 @@ import Testing
         let (one, two) = (whole.groups[0], whole.groups[1])
         let bad: [[ClusterMap.Group]] = [
             [], [one], [one, two], [one, one, two], [two, one],
-            [ClusterMap.Group(id: 0, slots: .all)],
-            whole.groups.map { ClusterMap.Group(id: 1, slots: $0.slots) },
+            [ClusterMap.Group(id: 0, slots: .all, placement: one.placement)],
+            whole.groups.map { ClusterMap.Group(id: 1, slots: $0.slots, placement: $0.placement) },
         ]
         for groups in bad {
             let map = try? ClusterMap(

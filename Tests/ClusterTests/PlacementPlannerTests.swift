@@ -41,7 +41,7 @@ import Testing
 
     private func loads(_ map: ClusterMap) -> [Int] {
         map.staying.map { member in
-            map.groups.count { $0.placement!.voters.contains(member.id) }
+            map.groups.count { $0.placement.voters.contains(member.id) }
         }
     }
 
@@ -69,12 +69,12 @@ import Testing
         var members = (1...6).map { member(UInt16($0), zone: $0 <= 4 ? "a" : $0 == 5 ? "b" : "c") }
         let (spread, _) = try settle(try map(members, groups: 8))
         for group in spread.groups {
-            let zones = group.placement!.voters.map { spread.member($0)!.zone }
+            let zones = group.placement.voters.map { spread.member($0)!.zone }
             #expect(Set(zones).count == 3, "\(zones)")
         }
         members[5].zone = "b"
         let (crowded, _) = try settle(try map(members, groups: 8))
-        for group in crowded.groups { #expect(group.placement!.voters.count == 3) }
+        for group in crowded.groups { #expect(group.placement.voters.count == 3) }
     }
 
     @Test func `the system group's voters are spread over the zones`() throws {
@@ -90,7 +90,7 @@ import Testing
         #expect(loads(map) == [6, 6, 6, 6, 6])
         #expect(map.applying(.remove(1)) == nil)
         map = try settle(try #require(map.applying(.leave(1)))).0
-        #expect(map.groups.allSatisfy { !$0.placement!.names(1) })
+        #expect(map.groups.allSatisfy { !$0.placement.names(1) })
         map = try #require(map.applying(.remove(1)))
         #expect(loads(map).reduce(0, +) == 30)
         map = try settle(try #require(map.applying(.replicate(factor: 1)))).0
@@ -122,7 +122,7 @@ import Testing
         var conditions = Conditions()
         conditions.priorities = [1: 100, 2: 200, 3: 100, 4: 100]
         for group in map.groups {
-            conditions.leaders[group.id] = group.placement?.voters.contains(2) == true ? 2 : 1
+            conditions.leaders[group.id] = group.placement.voters.contains(2) ? 2 : 1
         }
         let transfers = LeaderPlan(map, conditions).transfers(atMost: 100)
         #expect(transfers.count { $0.source == 2 && $0.reason == .nodeGoes } == 6)
@@ -136,7 +136,7 @@ import Testing
             map = try #require(map.applying(change))
         }
         map = try settle(map).0
-        #expect(map.groups.allSatisfy { $0.placement?.voters == [3, 4, 5] })
+        #expect(map.groups.allSatisfy { $0.placement.voters == [3, 4, 5] })
     }
 
     @Test func `a replica whose receiver stalls stays, or goes to another node`() throws {
@@ -164,10 +164,7 @@ import Testing
     }
 
     @Test func `a drained node holds nothing until it is taken back`() throws {
-        let old = try map((1...4).map { member($0) }, groups: 8)
-        #expect(old.applying(.drain(2, true)) == nil)
-        #expect(old.refusal(ofDraining: 2) != nil)
-        var map = try #require(old.applying(.raise(version: 5)))
+        var map = try map((1...4).map { member($0) }, groups: 8)
         map = try #require(map.applying(.drain(2, true)))
         #expect(map.systemVoters == [1, 3, 4])
         let plan = PlacementPlanner.plan(map, atMost: 100)
@@ -193,29 +190,7 @@ import Testing
         let away = try #require(full.applying(.away(3, true)))
         #expect(PlacementPlanner.next(away) == nil)
         let leaving = try #require(full.applying(.leave(3)))
-        #expect(try settle(leaving).0.groups.allSatisfy { $0.placement!.voters == [1, 2] })
-    }
-
-    @Test func `an old map gets placements when the version rises, and nothing moves`() throws {
-        let members = (1...5).map { member($0) }
-        let old = try ClusterMap(
-            clusterID: (1, 2), hashSeed: SipHash(key0: 0, key1: 0), clusterVersion: 2,
-            members: members,
-            groups: SlotRange.even(groups: 2).enumerated().map {
-                ClusterMap.Group(id: UInt32($0.offset + 1), slots: $0.element)
-            })
-        #expect(old.applying(.place(group: 1, target: [1])) == nil)
-        #expect(old.groups.allSatisfy { old.isHeld($0, by: 5) && !old.isHeld($0, by: 6) })
-        let new = try #require(old.applying(.raise(version: 3)))
-        #expect(new.isNewer(than: old) && !old.isNewer(than: new))
-        #expect(new.replicationFactor == 5)
-        #expect(new.groups.allSatisfy { $0.placement!.voters == [1, 2, 3, 4, 5] })
-        #expect(PlacementPlanner.next(new) == nil)
-        for map in [old, new] {
-            var bytes = ByteBuffer()
-            map.encode(into: &bytes)
-            #expect(try ClusterMap(decoding: bytes.readable) == map)
-        }
+        #expect(try settle(leaving).0.groups.allSatisfy { $0.placement.voters == [1, 2] })
     }
 
     @Test func `changes survive their encoding, and late reports change nothing`() throws {

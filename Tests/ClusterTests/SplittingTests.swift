@@ -4,14 +4,14 @@ import Testing
 @testable import Cluster
 
 @Suite struct `Splitting a group` {
-    private func map(version: UInt32 = 4, groups: Int = 1) throws -> ClusterMap {
+    private func map(groups: Int = 1) throws -> ClusterMap {
         let members = (1...4).map {
             ClusterMap.Member(
                 id: UInt16($0), name: "n\($0)", host: "h", peerPort: 1, clientPort: 2,
                 storeID: UInt64($0))
         }
         return try ClusterMap(
-            clusterID: (1, 2), hashSeed: SipHash(key0: 0, key1: 0), clusterVersion: version,
+            clusterID: (1, 2), hashSeed: SipHash(key0: 0, key1: 0), clusterVersion: 6,
             members: members,
             groups: PlacementPlanner.found(
                 SlotRange.even(groups: groups), on: members, replicationFactor: 3))
@@ -32,7 +32,7 @@ import Testing
         #expect(split.groups[0].slotsAtBirth == .all)
         #expect(split.groups[1].slots == SlotRange(HashSlot(4096), HashSlot(16383)))
         #expect(split.groups[1].parent == 1)
-        #expect(split.groups[1].placement?.founders == whole.groups[0].placement?.voters)
+        #expect(split.groups[1].placement.founders == whole.groups[0].placement.voters)
         #expect(split.group(for: HashSlot(4095)) == 1 && split.group(for: HashSlot(4096)) == 2)
         try expectSameAfterDecoding(split)
 
@@ -43,7 +43,7 @@ import Testing
             #expect(split.applying(.place(group: group, target: [2, 3, 4])) == nil)
         }
         #expect(PlacementPlanner.next(split) == nil)
-        let voters = try #require(split.groups[1].placement?.voters)
+        let voters = split.groups[1].placement.voters
         let settled = try #require(
             split.applying(.settled(group: 2, voters: voters, since: 12, term: 3)))
         #expect(!settled.isSplitting(1) && settled.groups[1].parent == nil)
@@ -66,7 +66,6 @@ import Testing
         }
         let moving = try #require(two.applying(.place(group: 1, target: [2, 3, 4])))
         #expect(refusal(moving, 1, 4096) == "a replica of group 1 is moving")
-        #expect(refusal(try map(version: 3), 1, 4096).hasPrefix("not all nodes"))
     }
 
     @Test func `takes the middle, as long as there is one`() throws {
@@ -79,7 +78,7 @@ import Testing
             map = try #require(
                 map.applying(
                     .settled(
-                        group: map.groups[1].id, voters: map.groups[1].placement!.voters, since: 5,
+                        group: map.groups[1].id, voters: map.groups[1].placement.voters, since: 5,
                         term: 1)))
             halves += 1
         }

@@ -15,7 +15,7 @@ import Testing
         }
         return try ClusterMap(
             clusterID: (1, 2), hashSeed: SipHash(key0: 0, key1: 0),
-            clusterVersion: ClusterMap.witnessVersion, members: members,
+            clusterVersion: 6, members: members,
             groups: PlacementPlanner.found(
                 SlotRange.even(groups: 4), on: members, replicationFactor: factor),
             replicationFactor: factor)
@@ -38,7 +38,7 @@ import Testing
     /// Each group's nodes with keys and witnesses, as in "2+1".
     private func shapes(_ map: ClusterMap) -> Set<String> {
         Set(
-            map.groups.compactMap(\.placement?.voters).map { voters in
+            map.groups.map(\.placement.voters).map { voters in
                 let witnesses = voters.count(where: map.isWitness)
                 return "\(voters.count - witnesses)+\(witnesses)"
             })

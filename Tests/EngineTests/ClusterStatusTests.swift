@@ -56,7 +56,7 @@ extension EngineCluster {
         let map = cluster.nodes[0].process!.engine.node.map!
         let dead = holders[..<2].map { UInt16($0 + 1) }
         let lost = map.groups.filter { group in
-            dead.allSatisfy { group.placement!.voters.contains($0) }
+            dead.allSatisfy { group.placement.voters.contains($0) }
         }
         for node in holders[..<2] { cluster.stop(node) }
         // Also before any timeout has told the survivors.

@@ -276,10 +276,4 @@ import Testing
             node.ask("CONFIG SET cross-slot yes\r\nMSET a 1 b 2\r\n", client) == "+OK\r\n+OK\r\n")
         #expect(node.ask(script, client) == ":3\r\n")
     }
-
-    @Test func `they are refused until all nodes know them`() throws {
-        let cluster = try EngineCluster(nodes: 3, groups: 4, versions: [1...6, 1...6, 1...5])
-        #expect(cluster.run(until: { cluster.isServing(groups: 4) }))
-        #expect(cluster.ask("MSET a 1 b 2\r\n", try cluster.open(0)).hasPrefix("-CROSSSLOT "))
-    }
 }

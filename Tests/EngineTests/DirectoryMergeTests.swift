@@ -125,7 +125,7 @@ import WAL
         try write(2, cluster, through: 1)
         cluster.run(milliseconds: 200)
         let groups = try remains(of: cluster.nodes[1]).map.groups
-        let doubtful = groups.filter { Set($0.placement?.voters ?? []).isSuperset(of: [2, 3]) }
+        let doubtful = groups.filter { Set($0.placement.voters).isSuperset(of: [2, 3]) }
         try #require(!doubtful.isEmpty && doubtful.count < groups.count)
         let account = try recover(cluster, from: [0, 3, 4]).account
         #expect(account[0].hasSuffix("missing: n2, n3"))

@@ -262,12 +262,12 @@ import Testing
 
     private static func map() throws -> ClusterMap {
         try ClusterMap(
-            clusterID: (high: 1, low: 2), hashSeed: SipHash(key0: 3, key1: 4), clusterVersion: 1,
+            clusterID: (high: 1, low: 2), hashSeed: SipHash(key0: 3, key1: 4), clusterVersion: 6,
             members: [
                 ClusterMap.Member(
                     id: 1, name: "n1", host: "10.0.0.1", peerPort: 17000, clientPort: 7000,
                     storeID: 5)
-            ], groups: [ClusterMap.Group(id: 1, slots: .all)])
+            ], groups: [ClusterMap.Group(id: 1, slots: .all, placement: Placement(founders: [1]))])
     }
 
     @Test func `a genesis`() throws {
@@ -275,8 +275,9 @@ import Testing
         let bytes = golden(
             Self.written { map.encode(into: &$0) },
             """
-            01010000000000000002000000000000000300000000000000040000000000000001000000010100
+            04010000000000000002000000000000000300000000000000040000000000000006000000010100
             026e310831302e302e302e316842581b050000000000000001010000000000ff3f
+            000000000000000001000101000000000000000000000300000001010000ff3f00000000
             """)
         let decoded = try ClusterMap(decoding: bytes.span)
         #expect(decoded == map)

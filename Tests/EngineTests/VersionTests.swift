@@ -134,35 +134,6 @@ import Testing
         #expect(cluster.expect("$-1\r\n+OK\r\n", to: "GET k\r\nSET k 1\r\n", client) == nil)
     }
 
-    @Test func `commands of version 2 work once the last node knows them`() throws {
-        let cluster = try Self.formed([1...2, 1...2, 1...1])
-        let commands = [
-            ("EVAL 'return 1' 0", ":1\r\n"), ("SET k 1 IFEQ 1", "$-1\r\n"),
-            ("BLPOP none 0.01", "*-1\r\n"), ("PUBLISH channel text", ":0\r\n"),
-            ("GETBIT none 1", ":0\r\n"), ("WAIT 2 0", ":2\r\n"),
-        ]
-        for node in 0..<3 {
-            let client = try cluster.open(node)
-            for (command, _) in commands {
-                let answer = cluster.ask(command + "\r\n", client)
-                #expect(answer.hasPrefix("-ERR unknown command"), "\(answer)")
-            }
-        }
-        cluster.run(milliseconds: 3000)
-        try Self.restart(cluster, 2, speaking: 1...2)
-        #expect(cluster.run(until: { Self.versions(cluster) == [2, 2, 2] }))
-        let (subscriber, publisher) = (try cluster.open(0), try cluster.open(2))
-        #expect(cluster.ask("SUBSCRIBE news\r\n", subscriber).hasSuffix(":1\r\n"))
-        #expect(cluster.expect(":1\r\n", to: "PUBLISH news text\r\n", publisher) == nil)
-        #expect(cluster.ask("", subscriber).hasSuffix("text\r\n"))
-        for node in 0..<3 {
-            let client = try cluster.open(node)
-            for (command, answer) in commands {
-                #expect(cluster.expect(answer, to: command + "\r\n", client) == nil, "\(command)")
-            }
-        }
-    }
-
     @Test func `a leader that has not heard of the new version makes newer commands wait`() throws {
         let cluster = try Self.formed([1...1, 1...1, 1...1])
         let leader = cluster.nodes[cluster.leader()!].process!
@@ -180,6 +151,15 @@ import Testing
         #expect(cluster.ask("SET k 1\r\n", client, milliseconds: 200) == "")
         leader.engine.node.roster = roster
         #expect(cluster.expect("+OK\r\n$1\r\n1\r\n", to: "GET k\r\n", client) == nil)
+    }
+
+    @Test func `a directory of an older build is refused with the reason`() {
+        let error = #expect(throws: StartError.self) {
+            try NodeBeginning(
+                Configuration(), versions: Hello.versions,
+                [NodeRecord.bound([3]).encode().copyBytes()])
+        }
+        #expect(error?.description.contains("an older build made it") == true)
     }
 
     // MARK: Processors

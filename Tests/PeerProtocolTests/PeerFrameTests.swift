@@ -54,18 +54,7 @@ import Testing
         hello.encode(into: &bytes)
         #expect(try Hello(decoding: bytes.readable) == hello)
         let whole = bytes.copyBytes()
-        // Older programs end before the format revision, or before the memory limit.
-        let unrevised = whole.count - (2 + 7)
-        #expect(try Hello(decoding: whole.span.extracting(0..<unrevised)).formatRevision == 0)
-        let unlimited = unrevised - 2
-        #expect(try Hello(decoding: whole.span.extracting(0..<unlimited)).maxMemory == 0)
-        // Still older ones end before the zone and the events, empty here, and the redirects: two ports, and two texts with
-        // their lengths.
-        let older = unlimited - (2 + 4 + 9 + 5)
-        let fromOlder = try Hello(decoding: whole.span.extracting(0..<older))
-        #expect(fromOlder.redirects == RedirectAddress() && fromOlder.process == 79)
-        for length in whole.indices
-        where ![older, unlimited, unrevised, unrevised + 1, unrevised + 2].contains(length) {
+        for length in whole.indices {
             #expect(throws: DecodeError.self) {
                 try Hello(decoding: whole.span.extracting(0..<length))
             }

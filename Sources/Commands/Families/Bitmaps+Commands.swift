@@ -3,25 +3,25 @@ extension Bitmaps {
     static let commands: [CommandSpec] = [
         CommandSpec(
             "setbit", arity: 4, [.write, .denyoom], [.write, .bitmap, .slow],
-            keys: .one(.at(1, [.rw, .access, .update])), since: 2, setbit),
+            keys: .one(.at(1, [.rw, .access, .update])), setbit),
         CommandSpec(
             "getbit", arity: 3, [.readonly, .fast], [.read, .bitmap, .fast],
-            keys: .one(.at(1, [.ro, .access])), since: 2, getbit),
+            keys: .one(.at(1, [.ro, .access])), getbit),
         CommandSpec(
             "bitcount", arity: -2, [.readonly], [.read, .bitmap, .slow],
-            keys: .one(.at(1, [.ro, .access])), since: 2, bitcount),
+            keys: .one(.at(1, [.ro, .access])), bitcount),
         CommandSpec(
             "bitpos", arity: -3, [.readonly], [.read, .bitmap, .slow],
-            keys: .one(.at(1, [.ro, .access])), since: 2, bitpos),
+            keys: .one(.at(1, [.ro, .access])), bitpos),
         CommandSpec(
             "bitop", arity: -4, [.write, .denyoom], [.write, .bitmap, .slow],
-            keys: .two(.at(2, [.ow, .update]), .from(3, to: -1, [.ro, .access])), since: 2, bitop),
+            keys: .two(.at(2, [.ow, .update]), .from(3, to: -1, [.ro, .access])), bitop),
         CommandSpec(
             "bitfield", arity: -2, [.write, .denyoom], [.write, .bitmap, .slow],
-            keys: .one(.ofBitfield), since: 2, bitfield),
+            keys: .one(.ofBitfield), bitfield),
         CommandSpec(
             "bitfield_ro", arity: -2, [.readonly, .fast], [.read, .bitmap, .fast],
-            keys: .one(.at(1, [.ro, .access])), since: 2, bitfieldRO),
+            keys: .one(.at(1, [.ro, .access])), bitfieldRO),
     ]
 }
 

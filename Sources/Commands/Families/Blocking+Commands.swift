@@ -3,34 +3,34 @@ extension Blocking {
     static let commands: [CommandSpec] = [
         CommandSpec(
             "blpop", arity: -3, [.write, .noscript, .blocking], [.write, .list, .slow, .blocking],
-            keys: .one(.from(1, to: -2, [.rw, .access, .delete])), since: 2, blpop),
+            keys: .one(.from(1, to: -2, [.rw, .access, .delete])), blpop),
         CommandSpec(
             "brpop", arity: -3, [.write, .noscript, .blocking], [.write, .list, .slow, .blocking],
-            keys: .one(.from(1, to: -2, [.rw, .access, .delete])), since: 2, brpop),
+            keys: .one(.from(1, to: -2, [.rw, .access, .delete])), brpop),
         CommandSpec(
             "blmove", arity: 6, [.write, .denyoom, .noscript, .blocking],
             [.write, .list, .slow, .blocking],
-            keys: .two(.at(1, [.rw, .access, .delete]), .at(2, [.rw, .insert])), since: 2, blmove),
+            keys: .two(.at(1, [.rw, .access, .delete]), .at(2, [.rw, .insert])), blmove),
         CommandSpec(
             "brpoplpush", arity: 4, [.write, .denyoom, .noscript, .blocking],
             [.write, .list, .slow, .blocking],
-            keys: .two(.at(1, [.rw, .access, .delete]), .at(2, [.rw, .insert])), since: 2,
+            keys: .two(.at(1, [.rw, .access, .delete]), .at(2, [.rw, .insert])),
             brpoplpush),
         CommandSpec(
             "blmpop", arity: -5, [.write, .blocking, .movablekeys],
             [.write, .list, .slow, .blocking],
-            keys: .one(.counted(at: 2, [.rw, .access, .delete])), since: 2, blmpop),
+            keys: .one(.counted(at: 2, [.rw, .access, .delete])), blmpop),
         CommandSpec(
             "bzpopmin", arity: -3, [.write, .noscript, .blocking, .fast],
             [.write, .sortedset, .fast, .blocking],
-            keys: .one(.from(1, to: -2, [.rw, .access, .delete])), since: 2, bzpopmin),
+            keys: .one(.from(1, to: -2, [.rw, .access, .delete])), bzpopmin),
         CommandSpec(
             "bzpopmax", arity: -3, [.write, .noscript, .blocking, .fast],
             [.write, .sortedset, .fast, .blocking],
-            keys: .one(.from(1, to: -2, [.rw, .access, .delete])), since: 2, bzpopmax),
+            keys: .one(.from(1, to: -2, [.rw, .access, .delete])), bzpopmax),
         CommandSpec(
             "bzmpop", arity: -5, [.write, .blocking, .movablekeys],
             [.write, .sortedset, .slow, .blocking],
-            keys: .one(.counted(at: 2, [.rw, .access, .delete])), since: 2, bzmpop),
+            keys: .one(.counted(at: 2, [.rw, .access, .delete])), bzmpop),
     ]
 }

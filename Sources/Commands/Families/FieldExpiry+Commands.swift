@@ -3,39 +3,39 @@ extension FieldExpiry {
     static let commands: [CommandSpec] = [
         CommandSpec(
             "hexpire", arity: -6, [.write, .fast], [.write, .hash, .fast],
-            keys: .one(.at(1, [.rw, .update])), since: 2, hexpire),
+            keys: .one(.at(1, [.rw, .update])), hexpire),
         CommandSpec(
             "hpexpire", arity: -6, [.write, .fast], [.write, .hash, .fast],
-            keys: .one(.at(1, [.rw, .update])), since: 2, hpexpire),
+            keys: .one(.at(1, [.rw, .update])), hpexpire),
         CommandSpec(
             "hexpireat", arity: -6, [.write, .fast], [.write, .hash, .fast],
-            keys: .one(.at(1, [.rw, .update])), since: 2, hexpireat),
+            keys: .one(.at(1, [.rw, .update])), hexpireat),
         CommandSpec(
             "hpexpireat", arity: -6, [.write, .fast], [.write, .hash, .fast],
-            keys: .one(.at(1, [.rw, .update])), since: 2, hpexpireat),
+            keys: .one(.at(1, [.rw, .update])), hpexpireat),
         CommandSpec(
             "httl", arity: -5, [.readonly, .fast], [.read, .hash, .fast],
-            keys: .one(.at(1, [.ro, .access])), tips: [.nondeterministicOutput], since: 2, httl),
+            keys: .one(.at(1, [.ro, .access])), tips: [.nondeterministicOutput], httl),
         CommandSpec(
             "hpttl", arity: -5, [.readonly, .fast], [.read, .hash, .fast],
-            keys: .one(.at(1, [.ro, .access])), tips: [.nondeterministicOutput], since: 2, hpttl),
+            keys: .one(.at(1, [.ro, .access])), tips: [.nondeterministicOutput], hpttl),
         CommandSpec(
             "hexpiretime", arity: -5, [.readonly, .fast], [.read, .hash, .fast],
-            keys: .one(.at(1, [.ro, .access])), since: 2, hexpiretime),
+            keys: .one(.at(1, [.ro, .access])), hexpiretime),
         CommandSpec(
             "hpexpiretime", arity: -5, [.readonly, .fast], [.read, .hash, .fast],
-            keys: .one(.at(1, [.ro, .access])), since: 2, hpexpiretime),
+            keys: .one(.at(1, [.ro, .access])), hpexpiretime),
         CommandSpec(
             "hpersist", arity: -5, [.write, .fast], [.write, .hash, .fast],
-            keys: .one(.at(1, [.rw, .update])), since: 2, hpersist),
+            keys: .one(.at(1, [.rw, .update])), hpersist),
         CommandSpec(
             "hgetdel", arity: -5, [.write, .fast], [.write, .hash, .fast],
-            keys: .one(.at(1, [.rw, .access, .delete])), since: 2, hgetdel),
+            keys: .one(.at(1, [.rw, .access, .delete])), hgetdel),
         CommandSpec(
             "hgetex", arity: -5, [.write, .fast], [.write, .hash, .fast],
-            keys: .one(.ofGetex), since: 2, hgetex),
+            keys: .one(.ofGetex), hgetex),
         CommandSpec(
             "hsetex", arity: -6, [.write, .denyoom, .fast], [.write, .hash, .fast],
-            keys: .one(.at(1, [.rw, .update])), since: 2, hsetex),
+            keys: .one(.at(1, [.rw, .update])), hsetex),
     ]
 }

@@ -3,13 +3,13 @@ extension HyperLogLogs {
     static let commands: [CommandSpec] = [
         CommandSpec(
             "pfadd", arity: -2, [.write, .denyoom, .fast], [.write, .hyperloglog, .fast],
-            keys: .one(.at(1, [.rw, .insert])), since: 2, pfadd),
+            keys: .one(.at(1, [.rw, .insert])), pfadd),
         CommandSpec(
             "pfcount", arity: -2, [.readonly, .mayReplicate], [.read, .hyperloglog, .slow],
-            keys: .one(.ofPfcount), since: 2, pfcount),
+            keys: .one(.ofPfcount), pfcount),
         CommandSpec(
             "pfmerge", arity: -2, [.write, .denyoom], [.write, .hyperloglog, .slow],
-            keys: .two(.at(1, [.rw, .access, .insert]), .from(2, to: -1, [.ro, .access])), since: 2,
+            keys: .two(.at(1, [.rw, .access, .insert]), .from(2, to: -1, [.ro, .access])),
             pfmerge),
     ]
 }

@@ -26,16 +26,16 @@ extension Keys {
             keys: .two(.at(1, [.rw, .access, .delete]), .at(2, [.ow, .insert])), renamenx),
         CommandSpec(
             "copy", arity: -3, [.write, .denyoom], [.keyspace, .write, .slow],
-            keys: .two(.at(1, [.ro, .access]), .at(2, [.ow, .update])), since: 2, copy),
+            keys: .two(.at(1, [.ro, .access]), .at(2, [.ow, .update])), copy),
         CommandSpec(
             "move", arity: 3, [.write, .fast], [.keyspace, .write, .fast],
-            keys: .one(.at(1, [.rw, .access, .update])), since: 2, move),
+            keys: .one(.at(1, [.rw, .access, .update])), move),
         CommandSpec(
             "dump", arity: 2, [.readonly], [.keyspace, .read, .slow],
-            keys: .one(.at(1, [.ro, .access])), tips: [.nondeterministicOutput], since: 2, dump),
+            keys: .one(.at(1, [.ro, .access])), tips: [.nondeterministicOutput], dump),
         CommandSpec(
             "restore", arity: -4, [.write, .denyoom], [.keyspace, .write, .slow, .dangerous],
-            keys: .one(.at(1, [.ow, .update])), since: 2, restore),
+            keys: .one(.at(1, [.ow, .update])), restore),
         CommandSpec(
             "object", arity: -2, [], [.slow], scope: .container),
         CommandSpec(

@@ -21,7 +21,7 @@ extension Lists {
             keys: .one(.at(1, [.rw, .access, .delete])), rpop),
         CommandSpec(
             "lmpop", arity: -4, [.write, .movablekeys], [.write, .list, .slow],
-            keys: .one(.counted(at: 1, [.rw, .access, .delete])), since: 2, lmpop),
+            keys: .one(.counted(at: 1, [.rw, .access, .delete])), lmpop),
         CommandSpec(
             "llen", arity: 2, [.readonly, .fast], [.read, .list, .fast],
             keys: .one(.at(1, .ro)), llen),

@@ -9,47 +9,42 @@ enum PubSub {
 
     static let commands: [CommandSpec] = [
         CommandSpec(
-            "subscribe", arity: -2, own, [.pubsub, .slow], scope: .node(.subscribe(.channel)),
-            since: 2),
+            "subscribe", arity: -2, own, [.pubsub, .slow], scope: .node(.subscribe(.channel))),
         CommandSpec(
-            "unsubscribe", arity: -1, own, [.pubsub, .slow], scope: .node(.unsubscribe(.channel)),
-            since: 2),
+            "unsubscribe", arity: -1, own, [.pubsub, .slow], scope: .node(.unsubscribe(.channel))),
         CommandSpec(
-            "psubscribe", arity: -2, own, [.pubsub, .slow], scope: .node(.subscribe(.pattern)),
-            since: 2),
+            "psubscribe", arity: -2, own, [.pubsub, .slow], scope: .node(.subscribe(.pattern))),
         CommandSpec(
-            "punsubscribe", arity: -1, own, [.pubsub, .slow], scope: .node(.unsubscribe(.pattern)),
-            since: 2),
+            "punsubscribe", arity: -1, own, [.pubsub, .slow], scope: .node(.unsubscribe(.pattern))),
         CommandSpec(
             "ssubscribe", arity: -2, own, [.pubsub, .slow], scope: .node(.subscribe(.shardChannel)),
-            keys: .one(.from(1, to: -1, .notKey)), since: 2),
+            keys: .one(.from(1, to: -1, .notKey))),
         CommandSpec(
             "sunsubscribe", arity: -1, own, [.pubsub, .slow],
-            scope: .node(.unsubscribe(.shardChannel)), keys: .one(.from(1, to: -1, .notKey)),
-            since: 2),
+            scope: .node(.unsubscribe(.shardChannel)), keys: .one(.from(1, to: -1, .notKey))),
         CommandSpec(
             "publish", arity: 3, publishing, [.pubsub, .fast],
-            scope: .node(.publish(.channel)), since: 2),
+            scope: .node(.publish(.channel))),
         CommandSpec(
             "spublish", arity: 3, publishing, [.pubsub, .fast],
-            scope: .node(.publish(.shardChannel)), keys: .one(.at(1, .notKey)), since: 2),
-        CommandSpec("pubsub", arity: -2, [], [.slow], scope: .container, since: 2),
+            scope: .node(.publish(.shardChannel)), keys: .one(.at(1, .notKey))),
+        CommandSpec("pubsub", arity: -2, [], [.slow], scope: .container),
         CommandSpec(
             "pubsub|help", arity: 2, [.loading, .stale], [.slow], scope: .node(.pubsub(.help))),
         CommandSpec(
             "pubsub|channels", arity: -2, asking, [.pubsub, .slow],
-            scope: .node(.pubsub(.channels(.channel))), since: 2),
+            scope: .node(.pubsub(.channels(.channel)))),
         CommandSpec(
             "pubsub|numpat", arity: 2, asking, [.pubsub, .slow],
-            scope: .node(.pubsub(.patternCount)), since: 2),
+            scope: .node(.pubsub(.patternCount))),
         CommandSpec(
             "pubsub|numsub", arity: -2, asking, [.pubsub, .slow],
-            scope: .node(.pubsub(.subscriberCounts(.channel))), since: 2),
+            scope: .node(.pubsub(.subscriberCounts(.channel)))),
         CommandSpec(
             "pubsub|shardchannels", arity: -2, asking, [.pubsub, .slow],
-            scope: .node(.pubsub(.channels(.shardChannel))), since: 2),
+            scope: .node(.pubsub(.channels(.shardChannel)))),
         CommandSpec(
             "pubsub|shardnumsub", arity: -2, asking, [.pubsub, .slow],
-            scope: .node(.pubsub(.subscriberCounts(.shardChannel))), since: 2),
+            scope: .node(.pubsub(.subscriberCounts(.shardChannel)))),
     ]
 }

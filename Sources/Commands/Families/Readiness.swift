@@ -8,7 +8,7 @@ enum Readiness {
     static let commands: [CommandSpec] = [
         CommandSpec(
             "skein.ready", arity: 1, [.readonly, .noMulti, .noAuth, .fast], [.fast, .connection],
-            since: 2, ready),
+            ready),
         CommandSpec(
             "skein.health", arity: 1, [.noMulti, .noAuth, .loading, .stale], [.slow, .connection],
             scope: .node(.health), tips: [.nondeterministicOutput]),

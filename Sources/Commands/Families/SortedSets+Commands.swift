@@ -69,34 +69,34 @@ extension SortedSets {
             keys: .one(.at(1, [.rw, .access, .delete])), zpopmax),
         CommandSpec(
             "zunion", arity: -3, [.readonly, .movablekeys], [.read, .sortedset, .slow],
-            keys: .one(.counted(at: 1, [.ro, .access])), since: 2, zunion),
+            keys: .one(.counted(at: 1, [.ro, .access])), zunion),
         CommandSpec(
             "zinter", arity: -3, [.readonly, .movablekeys], [.read, .sortedset, .slow],
-            keys: .one(.counted(at: 1, [.ro, .access])), since: 2, zinter),
+            keys: .one(.counted(at: 1, [.ro, .access])), zinter),
         CommandSpec(
             "zdiff", arity: -3, [.readonly, .movablekeys], [.read, .sortedset, .slow],
-            keys: .one(.counted(at: 1, [.ro, .access])), since: 2, zdiff),
+            keys: .one(.counted(at: 1, [.ro, .access])), zdiff),
         CommandSpec(
             "zintercard", arity: -3, [.readonly, .movablekeys], [.read, .sortedset, .slow],
-            keys: .one(.counted(at: 1, [.ro, .access])), since: 2, zintercard),
+            keys: .one(.counted(at: 1, [.ro, .access])), zintercard),
         CommandSpec(
             "zunionstore", arity: -4, [.write, .denyoom, .movablekeys],
             [.write, .sortedset, .slow],
-            keys: .two(.at(1, [.ow, .update]), .counted(at: 2, [.ro, .access])), since: 2,
+            keys: .two(.at(1, [.ow, .update]), .counted(at: 2, [.ro, .access])),
             zunionstore),
         CommandSpec(
             "zinterstore", arity: -4, [.write, .denyoom, .movablekeys],
             [.write, .sortedset, .slow],
-            keys: .two(.at(1, [.ow, .update]), .counted(at: 2, [.ro, .access])), since: 2,
+            keys: .two(.at(1, [.ow, .update]), .counted(at: 2, [.ro, .access])),
             zinterstore),
         CommandSpec(
             "zdiffstore", arity: -4, [.write, .denyoom, .movablekeys],
             [.write, .sortedset, .slow],
-            keys: .two(.at(1, [.ow, .update]), .counted(at: 2, [.ro, .access])), since: 2,
+            keys: .two(.at(1, [.ow, .update]), .counted(at: 2, [.ro, .access])),
             zdiffstore),
         CommandSpec(
             "zmpop", arity: -4, [.write, .movablekeys], [.write, .sortedset, .slow],
-            keys: .one(.counted(at: 1, [.rw, .access, .delete])), since: 2, zmpop),
+            keys: .one(.counted(at: 1, [.rw, .access, .delete])), zmpop),
         CommandSpec(
             "zrandmember", arity: -2, [.readonly], [.read, .sortedset, .slow],
             keys: .one(.at(1, [.ro, .access])), tips: [.nondeterministicOutput], zrandmember),

@@ -9,11 +9,11 @@ enum Sorting {
         CommandSpec(
             "sort", arity: -2, [.write, .denyoom, .movablekeys],
             [.write, .set, .sortedset, .list, .slow, .dangerous],
-            keys: .three(.at(1, [.ro, .access]), .ofSortPatterns, .ofSortStore), since: 2, sort),
+            keys: .three(.at(1, [.ro, .access]), .ofSortPatterns, .ofSortStore), sort),
         CommandSpec(
             "sort_ro", arity: -2, [.readonly, .movablekeys],
             [.read, .set, .sortedset, .list, .slow, .dangerous],
-            keys: .two(.at(1, [.ro, .access]), .ofSortPatterns), since: 2, sortReadOnly),
+            keys: .two(.at(1, [.ro, .access]), .ofSortPatterns), sortReadOnly),
     ]
 
     /// Bytes of other keys' values that a SORT may copy to compare or store them.

@@ -4,84 +4,84 @@ extension Streams {
         [
             CommandSpec(
                 "xadd", arity: -5, [.write, .denyoom, .fast], [.write, .stream, .fast],
-                keys: .one(.ofXadd), tips: [.nondeterministicOutput], since: 2, xadd),
+                keys: .one(.ofXadd), tips: [.nondeterministicOutput], xadd),
             CommandSpec(
                 "xlen", arity: 2, [.readonly, .fast], [.read, .stream, .fast],
-                keys: .one(.at(1, .ro)), since: 2, xlen),
+                keys: .one(.at(1, .ro)), xlen),
             CommandSpec(
                 "xrange", arity: -4, [.readonly], [.read, .stream, .slow],
-                keys: .one(.at(1, [.ro, .access])), since: 2, xrange),
+                keys: .one(.at(1, [.ro, .access])), xrange),
             CommandSpec(
                 "xrevrange", arity: -4, [.readonly], [.read, .stream, .slow],
-                keys: .one(.at(1, [.ro, .access])), since: 2, xrevrange),
+                keys: .one(.at(1, [.ro, .access])), xrevrange),
             CommandSpec(
                 "xread", arity: -4, [.readonly, .blocking, .movablekeys],
-                [.read, .stream, .slow, .blocking], keys: .one(.streams(from: 1)), since: 2, xread),
+                [.read, .stream, .slow, .blocking], keys: .one(.streams(from: 1)), xread),
             CommandSpec(
                 "xdel", arity: -3, [.write, .fast], [.write, .stream, .fast],
-                keys: .one(.at(1, [.rw, .delete])), since: 2, xdel),
+                keys: .one(.at(1, [.rw, .delete])), xdel),
             CommandSpec(
                 "xtrim", arity: -4, [.write], [.write, .stream, .slow],
-                keys: .one(.at(1, [.rw, .delete])), tips: [.nondeterministicOutput], since: 2, xtrim
+                keys: .one(.at(1, [.rw, .delete])), tips: [.nondeterministicOutput], xtrim
             ),
             CommandSpec(
                 "xsetid", arity: -3, [.write, .denyoom, .fast], [.write, .stream, .fast],
-                keys: .one(.at(1, [.rw, .update])), since: 2, xsetid),
+                keys: .one(.at(1, [.rw, .update])), xsetid),
             CommandSpec(
                 "xreadgroup", arity: -7, [.write, .blocking, .movablekeys],
-                [.write, .stream, .slow, .blocking], keys: .one(.streams(from: 4)), since: 2,
+                [.write, .stream, .slow, .blocking], keys: .one(.streams(from: 4)),
                 xreadgroup),
             CommandSpec(
                 "xack", arity: -4, [.write, .fast], [.write, .stream, .fast],
-                keys: .one(.at(1, [.rw, .update])), since: 2, xack),
+                keys: .one(.at(1, [.rw, .update])), xack),
             CommandSpec(
                 "xpending", arity: -3, [.readonly], [.read, .stream, .slow],
-                keys: .one(.at(1, [.ro, .access])), tips: [.nondeterministicOutput], since: 2,
+                keys: .one(.at(1, [.ro, .access])), tips: [.nondeterministicOutput],
                 xpending),
             CommandSpec(
                 "xclaim", arity: -6, [.write, .fast], [.write, .stream, .fast],
-                keys: .one(.at(1, [.rw, .update])), tips: [.nondeterministicOutput], since: 2,
+                keys: .one(.at(1, [.rw, .update])), tips: [.nondeterministicOutput],
                 xclaim),
             CommandSpec(
                 "xautoclaim", arity: -6, [.write, .fast], [.write, .stream, .fast],
-                keys: .one(.at(1, [.rw, .delete])), tips: [.nondeterministicOutput], since: 2,
+                keys: .one(.at(1, [.rw, .delete])), tips: [.nondeterministicOutput],
                 xautoclaim),
         ] + info + groups
 
     private static let info: [CommandSpec] = [
-        CommandSpec("xinfo", arity: -2, [], [.slow], scope: .container, since: 2),
+        CommandSpec("xinfo", arity: -2, [], [.slow], scope: .container),
         CommandSpec(
             "xinfo|stream", arity: -3, [.readonly], [.read, .stream, .slow],
-            keys: .one(.at(2, [.ro, .access])), since: 2, infoStream),
+            keys: .one(.at(2, [.ro, .access])), infoStream),
         CommandSpec(
             "xinfo|consumers", arity: 4, [.readonly], [.read, .stream, .slow],
-            keys: .one(.at(2, [.ro, .access])), tips: [.nondeterministicOutput], since: 2,
+            keys: .one(.at(2, [.ro, .access])), tips: [.nondeterministicOutput],
             infoConsumers),
         CommandSpec(
             "xinfo|groups", arity: 3, [.readonly], [.read, .stream, .slow],
-            keys: .one(.at(2, [.ro, .access])), since: 2, infoGroups),
+            keys: .one(.at(2, [.ro, .access])), infoGroups),
         CommandSpec(
-            "xinfo|help", arity: 2, [.loading, .stale], [.stream, .slow], since: 2, infoHelp),
+            "xinfo|help", arity: 2, [.loading, .stale], [.stream, .slow], infoHelp),
     ]
 
     private static let groups: [CommandSpec] = [
-        CommandSpec("xgroup", arity: -2, [], [.slow], scope: .container, since: 2),
+        CommandSpec("xgroup", arity: -2, [], [.slow], scope: .container),
         CommandSpec(
             "xgroup|destroy", arity: 4, [.write], [.write, .stream, .slow],
-            keys: .one(.at(2, [.rw, .delete])), since: 2, destroyGroup),
+            keys: .one(.at(2, [.rw, .delete])), destroyGroup),
         CommandSpec(
             "xgroup|create", arity: -5, [.write, .denyoom], [.write, .stream, .slow],
-            keys: .one(.at(2, [.rw, .insert])), since: 2, createGroup),
+            keys: .one(.at(2, [.rw, .insert])), createGroup),
         CommandSpec(
             "xgroup|createconsumer", arity: 5, [.write, .denyoom], [.write, .stream, .slow],
-            keys: .one(.at(2, [.rw, .insert])), since: 2, createConsumer),
+            keys: .one(.at(2, [.rw, .insert])), createConsumer),
         CommandSpec(
             "xgroup|delconsumer", arity: 5, [.write], [.write, .stream, .slow],
-            keys: .one(.at(2, [.rw, .delete])), since: 2, removeConsumer),
+            keys: .one(.at(2, [.rw, .delete])), removeConsumer),
         CommandSpec(
             "xgroup|setid", arity: -5, [.write], [.write, .stream, .slow],
-            keys: .one(.at(2, [.rw, .update])), since: 2, setGroupID),
+            keys: .one(.at(2, [.rw, .update])), setGroupID),
         CommandSpec(
-            "xgroup|help", arity: 2, [.loading, .stale], [.stream, .slow], since: 2, groupHelp),
+            "xgroup|help", arity: 2, [.loading, .stale], [.stream, .slow], groupHelp),
     ]
 }

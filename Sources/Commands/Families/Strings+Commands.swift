@@ -65,16 +65,16 @@ extension Strings {
             keys: .one(.at(1, [.ro, .access])), getrange),
         CommandSpec(
             "delifeq", arity: 3, [.write], [.write, .string, .slow],
-            keys: .one(.at(1, [.rm, .access, .delete])), since: 2, delifeq),
+            keys: .one(.at(1, [.rm, .access, .delete])), delifeq),
         CommandSpec(
             "delex", arity: -2, [.write, .fast], [.write, .string, .fast],
-            keys: .one(.at(1, [.rw, .delete])), since: 2, delex),
+            keys: .one(.at(1, [.rw, .delete])), delex),
         CommandSpec(
             "digest", arity: 2, [.readonly, .fast], [.read, .string, .fast],
-            keys: .one(.at(1, [.ro, .access])), since: 2, digest),
+            keys: .one(.at(1, [.ro, .access])), digest),
         CommandSpec(
             "lcs", arity: -3, [.readonly], [.read, .string, .slow],
-            keys: .one(.from(1, to: 1, [.ro, .access])), since: 2, lcs),
+            keys: .one(.from(1, to: 1, [.ro, .access])), lcs),
         CommandSpec(
             "setrange", arity: 4, [.write, .denyoom], [.write, .string, .slow],
             keys: .one(.at(1, [.rw, .update])), setrange),

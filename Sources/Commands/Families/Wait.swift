@@ -5,7 +5,7 @@ enum Wait {
     static let commands: [CommandSpec] = [
         CommandSpec(
             "wait", arity: 3, [.noscript], [.slow, .connection], scope: .everyGroup(.replicas),
-            tips: [.requestAllShards, .responseMin], since: 2, countReplicas)
+            tips: [.requestAllShards, .responseMin], countReplicas)
     ]
 
     /// The leader's part: `WAIT index 0` replies with an index of the log and the number of other

@@ -8,11 +8,10 @@ enum Watch {
         CommandSpec(
             "watch", arity: -2, [.noscript, .loading, .stale, .fast, .allowBusy],
             [.fast, .transaction], scope: .everyGroup(.watch), keys: .one(.from(1, to: -1, .ro)),
-            since: 2,
             watch),
         CommandSpec(
             "unwatch", arity: 1, [.noscript, .loading, .stale, .fast, .allowBusy],
-            [.fast, .transaction], scope: .node(.unwatch), since: 2),
+            [.fast, .transaction], scope: .node(.unwatch)),
     ]
 
     /// The leader's part: replies with the condition for EXEC, encoded as it will be logged. The

@@ -24,10 +24,10 @@ extension WholeKeyspace {
         // In a transaction, replicas with and without an index would have to answer alike.
         CommandSpec(
             "skein.range", arity: -3, [.readonly, .noMulti], [.keyspace, .read, .slow],
-            scope: .everyGroup(.range), tips: [.requestAllShards, .responseSpecial], since: 2,
+            scope: .everyGroup(.range), tips: [.requestAllShards, .responseSpecial],
             NameRanges.range),
         CommandSpec(
             "swapdb", arity: 3, [.write, .fast], [.keyspace, .write, .fast, .dangerous],
-            scope: .everyGroup(.swapDatabases), since: 2, swapdb),
+            scope: .everyGroup(.swapDatabases), swapdb),
     ]
 }

@@ -16,51 +16,45 @@ extension Scripts {
             reads
                 ? [.readonly, .noscript, .stale, .skipMonitor, .noMandatoryKeys, .movablekeys]
                 : [.noscript, .stale, .skipMonitor, .noMandatoryKeys, .movablekeys],
-            [.slow, .scripting], keys: .one(.ofScript(reads: reads, hasNotes: hasNotes)), since: 2,
+            [.slow, .scripting], keys: .one(.ofScript(reads: reads, hasNotes: hasNotes)),
             script: script, notRun)
     }
 
     private static let scriptCommands: [CommandSpec] = [
-        CommandSpec("script", arity: -2, [], [.slow], scope: .container, since: 2),
+        CommandSpec("script", arity: -2, [], [.slow], scope: .container),
         CommandSpec(
-            "script|debug", arity: 3, [.noscript], [.slow, .scripting], scope: .node(.scriptDebug),
-            since: 2),
+            "script|debug", arity: 3, [.noscript], [.slow, .scripting], scope: .node(.scriptDebug)),
         CommandSpec(
             "script|help", arity: 2, [.loading, .stale], [.slow, .scripting],
             scope: .node(.scriptHelp)),
         CommandSpec(
             "script|flush", arity: -2, [.noscript], [.slow, .scripting],
             scope: .everyGroup(.scripts(.change)), tips: [.requestAllNodes, .responseAllSucceeded],
-            since: 2,
             isLogged: true, flush),
         CommandSpec(
             "script|kill", arity: 2, [.noscript, .allowBusy], [.slow, .scripting],
             scope: .everyGroup(.scripts(.kill)), tips: [.requestAllShards, .responseOneSucceeded],
-            since: 2,
             kill),
         CommandSpec(
             "script|load", arity: 3, [.noscript, .stale], [.slow, .scripting],
             scope: .everyGroup(.scripts(.change)), tips: [.requestAllNodes, .responseAllSucceeded],
-            since: 2,
             script: .loadScript, notRun),
         CommandSpec(
             "script|exists", arity: -3, [.noscript], [.slow, .scripting],
             scope: .everyGroup(.scripts(.exists)), tips: [.requestAllShards, .responseLogicalAnd],
-            since: 2,
             exists),
     ]
 
     private static let functionCommands: [CommandSpec] = [
-        CommandSpec("function", arity: -2, [], [.slow], scope: .container, since: 2),
+        CommandSpec("function", arity: -2, [], [.slow], scope: .container),
         CommandSpec(
             "function|kill", arity: 2, [.noscript, .allowBusy], [.slow, .scripting],
             scope: .everyGroup(.scripts(.kill)), tips: [.requestAllShards, .responseOneSucceeded],
-            since: 2,
             kill),
         CommandSpec(
             "function|flush", arity: -2, [.write, .noscript], [.write, .slow, .scripting],
             scope: .everyGroup(.scripts(.change)),
-            tips: [.requestAllShards, .responseAllSucceeded], since: 2,
+            tips: [.requestAllShards, .responseAllSucceeded],
             Functions.flush),
         CommandSpec(
             "function|help", arity: 2, [.loading, .stale], [.slow, .scripting],
@@ -68,30 +62,30 @@ extension Scripts {
         CommandSpec(
             "function|load", arity: -3, [.write, .denyoom, .noscript], [.write, .slow, .scripting],
             scope: .everyGroup(.scripts(.change)),
-            tips: [.requestAllShards, .responseAllSucceeded], since: 2,
+            tips: [.requestAllShards, .responseAllSucceeded],
             script: .loadLibrary, notRun),
         CommandSpec(
             "function|list", arity: -2, [.noscript], [.slow, .scripting],
-            scope: .everyGroup(.scripts(.list)), tips: [.nondeterministicOutputOrder], since: 2,
+            scope: .everyGroup(.scripts(.list)), tips: [.nondeterministicOutputOrder],
             Functions.list),
         CommandSpec(
             "function|dump", arity: 2, [.noscript], [.slow, .scripting],
-            scope: .everyGroup(.scripts(.list)), since: 2, Functions.dump),
+            scope: .everyGroup(.scripts(.list)), Functions.dump),
         CommandSpec(
             "function|delete", arity: 3, [.write, .noscript], [.write, .slow, .scripting],
             scope: .everyGroup(.scripts(.change)),
-            tips: [.requestAllShards, .responseAllSucceeded], since: 2,
+            tips: [.requestAllShards, .responseAllSucceeded],
             Functions.delete),
         CommandSpec(
             "function|restore", arity: -3, [.write, .denyoom, .noscript],
             [.write, .slow, .scripting],
             scope: .everyGroup(.scripts(.change)),
-            tips: [.requestAllShards, .responseAllSucceeded], since: 2,
+            tips: [.requestAllShards, .responseAllSucceeded],
             script: .restoreLibraries, notRun),
         CommandSpec(
             "function|stats", arity: 2, [.noscript, .allowBusy], [.slow, .scripting],
             scope: .everyGroup(.scripts(.list)),
-            tips: [.nondeterministicOutput, .requestAllShards, .responseSpecial], since: 2,
+            tips: [.nondeterministicOutput, .requestAllShards, .responseSpecial],
             Functions.stats),
     ]
 }

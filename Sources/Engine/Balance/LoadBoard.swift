@@ -56,7 +56,7 @@ struct LoadBoard {
 
     /// Call this with a map that is being replaced: the moves that it shows have lasted until now.
     mutating func noteMoves(in map: ClusterMap, now: Instant) {
-        for group in map.groups where group.placement?.isMoving == true { movedAt[group.id] = now }
+        for group in map.groups where group.placement.isMoving { movedAt[group.id] = now }
     }
 
     /// The groups whose cool-down is not over.

@@ -14,7 +14,7 @@ extension NodeState {
 
     /// Called once a second.
     mutating func spreadLeaders(now: ClockReading) {
-        guard hasPlacements, let map, !shutdown.hasBegun else { return }
+        guard let map, !shutdown.hasBegun else { return }
         let priorities = prioritiesOfHealthyNodes
         guard leadsTooMany || priorities != loads.priorities else { return }
         loads.priorities = priorities

@@ -15,8 +15,6 @@ extension NodeState {
     /// How long a move waits for a node that is down, before the replica goes elsewhere.
     private static let receiverPatience = Interval.seconds(5)
 
-    private var reportsLoads: Bool { roster.clusterVersion >= LoadReport.version }
-
     private var slightLoad: GroupLoad {
         GroupLoad(bytes: limits.slightBytes, rate: limits.slightRate)
     }
@@ -28,7 +26,7 @@ extension NodeState {
             loads.meters[group] = nil
         }
         var news: [LoadReport] = []
-        for group in replicas.ids.data where reportsLoads && replicas[group].isLeader {
+        for group in replicas.ids.data where replicas[group].isLeader {
             guard let report = measure(group, now: now) else { continue }
             news.append(report)
             loads.note(report)
@@ -147,7 +145,7 @@ extension NodeState {
             conditions.stalled.insert(id.raw)
         }
         // After a restart of all nodes, mere counting would undo what the figures have brought about.
-        if reportsLoads, !loads.covers(map), let since = replicas[.system].core.leadsSince {
+        if !loads.covers(map), let since = replicas[.system].core.leadsSince {
             conditions.awaitsLoads = now < since + Self.loadPatience
         }
         return conditions

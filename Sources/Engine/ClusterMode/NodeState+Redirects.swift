@@ -29,7 +29,7 @@ extension NodeState {
             for group in routes.ids.data where leader(of: group) == id { return .here(group) }
             return .here(groupsAsked(by: session)[0])
         }
-        guard isOne || configuration.crossSlot && (spansGroups || group(of: request, spec) != nil)
+        guard isOne || configuration.crossSlot
         else {
             return .refused("\(Self.crossSlot)")
         }

@@ -10,12 +10,9 @@ internal import Replication
 
 // Commands whose keys are in several groups go to the `Coordinator`, whose steps take the routes like any command.
 extension NodeState {
-    /// Whether the cluster's version has transactions over several groups.
-    var spansGroups: Bool { roster.clusterVersion >= TransactionStep.version }
-
     /// Whether the client's commands may have keys in several groups.
     func maySpanGroups(_ session: borrowing Session) -> Bool {
-        spansGroups && (!session.isInClusterMode || configuration.crossSlot)
+        !session.isInClusterMode || configuration.crossSlot
     }
 
     /// The coordinator, which knows the present time and map then.
@@ -42,7 +39,7 @@ extension NodeState {
         let down = peers.all.filter { !reaches($0.id, now: now) }.map(\.id.raw)
         guard !down.isEmpty else { return [] }
         return map.groups.filter { group in
-            let voters = group.placement?.voters ?? map.members.map(\.id)
+            let voters = group.placement.voters
             return 2 * voters.count(where: down.contains) >= voters.count
         }.map { GroupID($0.id) }
     }

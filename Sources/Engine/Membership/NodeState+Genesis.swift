@@ -34,11 +34,6 @@ extension NodeState {
         guard !isPatient || peers.all.allSatisfy({ $0.hello != nil }) else { return }
         var founders: [ClusterMap.Member] = []
         var version = roster.versions.upperBound
-        // With a witness, the first vote began only when all spoke its version (`objectionToWitnesses`).
-        let hasWitness = standing.admitted.contains {
-            ClusterMap.isWitness(storeID: $0.storeID.raw)
-        }
-        let oldest = hasWitness ? ClusterMap.witnessVersion : roster.versions.lowerBound
         for member in roster.members {
             guard
                 let storeID = standing.admitted.first(where: { $0.node == member.id.raw })?.storeID
@@ -47,7 +42,7 @@ extension NodeState {
             if member.id != id {
                 // A member without a hello here has only talked to an earlier start of this node.
                 // Do not wait for it, it may be gone.
-                version = min(version, max(hello?.version ?? oldest, hasWitness ? oldest : 0))
+                version = min(version, hello?.version ?? roster.versions.lowerBound)
             }
             let zone = member.id == id ? configuration.zone : hello?.zone ?? ""
             founders.append(
@@ -56,15 +51,11 @@ extension NodeState {
                     peerPort: UInt16(member.port),
                     clientPort: member.id == id
                         ? UInt16(configuration.port) : hello?.clientPort ?? 0,
-                    storeID: storeID.raw, zone: version < ClusterMap.placementVersion ? "" : zone))
+                    storeID: storeID.raw, zone: zone))
         }
         let ranges = SlotRange.even(groups: configuration.initialGroups)
         let groups =
-            version < ClusterMap.placementVersion
-            ? ranges.enumerated().map {
-                ClusterMap.Group(id: UInt32($0.offset + 1), slots: $0.element)
-            }
-            : PlacementPlanner.found(
+            PlacementPlanner.found(
                 ranges, on: founders, replicationFactor: configuration.replicationFactor)
         do throws(DecodeError) {
             let map = try ClusterMap(

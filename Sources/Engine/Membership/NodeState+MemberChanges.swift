@@ -87,7 +87,7 @@ extension NodeState {
             return true
         }
         guard !members.isChanging, memberChanges[group].retryAt <= now.boot else { return true }
-        if hasPlacements, !wanted.contains(id) {
+        if !wanted.contains(id) {
             // Whoever takes over goes on with the change. Without such a voter this node removes itself; but as a learner
             // it could not lead.
             if handOver(group, to: wanted, now: now) || learners.contains(id) { return true }
@@ -100,12 +100,12 @@ extension NodeState {
         if target != wanted, now.boot < memberChanges[group].wantedSince + Self.patience {
             return true
         }
-        if hasPlacements, group != .system,
+        if group != .system,
             now.boot < memberChanges[group].wantedSince + Self.notice
         {
             return true
         }
-        if hasPlacements, group != .system {
+        if group != .system {
             // A replica stays until the one that replaces it is there, unless its node is being removed.
             let old = members.voters.filter {
                 !wanted.contains($0) && map.member($0.raw)?.isLeaving == false
@@ -176,17 +176,16 @@ extension NodeState {
         of group: GroupID, _ map: ClusterMap
     ) -> (voters: [NodeID], learners: [NodeID]) {
         if group == .system { return wantedSystemMembers(map) }
-        if let placement = map.placement(of: group.raw) {
-            return (placement.target.map { NodeID($0) }, [])
-        }
-        return (map.staying.map { NodeID($0.id) }, [])
+        return (
+            map.placement(of: group.raw)?.target.map { NodeID($0) }
+                ?? map.staying.map { NodeID($0.id) }, []
+        )
     }
 
     /// Every node is a member of the system group, and a few of them vote.
     ///
     /// The group also keeps a leaving node until all other groups have removed it. That way the node learns that it
-    /// is leaving, and that it must change the members of the groups that it leads. Before there were placements, this did
-    /// not apply to the system group's leader itself: it would not have learned what happens in groups that have removed it.
+    /// is leaving, and that it must change the members of the groups that it leads.
     private func wantedSystemMembers(_ map: ClusterMap) -> (voters: [NodeID], learners: [NodeID]) {
         let members = replicas[.system].core.members
         var voters = map.systemVoters.map { NodeID($0) }
@@ -195,7 +194,7 @@ extension NodeState {
             let node = NodeID(member.id)
             if !member.isLeaving {
                 learners.append(node)
-            } else if node != id || hasPlacements, members.contains(node), holdsGroups(node, map) {
+            } else if members.contains(node), holdsGroups(node, map) {
                 if members.voters.contains(node) {
                     voters.append(node)
                 } else {
@@ -213,9 +212,7 @@ extension NodeState {
 
     /// Whether a node still holds groups with keys.
     private func holdsGroups(_ node: NodeID, _ map: ClusterMap) -> Bool {
-        map.groups.contains { group in
-            group.placement?.names(node.raw) ?? isMember(node, of: GroupID(group.id))
-        }
+        map.groups.contains { $0.placement.names(node.raw) }
     }
 
     /// Handles a change of a group's members, or the end of one.

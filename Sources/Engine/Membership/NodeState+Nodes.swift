@@ -42,12 +42,7 @@ extension NodeState {
         let isRaised = map.map { $0.clusterVersion != next.clusterVersion } ?? false
         if isRaised { versionRises(to: next) }
         adopt(next)
-        if isRaised {
-            closeUnsupportedLinks()
-            for index in peers.links.openIndices where peers.links[index].peer != nil {
-                announceLeaderships(over: index)
-            }
-        }
+        if isRaised { closeUnsupportedLinks() }
         roster.changed(at: now.boot)
         wal.write(NodeRecord.bound(encoded))
         arrangePeers(now: now)

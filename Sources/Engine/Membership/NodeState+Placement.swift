@@ -18,14 +18,14 @@ extension NodeState {
     mutating func adopt(_ map: ClusterMap) {
         roster.adopt(map, configuration)
         // The file says only what a new cluster begins with.
-        if hasPlacements { configuration.replicationFactor = map.replicationFactor }
+        configuration.replicationFactor = map.replicationFactor
     }
 
     // MARK: The system group's leader
 
     /// Decides about the next replica that is to move. Returns whether there is more to decide.
     mutating func considerPlacements(_ map: ClusterMap, now: ClockReading) -> Bool {
-        guard hasPlacements, replicas[.system].isLeader else { return false }
+        guard replicas[.system].isLeader else { return false }
         for member in map.members {
             let node = NodeID(member.id)
             let zone = node == id ? configuration.zone : peers.hello(of: node)?.zone ?? member.zone
@@ -38,7 +38,7 @@ extension NodeState {
         guard let decision = PlacementPlanner.next(map, conditions(for: map, now: now.boot)) else {
             // No event tells when a cool-down is over, a node has room again, or a move has stalled.
             loads.mustPlan =
-                map.groups.contains { $0.placement?.isMoving == true }
+                map.groups.contains { $0.placement.isMoving }
                 || !PlacementPlanner.plan(map, conditions, atMost: 1).isEmpty
             return false
         }
@@ -84,7 +84,7 @@ extension NodeState {
     /// When a node has been gone for long enough to be given up; nil if all are here.
     func nextAbsence(_ map: ClusterMap) -> Instant? {
         let patience = Interval.seconds(Int64(configuration.nodeReplaceAfterSeconds))
-        guard hasPlacements, replicas[.system].isLeader, patience > .seconds(0) else { return nil }
+        guard replicas[.system].isLeader, patience > .seconds(0) else { return nil }
         var next: Instant?
         for at in peers.indices
         where peers[at].link == nil && map.member(peers[at].id.raw)?.isAway == false {
@@ -99,13 +99,12 @@ extension NodeState {
     /// Reports the voters of the groups that this node leads, if the map does not know them. Returns whether it waits
     /// for a report to arrive there.
     mutating func reportVoters(_ map: ClusterMap, now: ClockReading) -> Bool {
-        guard hasPlacements else { return false }
         var isWaiting = false
         for group in replicas.ids.data where replicas[group].isLeader {
             let members = replicas[group].core.committedMembers
             // Members that came and went again count, too: a node may wait for that report to drop its replica.
             guard let entry = map.group(group.raw),
-                let known = entry.placement,
+                case let known = entry.placement,
                 entry.parent != nil || known.voters != members.voters.map(\.raw)
                     || members.since > known.since
             else { continue }

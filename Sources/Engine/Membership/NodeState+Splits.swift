@@ -75,7 +75,6 @@ extension NodeState {
             guard replicas[parent].core.committedInTerm, hasFinalMembers(parent, map),
                 replicas[parent].state.slots?.contains(child.slots.first) == true
             else { continue }
-            replicas[parent].spansGroups = spansGroups
             let isLogged = replicas[parent].proposeSplit(
                 into: GroupID(child.id), at: child.slots.first, moment(now))
             if isLogged {
@@ -114,11 +113,7 @@ extension NodeState {
             if request.isAutomatic { splits.requests[group] = nil }
             return
         }
-        if spansGroups {
-            replicas[group].proposeClosing(at: request.slot, moment(now))
-        } else {
-            submitSplit(group, now: now)
-        }
+        replicas[group].proposeClosing(at: request.slot, moment(now))
     }
 
     /// Asks for the split of a closed group, or reopens it. A new leader has no request, and only waits whether that of

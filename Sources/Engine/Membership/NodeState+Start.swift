@@ -148,6 +148,9 @@ struct NodeBeginning {
             self.me = me
             return
         }
+        guard bytes.first ?? 0 >= ClusterMap.formatVersion else {
+            throw .unreadable("an older build made it, in a format that this one does not read")
+        }
         let map: ClusterMap
         do throws(DecodeError) {
             map = try ClusterMap(decoding: bytes.span)
@@ -259,7 +262,7 @@ extension NodeState {
             addReplica(.system, slots: nil, restored: self.recovered.take(.system), now: now)
         }
         if let map {
-            if hasPlacements { self.configuration.replicationFactor = map.replicationFactor }
+            self.configuration.replicationFactor = map.replicationFactor
             arrangeGroups(now: now)
         }
         liveness.isLoading = self.snapshots.isLoading

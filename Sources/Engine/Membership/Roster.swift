@@ -77,8 +77,7 @@ struct Roster {
     func slotsEnd(of group: GroupID) -> UInt16 { slotsEnds[group] ?? 0 }
 
     private static func slotsEnds(_ map: ClusterMap) -> [GroupID: UInt16] {
-        guard map.clusterVersion >= ClusterMap.splittingVersion else { return [:] }
-        return Dictionary(
+        Dictionary(
             uniqueKeysWithValues: map.groups.map { (GroupID($0.id), $0.slots.last.raw + 1) })
     }
 

@@ -73,10 +73,7 @@ enum ClusterReport {
             guard node.replicas.contains(group) else { continue }
             let members = node.replicas[group].core.committedMembers
             if members.contains(raft) { known += 1 }
-            let isThere =
-                group == .system && node.hasPlacements
-                ? members.contains(raft) : members.voters.contains(raft)
-            if isThere, !members.isChanging { voting += 1 }
+            if members.contains(raft), !members.isChanging { voting += 1 }
         }
         return (groups, voting, known)
     }
@@ -152,7 +149,7 @@ enum ClusterReport {
     private static func holdsKeys(
         _ member: ClusterMap.Member, _ node: borrowing NodeState
     ) -> Bool {
-        node.map?.groups.contains { $0.placement?.names(member.id) ?? true } ?? false
+        node.map?.groups.contains { $0.placement.names(member.id) } ?? false
     }
 
     /// The replicas that are on their way, those that will follow in this order, the leaderships that will move, and the
@@ -175,7 +172,8 @@ enum ClusterReport {
         }
         for group in map.groups {
             if let parent = group.parent { add("split", parent, from: [], to: [], "under-way") }
-            guard let placement = group.placement, placement.isMoving else { continue }
+            let placement = group.placement
+            guard placement.isMoving else { continue }
             add(
                 "replica", group.id,
                 from: placement.voters.filter { !placement.target.contains($0) },
@@ -205,11 +203,11 @@ enum ClusterReport {
         guard let map = node.map else { return [] }
         let health = ClusterHealth(node, now: now)
         return map.groups.map { group in
-            let isMoving = group.placement?.isMoving ?? false
+            let isMoving = group.placement.isMoving
             let state =
                 group.parent != nil
                 ? "new" : map.isSplitting(group.id) ? "splitting" : isMoving ? "moving" : "settled"
-            let nodes = group.placement?.voters ?? map.members.map(\.id)
+            let nodes = group.placement.voters
             let load = node.loads.reports[group.id]?.load ?? GroupLoad()
             let seen = health.groups[GroupID(group.id)]
             let leader = seen?.state.isAvailable == true ? node.leader(of: GroupID(group.id)) : nil

@@ -188,11 +188,6 @@ extension Engine {
     /// `replication-factor` is the cluster's. The system group's leader changes it.
     private mutating func checkFactor(of changed: Configuration) throws(ConfigSetError) {
         guard changed.replicationFactor != node.configuration.replicationFactor else { return }
-        guard node.hasPlacements else {
-            throw .failed(
-                directive: "replication-factor",
-                reason: "Every node holds everything until all nodes run this version")
-        }
         node.roster.wantedFactor = changed.replicationFactor
         node.roster.check(at: Instant(nanoseconds: .min))
     }

@@ -59,10 +59,6 @@ extension Engine {
     private mutating func markAllGroups(
         _ index: Int, _ request: NodeRequest, _ spec: CommandSpec, now: ClockReading
     ) -> NodeCommandStep? {
-        guard node.spansGroups else {
-            return reply(
-                index, "ERR unknown subcommand before cluster version \(TransactionStep.version)")
-        }
         let item = sessions[index].nextItem(UInt16(spec.id), now: now)
         let packed = PackedRequest(request.arguments)
         sessions[index].begin(.writes, .undetermined)

@@ -36,7 +36,7 @@ enum StatusReport {
             lines.append(
                 groupLine(
                     group.id, slots: "\(group.slots.first.raw)-\(group.slots.last.raw)",
-                    voters: group.placement?.voters ?? map.members.map(\.id), parent: group.parent))
+                    voters: group.placement.voters, parent: group.parent))
         }
         for group in node.replicas.ids { lines.append(replicaLine(group, node, reached: reached)) }
         for group in node.replicas.ids.data where node.replicas[group].isLeader {

@@ -46,8 +46,6 @@ extension NodeState {
         hello.maxMemory = me.maxMemory
         hello.processBytes = room.announcedBytes
         hello.skipList = identity.skipList
-        // Older nodes would count on it for keys. This way they refuse it, and so does a cluster that may still have some.
-        if me.witness { hello.oldestVersion = ClusterMap.witnessVersion }
         hello.events = me.notifiedEvents.allLetters
         return hello
     }

@@ -40,7 +40,7 @@ extension NodeState {
 
     /// The nodes to which this one must send the group's events.
     private func distantListeners(to group: GroupID, _ makers: [NodeID]) -> [NodeID] {
-        guard pubsub.hasEventListenersElsewhere, hasPlacements, replicas[group].isLeader else {
+        guard pubsub.hasEventListenersElsewhere, replicas[group].isLeader else {
             return []
         }
         return pubsub.eventListeners(outside: makers)

@@ -9,8 +9,6 @@ extension NodeState {
     mutating func listen(to peer: NodeID, link index: Int, now: ClockReading) {
         pubsub.forget(peer)
         let stream = peers.links[index].pubsub.ask(now: now.boot)
-        // Older nodes do not know the frame. `listenAgain` repeats it until the version has risen.
-        guard roster.clusterVersion >= 2 else { return }
         peers.links.send(.listening, over: index) { $0.append(varint: stream) }
     }
 

@@ -194,7 +194,7 @@ extension ClusterRecovery.Plan {
         guard old.staying.count > 1 || log.wasCut || !history.distrusted.isEmpty else {
             throw .alone(member.name)
         }
-        let elsewhere = old.groups.filter { $0.placement?.voters.contains(member.id) == false }
+        let elsewhere = old.groups.filter { !$0.placement.voters.contains(member.id) }
         guard elsewhere.isEmpty else {
             let missing = elsewhere.map { "\(GroupID($0.id))" }.joined(separator: ", ")
             throw .unusable(

@@ -43,12 +43,9 @@ extension NodeState {
         return placement.voters.filter { !map.isWitness($0) }.map { NodeID($0) }
     }
 
-    /// Whether older nodes are out of the cluster, which know nothing of groups that are not everywhere.
-    var hasPlacements: Bool { roster.clusterVersion >= ClusterMap.placementVersion }
-
     /// Tells all peers that this node leads a group.
     mutating func announceLeadership(of group: GroupID) {
-        guard hasPlacements, replicas[group].isLeader else { return }
+        guard replicas[group].isLeader else { return }
         for index in peers.links.openIndices where peers.links[index].peer != nil {
             tellLeader(of: group, over: index)
         }
@@ -63,7 +60,7 @@ extension NodeState {
 
     /// Tells a peer which leader this node knows of.
     mutating func tellLeader(of group: GroupID, over index: Int) {
-        guard hasPlacements, !peers.links[index].isClosing, let known = leadership(of: group) else {
+        guard !peers.links[index].isClosing, let known = leadership(of: group) else {
             return
         }
         peers.links.send(.leader, of: group, over: index) {

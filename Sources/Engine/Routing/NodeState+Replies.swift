@@ -21,12 +21,6 @@ extension NodeState {
     ) throws(DecodeError) {
         while reader.remaining > 0 {
             let record = try ReplyRecord(from: &reader)
-            // Before there were placements, only this node's own replica answered with messages. What comes with
-            // `.waits` is a command, and may begin like them.
-            guard
-                record.offset > 0 || record.status == .waits || hasPlacements
-                    || !Announcement.hasMessages(record.bytes)
-            else { throw .invalid("reply") }
             guard
                 try routes[group].wantsAnswer(to: record.sequence, in: queue, stream: stream)
             else { continue }

@@ -73,7 +73,7 @@ extension Engine {
         let (item, maySpan) = (moved.item, node.maySpanGroups(sessions[index]))
         // SCAN and the like name no keys that could be in different slots.
         let hasNoKeys = moved.withCommand { $0.kind == .command && $0.slotsEnd > 0 }
-        guard maySpan || moved.isReturned || hasNoKeys && node.spansGroups else {
+        guard maySpan || moved.isReturned || hasNoKeys else {
             return refuse(
                 item.session, item.ticket, of: .undetermined, "\(NodeState.crossSlot)",
                 command: item.command, since: item.queuedAt, now: now)

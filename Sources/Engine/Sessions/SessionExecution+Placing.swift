@@ -76,7 +76,7 @@ extension NodeState {
         guard isWriteBehind(&session, parser.consumed, input, group: group) else {
             return queueRead(&session, request, spec, group: group, now: now)
         }
-        if routes.ids.onlyData == nil, spansGroups {
+        if routes.ids.onlyData == nil {
             // It may meet a lock, and only in the log can it make the write behind it wait.
             return queueWrite(&session, request, spec, group: group, now: now)
         }

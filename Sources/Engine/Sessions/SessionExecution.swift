@@ -139,10 +139,6 @@ extension NodeState {
         let version = session.transaction == nil ? roster.commandVersion : roster.clusterVersion
         let resolution = CommandTable.resolve(request, version: version)
         guard case .found(let spec) = resolution else {
-            // Whoever upgrades a cluster waits until each new node is ready.
-            if version < 2, request.matches(0, "skein.ready"), session.transaction == nil {
-                return replyWhetherReady(&session, nil, now: now)
-            }
             if Self.isHTTP(request) { return refuseHTTP(&session) }
             var spec: CommandSpec?
             if case .wrongArity(let refused) = resolution { spec = refused }
@@ -215,7 +211,7 @@ extension NodeState {
 
     /// SKEIN.READY
     private mutating func replyWhetherReady(
-        _ session: inout Session, _ spec: CommandSpec?, now: ClockReading
+        _ session: inout Session, _ spec: CommandSpec, now: ClockReading
     ) -> Step {
         if snapshots.isLoading {
             return answerInPlace(&session, spec, isRejection: true) { $0.error(Self.loadingError) }
@@ -374,7 +370,7 @@ extension NodeState {
             if owner == nil { owner = group }
             if owner != group { isOne = false }
         }
-        if spec.sortsByForeignKeys(request, isOwn: { roster.group(of: $0) == owner }), spansGroups {
+        if spec.sortsByForeignKeys(request, isOwn: { roster.group(of: $0) == owner }) {
             return nil
         }
         return isOne ? owner ?? anyDataGroup : nil

@@ -45,7 +45,7 @@ extension NodeState {
             }
         }
         if !shutdown.hasBegun { deadline = min(deadline, peers.nextDialAt) }
-        if prefersPeer || leadsTooMany && hasPlacements && !peers.isEmpty {
+        if prefersPeer || leadsTooMany && !peers.isEmpty {
             deadline = min(deadline, peers.watchAt)
         }
         if let idleMarkAt = wal.idleMarkAt { deadline = min(deadline, idleMarkAt) }

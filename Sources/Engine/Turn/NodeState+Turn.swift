@@ -67,7 +67,6 @@ extension NodeState {
     }
 
     private mutating func lead(_ group: GroupID, now: ClockReading) {
-        replicas[group].spansGroups = spansGroups
         if replicas[group].hasTransactions {
             watchTransactions(now: now)
             replicas[group].retryQueued(

@@ -21,9 +21,6 @@ extension NodeState {
     var objectionToWitnesses: String? {
         let hellos = peers.all.compactMap(\.hello) + [hello]
         let count = hellos.count { ClusterMap.isWitness(storeID: $0.storeID.raw) }
-        if count == hellos.count { return "all nodes of initial-cluster are witnesses" }
-        guard count > 0, let old = hellos.first(where: { $0.version < ClusterMap.witnessVersion })
-        else { return nil }
-        return "\(Self.printable(old.name)) has a version that knows no witnesses"
+        return count == hellos.count ? "all nodes of initial-cluster are witnesses" : nil
     }
 }

@@ -30,8 +30,6 @@ public struct Replica: ~Copyable {
     }
     /// What the core wants written, sent and read.
     public internal(set) var effects = RaftEffects()
-    /// Whether the cluster's version has transactions over several groups. The node sets it while this replica leads.
-    public var spansGroups = false
     var delivery = Delivery()
     var proposals = Proposals()
     /// Clients that wait for elements, on a leader.

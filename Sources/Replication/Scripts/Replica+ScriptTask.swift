@@ -191,7 +191,7 @@ extension Replica {
         case .evaluateKnown:
             let digest = SHA1(hex: request[1])
             guard let digest, let body = state.context.scripts.body(of: digest) else {
-                task.needsOtherGroups = digest != nil && state.slots != .all && spansGroups
+                task.needsOtherGroups = digest != nil && state.slots != .all
                 throw ScriptProblem(text: ScriptMachine.error(forUnknown: request))
             }
             machine.start(call, request, body: body.span, named: digest)
@@ -204,7 +204,7 @@ extension Replica {
 
     /// Finds the commands of a script that this group cannot execute now; nil if no coordinator could either.
     private func remoteCalls() -> RemoteCalls? {
-        guard let slots = state.slots, slots != .all && spansGroups || state.hasLocks else {
+        guard let slots = state.slots, slots != .all || state.hasLocks else {
             return nil
         }
         let (transactions, hash) = (state.transactions, state.sessionKey)

@@ -75,7 +75,7 @@ extension Replica {
     public mutating func proposeSplit(
         into group: GroupID, at slot: HashSlot, _ moment: Moment
     ) -> Bool {
-        if spansGroups, !isClosedForSplit {
+        if !isClosedForSplit {
             // The group was reopened before the map showed the split.
             proposeClosing(at: slot, moment)
             return false

@@ -14,8 +14,7 @@ internal import Store
 /// The head is small enough to be copied at once: its size is limited by
 /// `ReplicationLimits.keptReplyBytesMax` per node, by `once-max-size`, and by `stagedBytesMax`.
 public struct StateImage: ~Copyable {
-    /// Without scripts, the image has the version that nodes of cluster version 1 read, and no part for
-    /// them. The same goes for the later parts.
+    /// Says which parts the head has: trailing ones that are empty are left out.
     enum Version: UInt8 {
         case plain = 3
         case withScripts = 4

@@ -63,7 +63,7 @@ public struct Operation {
 
     /// The cluster version since which every replica can execute the list; nil if it is not sound.
     static func version(of list: Span<UInt8>, mayWrite: Bool) -> UInt32? {
-        var (version, isAllowed) = (TransactionStep.version, true)
+        var (version, isAllowed) = (UInt32(1), true)
         let isSound = visit(list) { operation, command, spec, _ in
             if operation.use == .copy, !command.matches(0, "dump") { isAllowed = false }
             version = max(version, spec.since)

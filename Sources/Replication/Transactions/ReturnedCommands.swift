@@ -7,7 +7,7 @@ internal import Bytes
 struct ReturnedCommands {
     /// By node, each with its numbers ascending.
     private var origins: [(origin: Origin, numbers: [UInt64])] = []
-    /// Commands whose keys left in a split count, too. Replicas of older cluster versions know nothing of that.
+    /// Commands whose keys left in a split count, too. Set by the first split.
     var includesMoved = false
 
     var isEmpty: Bool { origins.isEmpty && !includesMoved }

@@ -63,9 +63,6 @@ public struct TransactionStep {
         public static let shares = Options(rawValue: 4)
     }
 
-    /// The first cluster version that has steps.
-    public static let version: UInt32 = 6
-
     public var action: Action
     public var id: TransactionID
     public var options: Options = []
@@ -124,7 +121,7 @@ public struct TransactionStep {
     static func version(of bytes: Span<UInt8>) -> UInt32? {
         var reader = ByteReader(bytes)
         guard let step = try? Self(from: &reader) else { return nil }
-        guard step.action == .stage else { return version }
+        guard step.action == .stage else { return 1 }
         let operations = bytes.extracting(reader.offset..<bytes.count)
         return Operation.version(of: operations, mayWrite: !step.options.contains(.shares))
     }

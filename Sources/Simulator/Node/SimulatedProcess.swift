@@ -2,6 +2,7 @@ internal import Bytes
 internal import Configuration
 internal import DequeModule
 internal import Engine
+internal import PeerProtocol
 internal import Raft
 internal import Snapshot
 internal import WAL
@@ -121,7 +122,7 @@ final class SimulatedProcess {
         let engine = try Engine(
             configuration: configuration, recovered: recovered, snapshots: listing.snapshots,
             seed: node.random.next(), machine: node.machine, now: now, liveness: liveness,
-            limits: options.limits, versions: 1...node.version)
+            limits: options.limits, versions: Hello.versions.lowerBound...node.version)
         let process = SimulatedProcess(
             life: node.life, engine: engine, liveness: liveness, snapshots: snapshots)
         process.findings = findings

@@ -1,13 +1,14 @@
 internal import Bytes
+internal import PeerProtocol
 
 /// Rolling upgrades. Some nodes restart with a newer version while faults happen; in the end an
 /// operator upgrades the others one by one.
 ///
-/// Both are the same program, of which one claims not to speak the newer version. This tests what two
+/// Both are the same program, of which one claims to speak a next version. This tests what two
 /// releases have to get right: they can talk to each other, the cluster version rises once all
 /// members speak it and never earlier, and no node is lost on the way.
 extension Simulation {
-    var newVersion: UInt32 { options.oldVersion + 1 }
+    var newVersion: UInt32 { Hello.versions.upperBound + 1 }
 
     /// Called before a process starts.
     func considerUpgrade(_ number: Int) {

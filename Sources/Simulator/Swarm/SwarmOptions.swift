@@ -48,13 +48,11 @@ public struct SwarmOptions: Sendable {
     public var onceMaxSize = 32 << 20
     public var onceTimeout = Interval.milliseconds(3_600_000)
 
-    /// The version of the nodes that are to be upgraded.
-    public var oldVersion: UInt32 = 3
     /// `maxmemory`: in some runs so small that commands are refused for it. 0: no limit.
     public var maxMemory = 0
     /// The engine's internal limits, in some runs so small that they are reached often.
     var limits = NodeLimits()
-    /// Some nodes start with an older program and are upgraded later.
+    /// The nodes are upgraded to a simulated next version.
     public var mixesVersions = false
 
     /// Boot clocks run fast or slow by at most this. Leases are safe while two clocks differ in
@@ -164,7 +162,7 @@ public struct SwarmOptions: Sendable {
         if later.happens(0.4) { (limits.slightBytes, limits.slightRate) = (1000, 20) }
         if disk.mode == .always, later.happens(0.25) { splitSize = later.pick([500, 5000]) }
         // Entries that are lost may be one group's part of a transaction.
-        spansGroups = !mixesVersions && disk.mode == .always && later.happens(0.8)
+        spansGroups = disk.mode == .always && later.happens(0.8)
         if spansGroups { workloads.append(.transfers) }
         drawWitnesses(seed: seed)
         if later.happens(0.5) {
@@ -181,7 +179,7 @@ public struct SwarmOptions: Sendable {
     private mutating func drawWitnesses(seed: UInt64) {
         var random = SeededGenerator(seed: seed ^ 0x5754_5754)
         // A damaged disk, while another node is behind the witness's log, would be one fault too many.
-        guard nodes > 2, disk.mode == .always, !mixesVersions, !faults.disasters.contains(.bitRot),
+        guard nodes > 2, disk.mode == .always, !faults.disasters.contains(.bitRot),
             random.happens(0.4)
         else { return }
         let count = random.integer(1...(nodes - 1) / 2)
@@ -191,7 +189,6 @@ public struct SwarmOptions: Sendable {
 
     /// Groups that are on some of the nodes only, and move.
     private mutating func drawPlacement(_ random: inout SeededGenerator) {
-        oldVersion = random.pick([2, 3])
         // Of three replicas, one may be lost or damaged, and not two.
         guard nodes + spares > 3, disk.mode == .always, !faults.disasters.contains(.bitRot),
             random.happens(0.7)
@@ -262,7 +259,7 @@ public struct SwarmOptions: Sendable {
         ask(.memoryRefused, if: maxMemory > 0)
         ask(.healedCore, if: nodes > 2)
         ask(.replicaDropped, if: replicationFactor < nodes)
-        ask(.groupSplit, if: splitSize > 0 && !mixesVersions)
+        ask(.groupSplit, if: splitSize > 0)
         ask(.upgraded, if: mixesVersions)
         ask(.versionsMixed, if: mixesVersions && isCluster)
         ask(.versionRaised, if: mixesVersions)
@@ -341,7 +338,7 @@ public struct SwarmOptions: Sendable {
             + "near=\(followerReads ? "yes" : "no") "
             + (priorities.isEmpty
                 ? "" : "priorities=\(priorities.map { "\($0)" }.joined(separator: ",")) ")
-            + (mixesVersions ? "versions=\(oldVersion)-\(oldVersion + 1) " : "")
+            + (mixesVersions ? "upgrade " : "")
             + placeSummary
             + (maxMemory > 0 ? "maxmemory=\(maxMemory) " : "")
             + (clientMemory > 0 ? "clientmemory=\(clientMemory) " : "")
