@@ -1,11 +1,14 @@
 // swift-tools-version: 6.2
-// One target per layer; an import upward does not compile. `docs/architecture.md` draws the arrows
-// and `scripts/check` compares them with this file.
+// Each target lists the modules that it may import: `scripts/check` enforces that, and
+// `docs/architecture.md` draws it. `docs/testing.md` describes the environment variables.
 import Foundation
 import PackageDescription
 
-/// SKEIN_CI=1 turns every warning into an error, in C targets too.
-let warningsAreErrors = Context.environment["SKEIN_CI"] == "1"
+// MARK: Settings
+
+let environment = Context.environment
+let warningsAreErrors = environment["SKEIN_CI"] == "1"
+let cSettings: [CSetting] = warningsAreErrors ? [.treatAllWarnings(as: .error)] : []
 
 let common: [SwiftSetting] =
     [
@@ -16,272 +19,225 @@ let common: [SwiftSetting] =
         .enableExperimentalFeature("Lifetimes"),
     ] + (warningsAreErrors ? [.treatAllWarnings(as: .error)] : [])
 
-/// Tests make millions of random steps in the deterministic targets. Optimized, also in debug builds,
-/// they take a tenth of the time. SKEIN_DEBUG=1 turns that off, for a debugger.
+/// Randomized tests take millions of steps, ten times faster if debug builds are optimized, too.
 let optimized: [SwiftSetting] =
-    Context.environment["SKEIN_DEBUG"] == "1"
-    ? [] : [.unsafeFlags(["-O"], .when(configuration: .debug))]
+    environment["SKEIN_DEBUG"] == "1" ? [] : [.unsafeFlags(["-O"], .when(configuration: .debug))]
 
-/// Most tests spend their time in the code under test. Without optimization they compile much faster.
-let tests: [SwiftSetting] = common + [.unsafeFlags(["-Onone"], .when(configuration: .release))]
+/// Most tests spend their time in the code under test, and compile much faster without optimization.
+let unoptimized: [SwiftSetting] = [.unsafeFlags(["-Onone"], .when(configuration: .release))]
 
-/// Deterministic targets: no sockets, files, threads, clocks or random numbers of their own.
-let pure: [SwiftSetting] = common + [.strictMemorySafety()] + optimized
+typealias Dependencies = [Target.Dependency]
 
-/// What `skein-server --version` and INFO tell; scripts/build sets it. A target of its own holds it,
-/// so that another commit costs a link and little more.
-let commit = Context.environment["SKEIN_COMMIT"] ?? "unknown"
+func name(of path: String) -> String { URL(fileURLWithPath: path).lastPathComponent }
 
-let cSettings: [CSetting] = warningsAreErrors ? [.treatAllWarnings(as: .error)] : []
+/// A deterministic target: it has no sockets, files, threads, clocks or random numbers of its own.
+func pure(_ path: String, _ dependencies: Dependencies) -> Target {
+    .target(
+        name: name(of: path), dependencies: dependencies, path: path,
+        swiftSettings: common + [.strictMemorySafety()] + optimized)
+}
+
+func library(_ path: String, _ dependencies: Dependencies) -> Target {
+    .target(name: name(of: path), dependencies: dependencies, path: path, swiftSettings: common)
+}
+
+func program(_ name: String, at path: String, _ dependencies: Dependencies) -> Target {
+    .executableTarget(name: name, dependencies: dependencies, path: path, swiftSettings: common)
+}
+
+func system(_ name: String, _ pkgConfig: String, debian: String) -> Target {
+    .systemLibrary(
+        name: name, path: "Sources/C/\(name)", pkgConfig: pkgConfig, providers: [.apt([debian])])
+}
+
+/// Tests may also import what their dependencies import.
+func tests(
+    _ path: String, _ dependencies: Dependencies, exclude: [String] = [],
+    settings: [SwiftSetting] = unoptimized
+) -> Target {
+    .testTarget(
+        name: name(of: path), dependencies: dependencies + ["TestSupport"], path: "Tests/\(path)",
+        exclude: exclude, swiftSettings: common + settings)
+}
+
+// MARK: Packages
+
+let packages: [(url: String, from: Version)] = [
+    ("https://github.com/apple/swift-collections", "1.6.0"),
+    ("https://github.com/apple/swift-log", "1.16.0"),
+    ("https://github.com/apple/swift-argument-parser", "1.8.0"),
+    ("https://github.com/apple/swift-nio", "2.80.0"),
+    ("https://github.com/apple/swift-metrics", "2.7.0"),
+    ("https://github.com/swift-server/swift-service-lifecycle", "2.8.0"),
+    ("https://github.com/hummingbird-project/hummingbird", "2.20.0"),
+]
 
 let deque = Target.Dependency.product(name: "DequeModule", package: "swift-collections")
 let logging = Target.Dependency.product(name: "Logging", package: "swift-log")
-let arguments = Target.Dependency.product(
-    name: "ArgumentParser", package: "swift-argument-parser")
+let arguments = Target.Dependency.product(name: "ArgumentParser", package: "swift-argument-parser")
+// One of its dependencies has a module of the same name as one of ours.
+let hummingbird = Target.Dependency.product(
+    name: "Hummingbird", package: "hummingbird",
+    moduleAliases: ["Configuration": "HummingbirdConfiguration"])
 
-// The client library and what is built on it. The server uses none of this.
-let client: [Target.Dependency] = [
-    .product(name: "NIOCore", package: "swift-nio"),
-    .product(name: "NIOPosix", package: "swift-nio"),
-    .product(name: "NIOConcurrencyHelpers", package: "swift-nio"),
-    .product(name: "Metrics", package: "swift-metrics"),
-    .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
-    logging,
+// MARK: Targets
+
+let data: Dependencies = ["Commands", "Store", "Cluster", "RESP", "Bytes"]
+/// Everything below the node's parts.
+let belowNode: Dependencies =
+    data + [
+        "NodeCore", "Replication", "PeerProtocol", "Scripting", "Raft", "Configuration", deque,
+    ]
+/// What a host needs to drive an engine.
+let engine: Dependencies = [
+    "Engine", "NodeCore", "Recovery", "Snapshot", "WAL", "Raft", "Configuration", "Bytes",
 ]
 
-let package = Package(
-    name: "skein",
-    platforms: [.macOS(.v15)],
-    products: [
-        .library(name: "Skein", targets: ["Skein"]),
-        // The folder has another name, because some file systems do not distinguish it from `Skein`.
-        .executable(name: "skein", targets: ["skein-admin"]),
-    ],
-    dependencies: [
-        .package(url: "https://github.com/apple/swift-collections", from: "1.6.0"),
-        .package(url: "https://github.com/apple/swift-log", from: "1.16.0"),
-        .package(url: "https://github.com/apple/swift-argument-parser", from: "1.8.0"),
-        .package(url: "https://github.com/apple/swift-nio", from: "2.80.0"),
-        .package(url: "https://github.com/apple/swift-metrics", from: "2.7.0"),
-        .package(url: "https://github.com/swift-server/swift-service-lifecycle", from: "2.8.0"),
-    ],
-    targets: [
-        .systemLibrary(name: "CLibuv", pkgConfig: "libuv", providers: [.apt(["libuv1-dev"])]),
-        .systemLibrary(name: "CLZ4", pkgConfig: "liblz4", providers: [.apt(["liblz4-dev"])]),
-        .systemLibrary(
-            name: "CLibLua", pkgConfig: "lua5.1", providers: [.apt(["liblua5.1-0-dev"])]),
-        .target(name: "CSkein", cSettings: cSettings),
-        // Fast in debug builds, too: tests run many scripts.
-        .target(
-            name: "CScripting", dependencies: ["CLibLua", "CSkein"],
-            cSettings: cSettings + [.unsafeFlags(["-O2"])],
-            linkerSettings: [.linkedLibrary("lua5.1")]),
-        .target(name: "CCommit", cSettings: cSettings + [.define("SKEIN_COMMIT", to: commit)]),
-        .target(
-            name: "Bytes", dependencies: ["CSkein"],
-            swiftSettings: pure),
-        .target(
-            name: "RESP", dependencies: ["Bytes"],
-            swiftSettings: pure),
-        .target(
-            name: "Cluster", dependencies: ["Bytes"],
-            swiftSettings: pure),
-        .target(
-            name: "Configuration", dependencies: ["Bytes"],
-            swiftSettings: pure),
-        .target(
-            name: "Raft", dependencies: ["Bytes", deque],
-            swiftSettings: pure),
-        .target(
-            name: "Store", dependencies: ["Cluster", "Bytes", "CSkein", deque],
-            swiftSettings: pure),
-        .target(
-            name: "Commands", dependencies: ["RESP", "Store", "Cluster", "Bytes"],
-            swiftSettings: pure),
-        .target(
-            name: "Scripting",
-            dependencies: ["CScripting", "Commands", "RESP", "Store", "Cluster", "Bytes"],
-            swiftSettings: pure),
-        .target(
-            name: "WAL", dependencies: ["Raft", "Bytes"],
-            swiftSettings: pure),
-        .target(
-            name: "Snapshot", dependencies: ["CLZ4", "Raft", "Bytes"],
-            swiftSettings: pure),
-        .target(
-            name: "PeerProtocol", dependencies: ["Raft", "Cluster", "RESP", "Bytes"],
-            swiftSettings: pure),
-        .target(
-            name: "Replication",
-            dependencies: [
-                "PeerProtocol", "Scripting", "Commands", "Raft", "Store", "Cluster", "RESP",
-                "Bytes",
-                deque,
-            ],
-            swiftSettings: pure),
-        .target(
-            name: "Coordination",
-            dependencies: [
-                "Replication", "Scripting", "Commands", "Raft", "Store", "Cluster", "RESP", "Bytes",
-            ],
-            swiftSettings: pure),
-        .target(
-            name: "Engine",
-            dependencies: [
-                "Coordination", "Replication", "Scripting", "PeerProtocol", "Commands",
-                "Configuration", "Snapshot", "WAL", "Raft", "Store", "Cluster", "RESP", "Bytes",
-                deque,
-            ],
-            swiftSettings: pure),
-        .target(
-            name: "UV", dependencies: ["CLibuv", "Bytes"],
-            swiftSettings: common),
-        .target(
-            name: "Server",
-            dependencies: [
-                "Engine", "Configuration", "UV", "Snapshot", "WAL", "Raft", "CSkein", "CCommit",
-                "CScripting", "Bytes", logging,
-            ],
-            swiftSettings: common),
-        .target(
-            name: "Simulator",
-            dependencies: [
-                "Engine", "PeerProtocol", "Configuration", "Snapshot", "WAL", "Raft", "Store",
-                "Cluster", "RESP", "Bytes", deque,
-            ],
-            swiftSettings: pure),
-        .executableTarget(
-            name: "skein-server", dependencies: ["Server"], swiftSettings: common),
-        .executableTarget(
-            name: "skein-admin", dependencies: ["Server", "Engine", arguments],
-            swiftSettings: common),
-        .target(name: "Skein", dependencies: client, swiftSettings: common),
-        .executableTarget(
-            name: "skein-sim", dependencies: ["Simulator", arguments], swiftSettings: common),
-        // Real processes under faults, judged by the simulator's checkers: scripts/test torture.
-        .executableTarget(
-            name: "skein-torture", dependencies: ["Simulator", "TestSupport", "Bytes", arguments],
-            path: "Tests/Torture", swiftSettings: common),
-        // What tests of several targets need; no test itself.
-        .target(name: "TestSupport", path: "Tests/TestSupport", swiftSettings: common),
-        .testTarget(
-            name: "BytesTests", dependencies: ["Bytes", "TestSupport"],
-            swiftSettings: tests),
-        .testTarget(
-            name: "RESPTests", dependencies: ["RESP", "Bytes", "TestSupport"],
-            swiftSettings: tests),
-        .testTarget(
-            name: "ClusterTests", dependencies: ["Cluster", "Bytes"],
-            swiftSettings: tests),
-        .testTarget(
-            name: "ConfigurationTests", dependencies: ["Configuration", "Bytes"],
-            swiftSettings: tests),
-        .testTarget(
-            name: "RaftTests", dependencies: ["Raft", "Bytes", deque],
-            exclude: ["Scripts"],
-            swiftSettings: common + optimized),
-        .testTarget(
-            name: "StoreTests", dependencies: ["Store", "Cluster", "Bytes", "TestSupport", deque],
-            swiftSettings: common + optimized),
-        .testTarget(
-            name: "CommandsTests",
-            dependencies: ["Commands", "RESP", "Store", "Cluster", "Bytes", "TestSupport"],
-            swiftSettings: tests),
-        .testTarget(
-            name: "ScriptingTests",
-            dependencies: [
-                "Scripting", "CScripting", "Commands", "RESP", "Store", "Cluster", "Bytes",
-                "TestSupport",
-            ],
-            swiftSettings: tests),
-        .testTarget(
-            name: "WALTests", dependencies: ["Simulator", "WAL", "Raft", "Bytes"],
-            swiftSettings: tests),
-        .testTarget(
-            name: "SnapshotTests", dependencies: ["Simulator", "Snapshot", "Raft", "Bytes"],
-            swiftSettings: tests),
-        .testTarget(
-            name: "PeerProtocolTests",
-            dependencies: ["PeerProtocol", "Raft", "Cluster", "RESP", "Bytes"],
-            swiftSettings: tests),
-        .testTarget(
-            name: "EngineTests",
-            dependencies: [
-                "Simulator", "Engine", "Replication", "PeerProtocol", "Commands", "Configuration",
-                "Snapshot", "WAL", "Raft", "Store", "Cluster", "RESP", "Bytes", "TestSupport",
-                deque,
-            ],
-            swiftSettings: tests),
-        .testTarget(
-            name: "UVTests", dependencies: ["UV", "Bytes"],
-            swiftSettings: tests),
-        .testTarget(
-            name: "ServerTests",
-            dependencies: [
-                "Server", "Engine", "Configuration", "UV", "Snapshot", "WAL", "Raft", "Bytes",
-            ],
-            swiftSettings: tests),
-        .testTarget(
-            name: "SimulatorTests",
-            dependencies: [
-                "Simulator", "Engine", "PeerProtocol", "Configuration", "Snapshot", "WAL", "Raft",
-                "Store", "Cluster", "RESP", "Bytes", deque,
-            ],
-            swiftSettings: tests),
-        .testTarget(
-            name: "ClientTests", dependencies: ["Skein", "TestSupport"] + client,
-            swiftSettings: tests),
-        .testTarget(
-            name: "ProcessTests", dependencies: ["WAL", "Bytes", "TestSupport"],
-            swiftSettings: tests),
-    ],
-    swiftLanguageModes: [.v6]
-)
+let targets: [Target] = [
+    system("CLibuv", "libuv", debian: "libuv1-dev"),
+    system("CLZ4", "liblz4", debian: "liblz4-dev"),
+    system("CLibLua", "lua5.1", debian: "liblua5.1-0-dev"),
+    .target(name: "CSkein", path: "Sources/C/CSkein", cSettings: cSettings),
+    // Optimized in debug builds, too: tests run many scripts.
+    .target(
+        name: "CScripting", dependencies: ["CLibLua", "CSkein"], path: "Sources/C/CScripting",
+        cSettings: cSettings + [.unsafeFlags(["-O2"])], linkerSettings: [.linkedLibrary("lua5.1")]),
+    // The commit in `--version` and INFO. A target of its own, so that a new commit costs only a link.
+    .target(
+        name: "CCommit", path: "Sources/C/CCommit",
+        cSettings: cSettings + [
+            .define("SKEIN_COMMIT", to: environment["SKEIN_COMMIT"] ?? "unknown")
+        ]),
 
-// The HTTP gateway is a package of its own. SKEIN_WITH_GATEWAY=1 builds it together with the client library and its tests,
-// which then need not compile SwiftNIO twice.
-if Context.environment["SKEIN_WITH_GATEWAY"] == "1" {
-    package.dependencies.append(
-        .package(url: "https://github.com/hummingbird-project/hummingbird", from: "2.20.0"))
-    package.targets.append(
-        .executableTarget(
-            name: "skein-gateway",
-            dependencies: [
-                "Skein", arguments,
-                // Both have a target of this name.
-                .product(
-                    name: "Hummingbird", package: "hummingbird",
-                    moduleAliases: ["Configuration": "HummingbirdConfiguration"]),
-            ],
-            path: "Sources/skein-gateway", exclude: ["Package.swift"],
-            swiftSettings: [
-                .enableUpcomingFeature("ExistentialAny"),
-                .enableUpcomingFeature("InternalImportsByDefault"),
-            ]))
-}
+    pure("Sources/Base/Bytes", ["CSkein"]),
+    pure("Sources/Base/RESP", ["Bytes"]),
+    pure("Sources/Base/Cluster", ["Bytes"]),
+    pure("Sources/Base/Configuration", ["Bytes"]),
 
-// SKEIN_ONLY leaves a part that builds in a minute: UV, the libuv wrappers and their tests, for runs
-// with a sanitizer; Scripting, the Lua machine and its tests; Process, the tests that drive a finished
-// binary; Client, the library; ClientTests, its tests; Store, everything that needs no SwiftNIO.
-let parts: [String: Set] = [
-    "UV": ["CLibuv", "CSkein", "Bytes", "UV", "UVTests"],
-    "Scripting": [
-        "CSkein", "CLibLua", "CScripting", "Bytes", "RESP", "Cluster", "Store", "Commands",
-        "Scripting", "ScriptingTests", "TestSupport",
-    ],
-    "Process": ["CSkein", "Bytes", "Raft", "WAL", "TestSupport", "ProcessTests"],
-    "Client": ["Skein"],
-    "ClientTests": ["Skein", "skein-gateway", "ClientTests", "TestSupport"],
-    "Store": Set(package.targets.map(\.name)).subtracting(["Skein", "ClientTests"]),
+    pure("Sources/Data/Store", ["Cluster", "Bytes", "CSkein", deque]),
+    pure("Sources/Data/Commands", ["Store", "Cluster", "RESP", "Bytes"]),
+    pure("Sources/Data/Scripting", data + ["CScripting"]),
+
+    pure("Sources/Consensus/Raft", ["Bytes", deque]),
+    pure("Sources/Consensus/WAL", ["Raft", "Bytes"]),
+    pure("Sources/Consensus/Snapshot", ["Raft", "Bytes", "CLZ4"]),
+    pure("Sources/Consensus/PeerProtocol", ["Raft", "Cluster", "RESP", "Bytes"]),
+    pure("Sources/Consensus/Replication", data + ["PeerProtocol", "Scripting", "Raft", deque]),
+    pure("Sources/Consensus/Coordination", data + ["Replication", "Scripting", "Raft"]),
+
+    pure(
+        "Sources/Node/NodeCore",
+        data + [
+            "Replication", "PeerProtocol", "Scripting", "WAL", "Snapshot", "Raft", "Configuration",
+            deque,
+        ]),
+    pure("Sources/Node/Peers", belowNode),
+    pure("Sources/Node/Groups", belowNode + ["Peers", "WAL", "Snapshot"]),
+    pure("Sources/Node/Membership", belowNode + ["Peers"]),
+    pure("Sources/Node/Routing", belowNode + ["Peers", "Coordination"]),
+    pure("Sources/Node/Clients", belowNode + ["Routing", "Peers", "Coordination"]),
+    pure(
+        "Sources/Node/Engine",
+        belowNode + [
+            "Clients", "Routing", "Membership", "Groups", "Peers", "Coordination", "WAL",
+            "Snapshot",
+        ]),
+
+    library("Sources/Host/UV", ["CLibuv", "Bytes"]),
+    pure(
+        "Sources/Host/Recovery",
+        data + ["NodeCore", "Replication", "PeerProtocol", "WAL", "Snapshot", "Raft"]),
+    library("Sources/Host/Server", engine + ["UV", "CSkein", "CCommit", "CScripting", logging]),
+
+    library(
+        "Sources/Client/Skein",
+        [
+            .product(name: "NIOCore", package: "swift-nio"),
+            .product(name: "NIOPosix", package: "swift-nio"),
+            .product(name: "NIOConcurrencyHelpers", package: "swift-nio"),
+            .product(name: "Metrics", package: "swift-metrics"),
+            .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
+            logging,
+        ]),
+
+    program("skein-server", at: "Sources/Programs/skein-server", ["Server"]),
+    // Its product is `skein`, a name that some file systems do not tell from the module `Skein`.
+    program(
+        "skein-admin", at: "Sources/Programs/skein",
+        ["Server", "Recovery", "Engine", "NodeCore", arguments]),
+    .executableTarget(
+        name: "skein-gateway", dependencies: ["Skein", hummingbird, arguments],
+        path: "Sources/Programs/skein-gateway",
+        swiftSettings: [
+            .enableUpcomingFeature("ExistentialAny"),
+            .enableUpcomingFeature("InternalImportsByDefault"),
+        ]),
+
+    .target(name: "TestSupport", path: "Tests/Support", swiftSettings: common),
+    tests("Unit/BytesTests", ["Bytes"]),
+    tests("Unit/RESPTests", ["RESP"]),
+    tests("Unit/ClusterTests", ["Cluster"]),
+    tests("Unit/ConfigurationTests", ["Configuration"]),
+    tests("Unit/StoreTests", ["Store"], settings: optimized),
+    tests("Unit/CommandsTests", ["Commands"]),
+    tests("Unit/ScriptingTests", ["Scripting"]),
+    tests("Unit/RaftTests", ["Raft"], exclude: ["Scripts"], settings: optimized),
+    tests("Unit/WALTests", ["WAL", "Simulator"]),
+    tests("Unit/SnapshotTests", ["Snapshot", "Simulator"]),
+    tests("Unit/PeerProtocolTests", ["PeerProtocol"]),
+    tests("Unit/EngineTests", ["Engine", "Simulator"]),
+    tests("Unit/UVTests", ["UV"]),
+    tests("Unit/ServerTests", ["Server"]),
+
+    pure(
+        "Tests/Simulation/Simulator", engine + ["PeerProtocol", "Store", "Cluster", "RESP", deque]),
+    program("skein-sim", at: "Tests/Simulation/skein-sim", ["Simulator", arguments]),
+    tests("Simulation/SimulatorTests", ["Simulator"]),
+
+    tests("Process/ProcessTests", ["WAL"]),
+    tests("Process/ClientTests", ["Skein"]),
+    program(
+        "skein-torture", at: "Tests/Process/Torture",
+        ["Simulator", "TestSupport", "Bytes", arguments]),
 ]
-// Other packages get the library alone: the names of all other targets would have to differ from theirs.
-// SwiftPM puts a dependency directly into `checkouts`, as a clone that borrows the objects of its own repository cache.
+
+// MARK: Parts of the package
+
+// SwiftPM puts a dependency directly into `checkouts`, as a clone that borrows the objects of its repository cache.
 let isDependency =
     Context.packageDirectory.split(separator: "/").dropLast().last == "checkouts"
     && FileManager.default.fileExists(
         atPath: Context.packageDirectory + "/.git/objects/info/alternates")
-let part = isDependency ? "Client" : Context.environment["SKEIN_ONLY"] ?? ""
-if let kept = parts[part] {
-    package.targets.removeAll { !kept.contains($0.name) }
-    package.products.removeAll { !kept.contains($0.name == "skein" ? "skein-admin" : $0.name) }
+
+// Other packages get the client library alone, or the names of all our targets would have to differ from theirs.
+// SKEIN_ONLY keeps the targets that it lists, and fetches only their packages. `Store` stands for all that need no SwiftNIO.
+var kept = Set(targets.map(\.name))
+switch isDependency ? "Skein" : environment["SKEIN_ONLY"] ?? "" {
+case "": break
+case "Store": kept.subtract(["Skein", "skein-gateway", "ClientTests"])
+case let list: kept = Set(list.split(separator: ",").map(String.init))
 }
+
+var usedPackages: Set<String> = []
+var pending = targets.filter { kept.contains($0.name) }
+while let target = pending.popLast() {
+    for dependency in target.dependencies {
+        if case .productItem(_, let package?, _, _) = dependency { usedPackages.insert(package) }
+        if case .byNameItem(let name, _) = dependency, kept.insert(name).inserted {
+            pending += targets.filter { $0.name == name }
+        }
+    }
+}
+
+let package = Package(
+    name: "skein",
+    platforms: [.macOS(.v15)],
+    products: (kept.contains("Skein") ? [.library(name: "Skein", targets: ["Skein"])] : [])
+        + (kept.contains("skein-admin")
+            ? [.executable(name: "skein", targets: ["skein-admin"])] : []),
+    dependencies: packages.filter { usedPackages.contains(name(of: $0.url)) }.map {
+        .package(url: $0.url, from: $0.from)
+    },
+    targets: targets.filter { kept.contains($0.name) },
+    swiftLanguageModes: [.v6]
+)

@@ -86,14 +86,14 @@ build_release() {
     while [ $# -gt 0 ] && [ "$1" != -- ]; do products="$products $1"; shift; done
     [ $# = 0 ] || shift
     for product in $products; do
-        swift build --package-path "$root" -c release --static-swift-stdlib --product "$product" "$@"
+        SKEIN_ONLY=Store swift build --package-path "$root" -c release --static-swift-stdlib --product "$product" "$@"
     done
 }
 
 # build_gateway: builds the HTTP gateway, and puts it beside the server, where nodes look for it.
 build_gateway() {
     need_to_build
-    SKEIN_ONLY=Client swift build --package-path "$root/Sources/skein-gateway" --scratch-path "$root/.build/gateway" \
+    SKEIN_ONLY=skein-gateway swift build --package-path "$root" --scratch-path "$root/.build/gateway" \
         -c release --static-swift-stdlib
     ln -sf "$root/.build/gateway/release/skein-gateway" "$(dirname "$server")/skein-gateway"
 }
@@ -300,7 +300,7 @@ finish() {
 # optimized: that would take five minutes more, most of them for SwiftNIO and Hummingbird.
 store="env SKEIN_ONLY=Store swift"
 store_flags="--scratch-path .build/tests -c release -debug-info-format none -Xswiftc -enable-testing"
-clients="env SKEIN_ONLY=ClientTests SKEIN_WITH_GATEWAY=1 swift"
+clients="env SKEIN_ONLY=ClientTests,skein-gateway swift"
 clients_flags="--scratch-path .build/client-tests -debug-info-format none"
 # The compiler spends a seventh of its time in malloc, and less with this one.
 fast="env LD_PRELOAD=libmimalloc.so MIMALLOC_LARGE_OS_PAGES=1"
@@ -324,7 +324,7 @@ client_tests() { await build-clients && "$client_build/debug/skeinPackageTests.x
 timed_tests='^(ServerTests|UVTests)\.'
 
 # sanitize KIND: runs the tests of the libuv wrappers, which manage memory by hand, with a sanitizer.
-sanitized="env SKEIN_ONLY=UV swift"
+sanitized="env SKEIN_ONLY=UVTests swift"
 sanitize() {
     await "build-$1"
     $sanitized test --scratch-path "$root/.build/$1" --sanitize="$1" --disable-xctest --filter UVTests

@@ -28,7 +28,7 @@ CONTROL = "none"
 
 # Without optimisation across modules a module's interface says nothing about its bodies: what imports a
 # mutated module need not be built again.
-BUILD = ["swift", "build", "-c", "release", "--product", "skein-sim", "--jobs", "1",
+BUILD = ["env", "SKEIN_ONLY=Store", "swift", "build", "-c", "release", "--product", "skein-sim", "--jobs", "1",
          "-Xswiftc", "-disable-cmo"]
 
 # What is played, in turn, with the share of the time that it may take at most. Cheap ones first: a short
@@ -70,24 +70,10 @@ def mutations():
     return sorted(found, key=lambda each: (each.files[0], each.name))
 
 
-def wanted_content(source):
-    """What the copy of a file holds. The largest module is built file by file there: 3 s for a mutation of it
-    instead of 85 s, for a simulator that takes 1.4 times as long."""
-    with open(source, "rb") as file:
-        content = file.read()
-    if source == os.path.join(ROOT, "Package.swift"):
-        content, count = re.subn(
-            rb'(name: "Engine",.*?swiftSettings: )pure\b',
-            rb'\1pure + [.unsafeFlags(["-no-whole-module-optimization", "-incremental"])]',
-            content, count=1, flags=re.S)
-        if count != 1:
-            sys.exit("mutate: Package.swift has no target Engine with settings that are known")
-    return content
-
-
 def write_if_other(source, target):
     """Files that are the same keep their times, or everything would be built anew."""
-    wanted = wanted_content(source)
+    with open(source, "rb") as file:
+        wanted = file.read()
     if os.path.exists(target):
         with open(target, "rb") as file:
             if file.read() == wanted:

@@ -1,0 +1,278 @@
+internal import Bytes
+internal import Cluster
+internal import NodeCore
+internal import PeerProtocol
+internal import Raft
+public import Snapshot
+public import WAL
+
+/// Makes a single-node cluster in a new directory from the directories that are left of a larger one.
+///
+/// With more nodes than `replication-factor`, no node holds all groups. So each group is taken from the directory with its
+/// newest log: the snapshot as it is, the entries after it, and those that a witness has beyond them. `ClusterRecovery` then
+/// ends these logs as it ends those of one directory.
+///
+/// Groups from different nodes must agree about their splits. After the chosen entries, each group must have the slots that
+/// the newest map gives it. Otherwise a key would have two homes or none, and the merge is refused.
+public struct DirectoryMerge {
+    private typealias Replica = RemainingDirectory.Replica
+
+    /// A report for the operator, line by line: what is kept and what may be lost.
+    public var account: [String] { plan.account }
+    /// The new cluster's only member.
+    public var name: String { plan.map.members[0].name }
+
+    private let plan: ClusterRecovery.Plan
+    private let directories: [RemainingDirectory]
+    private let choices: [Choice]
+
+    /// What is taken from one directory.
+    private struct Part {
+        /// A position in `directories`.
+        let source: Int
+        let replica: Replica
+    }
+
+    /// Where a group comes from.
+    private struct Choice {
+        let base: Part
+        /// Later entries from a directory that has no state of the group.
+        let rest: Part?
+
+        var parts: [Part] { [base, rest].compactMap { $0 } }
+        var group: GroupID { base.replica.group }
+        var end: RemainingDirectory.EntryPlace { (rest ?? base).replica.end }
+
+        /// All parts as the one replica that they become.
+        var replica: Replica {
+            Replica(
+                group: group, snapshot: base.replica.snapshot, start: base.replica.start, end: end,
+                term: max(base.replica.term, rest?.replica.term ?? 0))
+        }
+    }
+
+    /// Chooses a directory for each group, and changes nothing. Reads all that it has chosen.
+    ///
+    /// - Parameters:
+    ///   - nodeName: the name of the new cluster's member; nil for that of the first directory with keys.
+    ///   - seed: of the new ids.
+    /// - Throws: `ClusterRecoveryError` if the directories make no whole cluster, or what reading them throws.
+    public init(_ directories: [RemainingDirectory], nodeName: String?, random seed: UInt64) throws
+    {
+        guard let first = directories.first(where: { !$0.member.isWitness }) else {
+            throw ClusterRecoveryError.unusable("these are witnesses, and have no keys")
+        }
+        for other in directories where other.map.clusterID != first.map.clusterID {
+            throw ClusterRecoveryError.unusable(
+                "\(first.member.name) and \(other.member.name) belong to different clusters")
+        }
+        let map = directories.reduce(first.map) { $1.map.isNewer(than: $0) ? $1.map : $0 }
+        let choices = try Self.choose(from: directories, by: map)
+        let node = FirstNode(first.member, name: nodeName)
+        var lineage = [Lineage(high: map.clusterID.high, low: map.clusterID.low)]
+        for cluster in directories.flatMap(\.history.lineage).reversed()
+        where !lineage.contains(cluster) {
+            lineage.insert(cluster, at: 0)
+        }
+        let founding = try ClusterRecovery.Founding(
+            after: map, by: node, boots: directories.map(\.history.boots).max() ?? 0, seed: seed)
+        self.directories = directories
+        self.choices = choices
+        let groups = choices.map { RecoveryGroup(copying: $0.replica) }
+        let skipList = ClusterRecovery.Plan.skipList(
+            directories.flatMap(\.history.skipList), within: groups)
+        plan = ClusterRecovery.Plan(
+            changed: choices.map(\.group), groups: groups, map: founding.map,
+            records: founding.records + [.lineage(lineage), skipList],
+            account: Self.account(of: choices, directories, map, name: node.name))
+    }
+
+    /// The snapshots that the new directory needs, each with the position of the directory that has it.
+    public var snapshots: [(source: Int, snapshot: SnapshotSummary)] {
+        choices.compactMap { choice in choice.replica.snapshot.map { (choice.base.source, $0) } }
+    }
+
+    /// Writes the log of the new directory. The caller has copied the `snapshots` there.
+    ///
+    /// - Parameters:
+    ///   - empty: what was recovered from the new directory.
+    ///   - append: writes a batch, and syncs it.
+    public func write(
+        to empty: inout RecoveredLog, _ append: (consuming WALBatch) throws -> Void
+    ) throws {
+        var recovery = ClusterRecovery(plan, in: &empty)
+        for choice in choices {
+            let (group, start) = (choice.replica.group, choice.replica.start)
+            recovery.wal.hardState(group: group, term: choice.replica.term, vote: nil)
+            if start.index > 0 {
+                recovery.wal.start(
+                    group: group, after: start.index, term: start.term, keepingRest: false)
+            }
+            for part in choice.parts {
+                try directories[part.source].readEntries(of: part.replica) { records, range in
+                    recovery.wal.entries(
+                        group: group, records: records, first: range.lowerBound,
+                        last: range.upperBound)
+                    guard let batch = recovery.wal.seal() else {
+                        invariantFailed("entries without a batch")
+                    }
+                    try append(batch)
+                    recovery.wal.durable(upTo: recovery.wal.lastBatch)
+                }
+            }
+        }
+        try append(recovery.batch())
+    }
+
+    // MARK: Choosing
+
+    /// The newest log of a group that has a state to begin with; nil if there is none.
+    ///
+    /// - Parameter birth: the group as an older one's entry splits it off. That state needs no snapshot.
+    private static func newest(_ group: GroupID, in directories: [RemainingDirectory], birth: Part?)
+        -> Choice?
+    {
+        func newest(_ replica: (RemainingDirectory) -> Replica?) -> Part? {
+            directories.indices
+                .compactMap { source in
+                    replica(directories[source]).map { Part(source: source, replica: $0) }
+                }
+                .max { $0.replica.end < $1.replica.end }
+        }
+        let whole = newest {
+            guard let replica = $0.replica(of: group) else { return nil }
+            let hasState =
+                replica.snapshot != nil || replica.start.index == 0
+                || replica.start == birth?.replica.start
+            return hasState ? replica : nil
+        }
+        guard let base = whole ?? birth else { return nil }
+        return Choice(base: base, rest: newest { $0.entries(of: group, after: base.replica.end) })
+    }
+
+    private static func choose(from directories: [RemainingDirectory], by map: ClusterMap) throws
+        -> [Choice]
+    {
+        var choices = [newest(.system, in: directories, birth: nil)].compactMap { $0 }
+        var missing: [GroupID] = choices.isEmpty ? [.system] : []
+        var births: [GroupID: Part] = [:]
+        var unborn: Set<UInt32> = []
+        // A group has a higher id than the one that it was split off.
+        for group in map.groups.sorted(by: { $0.id < $1.id }) where !unborn.contains(group.id) {
+            let id = GroupID(group.id)
+            guard let choice = newest(id, in: directories, birth: births[id]) else {
+                missing.append(id)
+                continue
+            }
+            choices.append(choice)
+            let directory = directories[choice.base.source]
+            var last =
+                try choice.replica.snapshot.flatMap {
+                    try directory.lastSlot($0.id, BackupMap(map: map))
+                }
+                ?? group.slotsAtBirth.last.raw
+            for part in choice.parts {
+                for split in try directories[part.source].splits(of: part.replica)
+                where split.slot.raw <= last {
+                    last = split.slot.raw - 1
+                    let born = Replica(
+                        group: split.group, snapshot: nil, start: split.at, end: split.at,
+                        term: split.at.term)
+                    births[split.group] = Part(source: part.source, replica: born)
+                }
+            }
+            if let child = map.groups.first(where: { $0.parent == group.id }),
+                last == child.slots.last.raw
+            {
+                // The new cluster finishes this split.
+                unborn.insert(child.id)
+            } else if last != group.slots.last.raw {
+                throw ClusterRecoveryError.unusable(
+                    "the newest log of \(id), that of \(directory.member.name), ends with the slots \(group.slots.first.raw)-\(last), but the newest map says \(group.slots.first.raw)-\(group.slots.last.raw): one of them has missed a split. Add another directory, or restore a backup"
+                )
+            }
+        }
+        guard missing.isEmpty else {
+            throw ClusterRecoveryError.unusable(
+                "none of these directories holds \(missing.map { "\($0)" }.joined(separator: ", ")). Add another directory, or restore a backup"
+            )
+        }
+        return choices
+    }
+
+    // MARK: The account
+
+    private static func account(
+        of choices: [Choice], _ directories: [RemainingDirectory], _ map: ClusterMap, name: String
+    ) -> [String] {
+        let present = Set(directories.map(\.member.id))
+        let absent = map.members.filter { !present.contains($0.id) }.map(\.name)
+        var lines = [
+            "a cluster of \(map.members.count) nodes; missing: \(absent.isEmpty ? "none" : absent.joined(separator: ", "))"
+        ]
+        for choice in choices {
+            let names = choice.parts.map { directories[$0.source].member.name }.joined(
+                separator: " and ")
+            lines.append(
+                "\(choice.group): from \(names), up to entry \(choice.end.index) of term \(choice.end.term)"
+            )
+        }
+        lines.append("possible data loss:")
+        let data = choices.filter { $0.group != .system }
+        let doubtful = data.filter { !isComplete($0, directories, map) }.map { "\($0.group)" }
+        if !doubtful.isEmpty {
+            lines.append(
+                "  the last writes to \(doubtful.joined(separator: ", ")), of which too few intact replicas are here; a command over several groups may then be kept in part"
+            )
+        }
+        for directory in directories {
+            let name = directory.member.name
+            if directory.hasGaps {
+                lines.append(
+                    "  \(name) may lack writes that it had acknowledged: its log was damaged, or not synced"
+                )
+            }
+            for choice in data where directory.reaches(in: choice.group) > choice.end {
+                lines.append(
+                    "  \(name) has seen entry \(directory.reaches(in: choice.group).index) of \(choice.group), but its log does not continue the chosen one"
+                )
+            }
+        }
+        if !absent.isEmpty {
+            lines.append("  writes that the missing nodes accepted after these had stopped")
+        }
+        lines.append("kept:")
+        lines.append(
+            "  every entry of the chosen logs; those that were not committed become committed")
+        lines.append("new cluster:")
+        lines.append(
+            "  only \(name), which must have memory for all keys. It and the old members refuse each other. Make sure that the old members no longer serve clients"
+        )
+        return lines
+    }
+
+    /// Whether every majority of the group's voters includes a directory that is here, intact, and no newer than `chosen`.
+    private static func isComplete(
+        _ chosen: Choice, _ directories: [RemainingDirectory], _ map: ClusterMap
+    ) -> Bool {
+        let placement = map.placement(of: chosen.group.raw)
+        let voters = placement?.voters ?? map.members.map(\.id)
+        let covered = voters.count { voter in
+            directories.contains {
+                $0.member.id == voter && !$0.hasGaps && $0.reaches(in: chosen.group) <= chosen.end
+            }
+        }
+        return placement?.isMoving != true && voters.count - covered <= voters.count / 2
+    }
+}
+
+extension RecoveryGroup {
+    /// A group whose replica was copied into an empty log.
+    fileprivate init(copying replica: RemainingDirectory.Replica) {
+        (id, isKnown, vote) = (replica.group, true, nil)
+        snapshotIndex = replica.snapshot?.id.index ?? 0
+        firstIndex = replica.start.index + 1
+        (logEnd, end, endTerm) = (replica.end.index, replica.end.index, replica.end.term)
+        term = replica.term
+    }
+}

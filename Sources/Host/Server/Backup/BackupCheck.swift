@@ -1,0 +1,49 @@
+internal import Bytes
+internal import Engine
+internal import Raft
+internal import Recovery
+internal import Snapshot
+
+/// Reads and verifies a whole backup: for `skein backup verify`, and before a restore.
+public struct BackupCheck {
+    /// Nil if the manifest cannot be read.
+    public private(set) var manifest: BackupManifest?
+    public private(set) var problems: [BackupProblem] = []
+    private(set) var map: BackupMap?
+    private(set) var snapshots: [SnapshotSummary] = []
+
+    public init(_ path: String) {
+        do throws(BackupProblem) {
+            let manifest = try Self.readManifest(path)
+            self.manifest = manifest
+            for group in manifest.groups { check(group, in: path) }
+            guard let map else { return }
+            let missing = Set([0] + map.groups).subtracting(manifest.groups.map(\.id.group.raw))
+            for group in missing.sorted() {
+                problems.append(.damaged("group \(group) is missing"))
+            }
+        } catch { problems.append(error) }
+    }
+
+    private static func readManifest(_ path: String) throws(BackupProblem) -> BackupManifest {
+        let text: String
+        do throws(FileError) {
+            text = try TextFile.read("\(path)/\(BackupManifest.fileName)")
+        } catch { throw BackupProblem(error) }
+        do throws(ManifestError) { return try BackupManifest(text) } catch {
+            throw .damaged("the manifest cannot be used: \(error)")
+        }
+    }
+
+    private mutating func check(_ group: BackupManifest.Group, in path: String) {
+        do throws(BackupProblem) {
+            let file = try BackupFile(group.id, at: "\(path)/\(group.id.fileName)", in: map)
+            map = file.map ?? map
+            let found = BackupManifest.Group(file, slots: map?.slots(of: group.id.group.raw))
+            guard found == group else {
+                throw .damaged("\(group.id.fileName) is not the file that the manifest names")
+            }
+            snapshots.append(file.summary)
+        } catch { problems.append(error) }
+    }
+}

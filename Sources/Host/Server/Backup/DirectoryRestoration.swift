@@ -1,0 +1,158 @@
+internal import Bytes
+internal import Configuration
+internal import Engine
+internal import Glibc
+internal import Recovery
+internal import Snapshot
+internal import WAL
+
+/// Creates the data directory of a new cluster's first node from a backup: for `skein restore`.
+///
+/// It copies the snapshots, then writes one log batch that turns them into a cluster
+/// (`ClusterRecovery+Backup`). Until that is done the directory holds a file `unfinished-restore`,
+/// and a node refuses to start on it: the node would take the directory for an empty one and found
+/// an empty cluster. Running an interrupted restore again starts it over.
+public struct DirectoryRestoration {
+    public let manifest: BackupManifest
+    public let nodeName: String
+    public let path: String
+    /// The other nodes of `initial-cluster`: name, host and port for nodes.
+    public let others: [(name: String, host: String, port: Int)]
+    /// Where clients reach this node.
+    public let host: String
+    public let port: Int
+
+    static let marker = "unfinished-restore"
+
+    /// Verifies the whole backup, then restores it.
+    ///
+    /// - Parameter configuration: the path of the node's configuration file.
+    public init(_ backup: String, configuration file: String) throws {
+        let configuration = try ServerCommand.configuration([file]).0
+        let members = configuration.members
+        // Restoring on two nodes would create two clusters that both serve.
+        guard let me = members.first, me.name == configuration.nodeName else {
+            throw BackupProblem.failed(
+                "restore on \(members[0].name), the first by name in initial-cluster, and on no other node: \(configuration.nodeName) gets the data from it"
+            )
+        }
+        let check = BackupCheck(backup)
+        if let problem = check.problems.first { throw problem }
+        guard let manifest = check.manifest, let map = check.map else {
+            invariantFailed("a backup without a problem and without a manifest")
+        }
+        self.manifest = manifest
+        (nodeName, path) = (configuration.nodeName, configuration.dir)
+        (host, port) = (me.host, configuration.port)
+        others = members.dropFirst().map { ($0.name, $0.host, $0.port) }
+
+        let node = FirstNode(
+            name: me.name, host: me.host, peerPort: UInt16(me.port),
+            clientPort: UInt16(configuration.port))
+        try Self.fill(configuration.dir) {
+            try Self.found(map, check.snapshots, from: backup, node, in: $0)
+        }
+    }
+
+    /// Lets `write` fill an empty directory, which is marked as unfinished until then.
+    static func fill(_ path: String, _ write: (DataDirectory) throws -> Void) throws {
+        let directory = try DataDirectory(path: path)
+        try clear(directory)
+        try directory.write([], to: marker)
+        try write(directory)
+        try giveToOwner(directory)
+        try directory.remove(marker)
+        try directory.sync()
+    }
+
+    /// Removes what an interrupted restore left; refuses a directory that holds anything else.
+    private static func clear(_ directory: DataDirectory) throws {
+        let names = try directory.names().filter {
+            $0 != "LOCK" && $0 != "lost+found" && $0 != marker
+        }
+        guard directory.contains(marker) else {
+            guard names.isEmpty else {
+                throw BackupProblem.failed(
+                    "\(directory.path) is not empty: it holds \(names.sorted()[0]). Move its contents away, or choose another directory"
+                )
+            }
+            return
+        }
+        for name in names { try directory.remove(name) }
+        try directory.sync()
+    }
+
+    private static func found(
+        _ map: BackupMap, _ snapshots: [SnapshotSummary], from backup: String, _ node: FirstNode,
+        in directory: DataDirectory
+    ) throws {
+        var random = SystemRandomNumberGenerator()
+        var log = try directory.readLog(
+            try LogFileSource(directory), DirectoryRecovery.logParameters(), mayRepair: false)
+        var recovery = try ClusterRecovery(
+            restoring: map, snapshots, as: node, in: &log, random: random.next())
+        for snapshot in snapshots {
+            try copy(
+                snapshot, from: "\(backup)/\(snapshot.id.fileName)",
+                as: recovery.header(of: snapshot), to: directory)
+        }
+        try directory.appendToLog(recovery.batch())
+    }
+
+    /// Copies a snapshot under a new header, and verifies again what it reads.
+    static func copy(
+        _ snapshot: SnapshotSummary, from path: String, as header: SnapshotHeader,
+        to directory: DataDirectory
+    ) throws {
+        let files = SnapshotWritingFiles(directory)
+        try files.execute(.begin(header))
+        try BackupFile.forEachChunk(of: snapshot.id, at: path) { chunk throws(BackupProblem) in
+            try files.execute(.chunk(snapshot.id, SharedBytes(chunk.take())))
+        }
+        let copy = try files.execute(.finish(snapshot.id))
+        guard copy?.rawChecksum == snapshot.rawChecksum else {
+            throw BackupProblem.damaged("\(path) has changed while it was copied")
+        }
+    }
+
+    /// After a restore as root, the files must belong to the directory's owner, which is the
+    /// server's user.
+    private static func giveToOwner(_ directory: DataDirectory) throws(FileError) {
+        guard geteuid() == 0 else { return }
+        var status = stat()
+        guard stat(directory.path, &status) == 0 else {
+            throw currentError("look at", directory.path)
+        }
+        for name in try directory.names() where name != "lost+found" {
+            let file = directory.path(of: name)
+            guard lchown(file, status.st_uid, status.st_gid) == 0 else {
+                throw currentError("change the owner of", file)
+            }
+        }
+    }
+}
+
+/// Writes snapshots to a directory and throws what goes wrong.
+private final class SnapshotWritingFiles {
+    private var executor: SnapshotExecutor<SnapshotDirectory>
+
+    init(_ directory: DataDirectory) {
+        executor = SnapshotExecutor(SnapshotDirectory(directory))
+    }
+
+    /// Returns the summary of the snapshot if the command made one durable.
+    @discardableResult
+    func execute(_ command: SnapshotCommand) throws(BackupProblem) -> SnapshotSummary? {
+        var problem: BackupProblem?
+        var durable: SnapshotSummary?
+        executor.execute(command) { event in
+            switch event {
+            case .durable(let summary): durable = summary
+            case .failed(_, let reason): problem = .failed(reason)
+            default: break
+            }
+        }
+        if let problem { throw problem }
+        return durable
+    }
+}

@@ -1,0 +1,130 @@
+internal import Bytes
+internal import Configuration
+internal import Engine
+internal import NodeCore
+internal import UV
+
+/// Accepts clients and finds their connections by session. Loop thread only.
+final class ClientListener {
+    private unowned let host: NodeHost
+    private let listeners: [TCPListener]
+    /// Those of `redirect-port`.
+    private let redirectListeners: [TCPListener]
+    /// Indexed by `SessionID.index`. Invariant: each connection's session has the index of its
+    /// slot.
+    private var connections: [ClientConnection?] = []
+
+    init(_ host: NodeHost, _ listeners: [TCPListener], redirects: [TCPListener]) {
+        self.host = host
+        self.listeners = listeners
+        redirectListeners = redirects
+        for listener in listeners {
+            listener.onConnection = { [unowned self] in accept($0, isInClusterMode: false) }
+        }
+        for listener in redirects {
+            listener.onConnection = { [unowned self] in accept($0, isInClusterMode: true) }
+        }
+        for listener in listeners + redirects {
+            listener.onFailure = { [unowned self] error in
+                self.host.say(.warning, "client-not-accepted error=\"\(error)\"")
+            }
+        }
+    }
+
+    /// The addresses on which clients are accepted.
+    var addresses: [Address] { listeners.map(\.address) }
+
+    private func accept(_ stream: TCPStream, isInClusterMode: Bool) {
+        guard let address = stream.peerAddress else { return stream.close() }
+        // The engine's copy, because CONFIG SET may have changed it.
+        let configuration = host.engine.configuration
+        let isOpen = !configuration.protectedMode || !configuration.requirepass.isEmpty
+        guard isOpen || address.isLoopback else {
+            return refuse(stream, Self.protectedModeText)
+        }
+        let session = host.engine.open(
+            address: address.description, local: stream.localAddress?.description ?? "",
+            descriptor: stream.descriptor, isInClusterMode: isInClusterMode,
+            now: SystemClock.reading())
+        guard let session else {
+            return refuse(stream, "-ERR max number of clients reached\r\n")
+        }
+        stream.setNoDelay()
+        stream.readBytesPerTurn = ServerLimits.readBytesPerTurn
+        let keepAlive = UInt32(clamping: configuration.tcpKeepaliveSeconds)
+        if keepAlive > 0 { stream.setKeepAlive(after: keepAlive) }
+        let connection = ClientConnection(host, session, stream)
+        stream.owner = connection
+        let index = Int(session.index)
+        if index >= connections.count {
+            connections.append(
+                contentsOf: repeatElement(nil, count: index + 1 - connections.count))
+        }
+        invariant(connections[index] == nil, "a session index given out twice")
+        connections[index] = connection
+        stream.startReading()
+    }
+
+    private func refuse(_ stream: TCPStream, _ text: StaticString) {
+        var reply = ByteBuffer()
+        reply.append(text)
+        // The send buffer of a new socket has room for a line; if the write fails, closing is
+        // enough.
+        _ = try? stream.tryWrite(reply.readable)
+        stream.close()
+    }
+
+    private func connection(of session: SessionID) -> ClientConnection? {
+        let index = Int(session.index)
+        guard index < connections.count, let connection = connections[index],
+            connection.session == session
+        else { return nil }
+        return connection
+    }
+
+    /// Writes the session's output.
+    func flush(_ session: SessionID) {
+        guard let connection = connection(of: session), !connection.flush() else { return }
+        lost(session)
+    }
+
+    /// Closes the connection after flushing its output.
+    func close(_ session: SessionID) {
+        guard let connection = connection(of: session) else { return }
+        let isStanding = connection.flush()
+        forget(session)
+        if isStanding { connection.leave() } else { connection.end() }
+    }
+
+    /// Stops or resumes reading when the engine's input limit for this client is reached or has
+    /// room again.
+    func setPaused(_ session: SessionID, _ isPaused: Bool) {
+        guard let stream = connection(of: session)?.stream else { return }
+        if isPaused { stream.pauseReading() } else { stream.startReading() }
+    }
+
+    /// The connection broke or ended.
+    func lost(_ session: SessionID) {
+        guard let connection = connection(of: session) else { return }
+        forget(session)
+        connection.end()
+    }
+
+    private func forget(_ session: SessionID) {
+        connections[Int(session.index)] = nil
+        host.engine.close(session)
+    }
+
+    /// Closes all listeners and connections at the end of the process.
+    func closeAll() {
+        for listener in listeners + redirectListeners { listener.close() }
+        for connection in connections { connection?.end() }
+        connections = []
+    }
+
+    private static let protectedModeText: StaticString = """
+        -DENIED Skein is running in protected mode: it has no password, so only clients on this \
+        machine are served. To be reached from elsewhere, set protected-mode no in the \
+        configuration file, but only in a network that strangers cannot enter.\r\n
+        """
+}

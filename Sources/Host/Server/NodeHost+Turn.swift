@@ -1,0 +1,112 @@
+internal import Bytes
+internal import CSkein
+internal import Engine
+internal import NodeCore
+internal import Raft
+internal import UV
+
+/// The end of a turn, just before the loop sleeps: everything gathered during the turn is sent at
+/// once. (Flushing in the read callbacks instead cost 30 % of unpipelined throughput.)
+///
+/// The order matters: the log comes first, because its disk is slowest and works in parallel with
+/// the rest; then the peers, whose disks also work in parallel; the clients last.
+extension NodeHost {
+    func endTurn() {
+        let now = SystemClock.reading()
+        loop.resumeReads()
+        liveness.stampLoop(now: now.boot)
+        // Do the rest of the last turn's work here, where reads may still be answered.
+        if engine.hasMoreWork || now.boot >= engine.nextDeadline { engine.tick(now: now) }
+        // Read the clock again: the leases that this turn's reads relied on must still hold after
+        // the last of them.
+        engine.endTurn(now: SystemClock.reading())
+        carryOut()
+        // Flushing may create work: output fell below a limit, or a session can continue.
+        let isWorkLeft = engine.hasMoreWork || !engine.outbox.sessionsToClose.isEmpty
+        let end = bootInstant()
+        let used = threadTime()
+        engine.turnEnded(at: end, used: used - threadTimeBefore)
+        threadTimeBefore = used
+        turn.sleep(until: engine.nextDeadline, now: end, hasMoreWork: isWorkLeft)
+    }
+
+    private func carryOut() {
+        tellLines()
+        if let batch = engine.outbox.batch.take() { logLink.write(batch) }
+        readLog()
+        carryOutSnapshots()
+        carryOutLinks()
+        if let pause = engine.outbox.sleep.take() { SystemClock.sleep(pause) }
+        carryOutSessions()
+        if engine.outbox.releasesMemory { skein_release_memory() }
+        if engine.wantsToGrow { prepareGrowth() }
+        if let reason = engine.outbox.exit { stop(reason) }
+    }
+
+    private func tellLines() {
+        guard !engine.outbox.lines.isEmpty else { return }
+        let lines = engine.outbox.lines
+        engine.outbox.lines = []
+        for line in lines { say(line.level, line.text) }
+    }
+
+    private func readLog() {
+        guard !engine.outbox.logReads.isEmpty else { return }
+        let requests = engine.outbox.logReads
+        engine.outbox.logReads = []
+        for request in requests { logLink.read(request) }
+    }
+
+    private func carryOutSnapshots() {
+        if !engine.outbox.segmentsReleased.isEmpty {
+            logLink.release(engine.outbox.segmentsReleased)
+            engine.outbox.segmentsReleased = []
+        }
+        guard !engine.outbox.snapshotCommands.isEmpty else { return }
+        let commands = engine.outbox.snapshotCommands
+        engine.outbox.snapshotCommands = []
+        for command in commands { snapshotLink.carryOut(command) }
+    }
+
+    private func carryOutLinks() {
+        if engine.outbox.arePeersNew {
+            engine.outbox.arePeersNew = false
+            tellPeers()
+            recordJoinIfDue()
+        }
+        let dials = engine.outbox.dials
+        engine.outbox.dials = []
+        for dial in dials { links.dial(dial) }
+        swap(&engine.outbox.linksToFlush, &spare.links)
+        for link in spare.links { links.flush(link) }
+        spare.links.removeAll(keepingCapacity: true)
+        swap(&engine.outbox.linksToClose, &spare.links)
+        for link in spare.links { links.close(link) }
+        spare.links.removeAll(keepingCapacity: true)
+    }
+
+    /// Swap the lists instead of copying them, because carrying one out may add to the next turn's.
+    private func carryOutSessions() {
+        swap(&engine.outbox.sessionsToFlush, &spare.sessions)
+        for session in spare.sessions { clients.flush(session) }
+        spare.sessions.removeAll(keepingCapacity: true)
+        swap(&engine.outbox.sessionsToPause, &spare.sessions)
+        for session in spare.sessions { clients.setPaused(session, true) }
+        spare.sessions.removeAll(keepingCapacity: true)
+        swap(&engine.outbox.sessionsToResume, &spare.sessions)
+        for session in spare.sessions { clients.setPaused(session, false) }
+        spare.sessions.removeAll(keepingCapacity: true)
+        swap(&engine.outbox.sessionsToDrop, &spare.sessions)
+        for session in spare.sessions { clients.lost(session) }
+        spare.sessions.removeAll(keepingCapacity: true)
+        swap(&engine.outbox.sessionsToClose, &spare.sessions)
+        for session in spare.sessions { clients.close(session) }
+        spare.sessions.removeAll(keepingCapacity: true)
+    }
+
+    /// Arrays that are swapped with the outbox's, so that a turn allocates none.
+    struct SpareLists {
+        var links: [LinkID] = []
+        var sessions: [SessionID] = []
+    }
+}

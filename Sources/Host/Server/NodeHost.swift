@@ -1,0 +1,277 @@
+internal import Bytes
+internal import Configuration
+internal import Engine
+internal import Glibc
+internal import Logging
+internal import NodeCore
+internal import Raft
+public import UV
+internal import WAL
+
+/// A running node: the loop, the engine on it, and the sockets, threads and files around them. Loop
+/// thread only.
+///
+/// The engine decides; the host moves bytes. Every callback of the loop makes one call into the
+/// engine, and once per turn, just before the loop sleeps, the host carries out the engine's outbox
+/// (NodeHost+Turn). Sockets, threads and files belong to the host's parts, each in its own file:
+///
+///     clients         sessions' sockets             ClientListener, ClientConnection
+///     cluster         the cluster port              ClusterListener, ConnectionGreeting
+///     links           the peers' sockets            PeerLinks, RelayedDial, PeerDial
+///     relays          connections between peers     PeerRelays
+///     livenessThread  pings, on their own loop      LivenessThread, LivenessExchange
+///     logLink         the log's threads             LogLink, LogThread
+///     snapshotLink    the snapshots' thread         SnapshotLink, SnapshotThread
+public final class NodeHost {
+    let loop: Loop
+    let log: Logger
+    let sink: LogSink
+    let liveness: PairLiveness
+    var engine: Engine
+    // Set before the loop runs; they refer back to the host.
+    private(set) var clients: ClientListener!
+    private(set) var cluster: ClusterListener!
+    private(set) var links: PeerLinks!
+    private(set) var relays: PeerRelays!
+    private(set) var logLink: LogLink!
+    private(set) var snapshotLink: SnapshotLink!
+    private(set) var livenessThread: LivenessThread!
+    private let directory: DataDirectory
+    private let bind: BindAddresses
+    private let reserve: DiskReserve
+    private let manager = ServiceManager()
+    private var gateway: GatewayKeeper?
+    private var joining: JoinRequest?
+    private var mustRecordJoin = false
+
+    let turn: TurnTimers
+    var spare = SpareLists()
+    /// The loop thread's processor time at the end of the previous turn.
+    var threadTimeBefore = Interval(nanoseconds: 0)
+    private var signals: [SignalWatcher] = []
+    private var signalsReceived = 0
+    private var lines = LineBudget()
+    private var facts: ProcessFacts
+    /// An absolute path; empty if the configuration came from elsewhere.
+    private let configurationFile: String
+    private var secondsWithoutReserve = 0
+    private var exitReason: ExitReason?
+    private var shutdownTimer: Timer?
+
+    init(
+        _ configuration: Configuration, file: String, sink: LogSink, _ loop: Loop,
+        _ places: NodePlaces, _ liveness: PairLiveness, _ engine: consuming Engine
+    ) throws(UVError) {
+        self.loop = loop
+        self.sink = sink
+        log = Logger(sink)
+        self.liveness = liveness
+        self.engine = engine
+        facts = ProcessFacts(configurationFile: file)
+        configurationFile = file
+        turn = TurnTimers(loop)
+        let segmentBytes = WALLimits.segmentBytes(forLogOf: configuration.walMaxSize)
+        directory = places.directory
+        bind = places.bind
+        reserve = DiskReserve(
+            places.directory,
+            bytes: min(
+                ServerLimits.reserveSegments * segmentBytes,
+                (places.directory.totalBytes ?? .max) / ServerLimits.reserveShare))
+        clients = ClientListener(
+            self, places.clientListeners, redirects: places.redirectListeners)
+        cluster = ClusterListener(self, places.clusterListeners)
+        links = PeerLinks(self, from: places.bind)
+        relays = PeerRelays(self, from: places.bind)
+        logLink = try LogLink(
+            self, directory, reserve, mode: LogThread.SyncMode(configuration.appendfsync),
+            segmentBytes: segmentBytes, liveness)
+        snapshotLink = try SnapshotLink(
+            directory, reservedBytes: segmentBytes, reserve: reserve, on: loop
+        ) { [unowned self] event in
+            self.engine.snapshotMoved(event, now: SystemClock.reading())
+        }
+        livenessThread = try LivenessThread(
+            LivenessSettings(configuration, self.engine, from: places.bind), liveness, log: log)
+        self.engine.outbox.arePeersNew = false
+        turn.onTurn = { [unowned self] in endTurn() }
+        turn.onSecond = { [unowned self] in secondPassed() }
+    }
+
+    /// Where clients are accepted; with the actual port if the configured one is 0.
+    public var clientAddresses: [String] { clients.addresses.map(\.description) }
+
+    /// Starts the HTTP gateway if `http-port` asks for it.
+    public func startGateway() throws(UVError) {
+        let ports = engine.configuration.httpPorts
+        guard !ports.isEmpty else { return }
+        gateway = try GatewayKeeper(
+            program: facts.programBeside("skein-gateway"),
+            arguments: GatewayKeeper.arguments(clients.addresses, ports), log)
+    }
+
+    /// Asks to be taken into a cluster if `join` names members.
+    ///
+    /// - Parameter mustRecordJoin: whether to append `join yes` to the configuration file once the node has peers.
+    public func startJoining(mustRecordJoin: Bool) {
+        self.mustRecordJoin = mustRecordJoin
+        recordJoinIfDue()
+        let places = engine.configuration.joinThrough
+        guard !places.isEmpty else { return }
+        joining = JoinRequest(self, from: bind, through: places)
+    }
+
+    /// Blocks the loop for one sync, once.
+    func recordJoinIfDue() {
+        guard mustRecordJoin, engine.memberIDs.count > 1 else { return }
+        mustRecordJoin = false
+        Self.recordJoin(in: configurationFile, log)
+    }
+
+    /// Lets a node that has run alone take others in. This blocks the loop for one sync.
+    func prepareGrowth() {
+        var listeners: [TCPListener] = []
+        do {
+            listeners = try bind.listen(
+                port: UInt16(engine.configuration.peerPort),
+                backlog: engine.configuration.tcpBacklog, on: loop)
+            try TextFile.append(Self.joinDirective, to: configurationFile)
+            cluster.add(listeners)
+            engine.growthPrepared(problem: nil)
+        } catch {
+            for listener in listeners { listener.close() }
+            engine.growthPrepared(problem: "\(error)")
+        }
+    }
+
+    /// Serves until the node stops and its log is closed. Returns the exit code of the process.
+    /// Call `close` afterwards.
+    public func run() -> Int32 {
+        secondPassed()
+        manager.tell(.ready)
+        loop.run()
+        letGo()
+        switch exitReason {
+        case .fatal(let reason):
+            log.critical("stopped reason=\"\(reason)\"")
+            return 1
+        case .shutdown, nil:
+            log.notice("stopped reason=shutdown")
+            return 0
+        }
+    }
+
+    /// SIGTERM and SIGINT shut the node down cleanly (a second signal ends the process at once);
+    /// SIGHUP reopens the log file.
+    public func watchSignals() throws(UVError) {
+        for number in [SIGTERM, SIGINT] {
+            let watcher = try SignalWatcher(loop, number) { [unowned self] in asked(by: number) }
+            signals.append(watcher)
+        }
+        signals.append(try SignalWatcher(loop, SIGHUP) { [unowned self] in sink.reopen() })
+    }
+
+    private func asked(by signal: Int32) {
+        signalsReceived += 1
+        // Exiting at any moment is as safe for the write-ahead log as a kill.
+        if signalsReceived > 1 { _exit(128 + signal) }
+        shutDown(reason: signal == SIGINT ? "SIGINT" : "SIGTERM")
+    }
+
+    /// Lets the engine transfer its leaderships, then stops.
+    public func shutDown(reason: String) {
+        log.notice("shutdown reason=\(reason)")
+        manager.tell(.stopping)
+        stopGateway()
+        engine.shutdown(now: SystemClock.reading())
+        shutdownTimer = Timer(loop) { [unowned self] in stop(.shutdown) }
+        shutdownTimer?.start(after: ServerLimits.shutdownTime)
+    }
+
+    private func stopGateway() {
+        gateway?.stop()
+        gateway = nil
+    }
+
+    /// Ends `run` after this turn. Only the first reason counts.
+    func stop(_ reason: ExitReason) {
+        if exitReason == nil { exitReason = reason }
+        loop.stop()
+    }
+
+    /// Tells the liveness thread that the membership, or this node's place in it, has changed.
+    func tellPeers() {
+        livenessThread.change(to: LivenessSettings(engine.configuration, engine, from: bind))
+    }
+
+    /// Writes a line to the diagnostic log, unless this second's limit is reached.
+    func say(_ level: LogLine.Level, _ text: String) {
+        let isAdmitted = lines.admits(now: bootInstant()) { omitted in
+            log.warning("log-lines-omitted count=\(omitted)")
+        }
+        if isAdmitted { log.log(level: level.loggerLevel, "\(text)") }
+    }
+
+    private func secondPassed() {
+        manager.tell(.alive)
+        links.probeDirectPaths()
+        var facts = facts.reading()
+        facts.diskFreeBytes = directory.freeBytes ?? 0
+        facts.diskTotalBytes = directory.totalBytes ?? 0
+        facts.diskReserveBytes = reserve.heldBytes
+        facts.syncTimes = logLink.syncTimes
+        facts.relayedPeers = engine.peerAddresses.filter { links.relayedPeers.contains($0.node) }
+            .map(\.name)
+        tellReserve(isWhole: reserve.isWhole)
+        engine.update(facts, now: SystemClock.reading())
+        sink.level = .init(engine.configuration.loglevel)
+        sink.role = engine.leadsKeys ? "M" : engine.hasReplicas ? "S" : "X"
+    }
+
+    /// Logs when the reserve is gone and when it is whole again, but not while it is being
+    /// restored.
+    private func tellReserve(isWhole: Bool) {
+        if isWhole, secondsWithoutReserve > 1 {
+            say(.notice, "disk-reserve-whole bytes=\(reserve.bytes)")
+        }
+        secondsWithoutReserve = isWhole ? 0 : secondsWithoutReserve + 1
+        guard secondsWithoutReserve == 2 else { return }
+        say(
+            .warning,
+            "disk-reserve-gone bytes=\(reserve.bytes) free=\(directory.freeBytes ?? 0) reason=\"the disk is full, or was at the start\""
+        )
+    }
+
+    /// Closes all connections and the log.
+    private func letGo() {
+        for watcher in signals { watcher.close() }
+        shutdownTimer?.close()
+        stopGateway()
+        joining?.stop()
+        turn.close()
+        clients.closeAll()
+        cluster.close()
+        links.closeAll()
+        relays.closeAll()
+        livenessThread.beginStop()
+        snapshotLink.stop()
+        logLink.stop()
+    }
+
+    /// Ends the threads and closes the loop's handles. Waits for running name lookups.
+    public func close() {
+        livenessThread.join()
+        loop.closeAllHandles()
+    }
+}
+
+extension LogLine.Level {
+    var loggerLevel: Logger.Level {
+        switch self {
+        case .debug: .debug
+        case .verbose: .info
+        case .notice: .notice
+        case .warning: .warning
+        }
+    }
+}

@@ -1,0 +1,277 @@
+internal import Bytes
+public import Configuration
+internal import Engine
+internal import Logging
+internal import NodeCore
+internal import Raft
+internal import Snapshot
+internal import UV
+internal import WAL
+
+/// Why a node could not start; one line for the operator.
+public struct NodeStartError: Error, Sendable, CustomStringConvertible {
+    public let description: String
+
+    init(_ reason: some CustomStringConvertible) { description = reason.description }
+
+    /// A problem with the contents of the data directory.
+    init(_ reason: some CustomStringConvertible, in directory: String) {
+        description = "dir \(directory): \(reason)"
+    }
+}
+
+/// The directory and ports that a node claims before it reads its log.
+struct NodePlaces {
+    let directory: DataDirectory
+    let bind: BindAddresses
+    let clientListeners: [TCPListener]
+    let redirectListeners: [TCPListener]
+    private(set) var clusterListeners: [TCPListener]
+
+    /// The directory is locked first, so that a second process on it changes nothing and reports
+    /// that the directory is in use. The ports come next, because reading the log may take long.
+    init(_ configuration: Configuration, on loop: Loop) throws(NodeStartError) {
+        do throws(DataDirectoryError) {
+            directory = try DataDirectory(path: configuration.dir)
+        } catch { throw NodeStartError(error) }
+        guard !directory.contains(DirectoryRestoration.marker) else {
+            throw NodeStartError(
+                "a restore was interrupted here: run 'skein restore' again, or 'skein recover --into'",
+                in: configuration.dir)
+        }
+        do throws(UVError) {
+            bind = try BindAddresses(configuration.bind)
+            let backlog = configuration.tcpBacklog
+            clientListeners =
+                configuration.port == 0
+                ? []
+                : try bind.listen(port: UInt16(configuration.port), backlog: backlog, on: loop)
+            redirectListeners =
+                configuration.redirectPort == 0
+                ? []
+                : try bind.listen(
+                    port: UInt16(configuration.redirectPort), backlog: backlog, on: loop)
+            // A one-node cluster has no peers to listen for.
+            clusterListeners =
+                configuration.foundsAlone
+                ? []
+                : try bind.listen(port: UInt16(configuration.peerPort), backlog: backlog, on: loop)
+        } catch { throw NodeStartError(error) }
+    }
+
+    /// Opens the port for peers after all: the directory has shown that the node is not alone.
+    mutating func listenForPeers(_ configuration: Configuration, on loop: Loop)
+        throws(NodeStartError)
+    {
+        do throws(UVError) {
+            clusterListeners = try bind.listen(
+                port: UInt16(configuration.peerPort), backlog: configuration.tcpBacklog, on: loop)
+        } catch { throw NodeStartError(error) }
+    }
+}
+
+extension NodeHost {
+    /// Starts a node; `run` then serves.
+    ///
+    /// - Parameter file: the configuration file's path, for INFO.
+    public static func start(
+        _ configuration: Configuration, file: String, sink: LogSink
+    ) throws(NodeStartError) -> NodeHost {
+        let log = Logger(sink)
+        let configuration = fitToDescriptors(configuration, log)
+        let loop: Loop
+        do throws(UVError) { loop = try Loop() } catch { throw NodeStartError(error) }
+        do throws(NodeStartError) {
+            return try start(configuration, file: file, sink: sink, on: loop)
+        } catch {
+            loop.closeAllHandles()
+            throw error
+        }
+    }
+
+    private static func start(
+        _ configuration: Configuration, file: String, sink: LogSink, on loop: Loop
+    ) throws(NodeStartError) -> NodeHost {
+        let log = Logger(sink)
+        var configuration = configuration
+        var places = try NodePlaces(configuration, on: loop)
+        var random = SystemRandomNumberGenerator()
+        let recovered = try recover(places.directory, configuration, salt: random.next(), sink)
+        let lacksJoin = configuration.foundsAlone && Engine.hasPeers(in: recovered.nodeRecords)
+        if lacksJoin {
+            configuration.join = true
+            try places.listenForPeers(configuration, on: loop)
+        }
+        let snapshots = try listSnapshots(places.directory, configuration, log)
+        let now = SystemClock.reading()
+        let liveness: PairLiveness
+        let engine: Engine
+        do throws(StartError) {
+            liveness = PairLiveness(
+                configuration, boot: try Engine.nextBoot(after: recovered), now: now.boot)
+            engine = try Engine(
+                configuration: configuration, recovered: recovered, snapshots: snapshots,
+                seed: random.next(), machine: MachineBoot.current(), now: now,
+                liveness: liveness)
+            if !engine.isUnderRepair { try? places.directory.removeSetAside() }
+        } catch { throw NodeStartError(error, in: configuration.dir) }
+        if lacksJoin { recordJoin(in: file, log) }
+        do throws(UVError) {
+            return try NodeHost(
+                configuration, file: file, sink: sink, loop, places, liveness, engine)
+        } catch { throw NodeStartError(error) }
+    }
+
+    /// What is appended to the configuration file of a member that would otherwise found a cluster alone.
+    static let joinDirective = """
+
+        # Added by skein-server because this node's cluster has other nodes. Without it, this node would found a second
+        # cluster if it lost its data directory.
+        join yes
+
+        """
+
+    /// Keeps a member that was started without `join` from founding a cluster if it loses its directory, or warns of that.
+    static func recordJoin(in file: String, _ log: Logger) {
+        var problem = "there is no configuration file"
+        if !file.isEmpty {
+            do {
+                try TextFile.append(joinDirective, to: file)
+                return log.notice("configuration-changed file=\(file) added=\"join yes\"")
+            } catch { problem = "\(error)" }
+        }
+        log.warning(
+            """
+            join-not-recorded reason="\(problem)" effect="if this node loses its data directory, it founds a second \
+            cluster: start it with 'join yes'"
+            """)
+    }
+
+    /// The usable snapshots. Damaged ones are logged and left for 'skein check'.
+    private static func listSnapshots(
+        _ directory: DataDirectory, _ configuration: Configuration, _ log: Logger
+    ) throws(NodeStartError) -> [SnapshotSummary] {
+        do throws(SnapshotFileError) {
+            let listing = try directory.listSnapshots()
+            for damaged in listing.damaged {
+                log.warning("snapshot-damaged id=\(damaged.id) reason=\"\(damaged.reason)\"")
+            }
+            return listing.snapshots
+        } catch { throw NodeStartError(error, in: configuration.dir) }
+    }
+
+    private static func recover(
+        _ directory: DataDirectory, _ configuration: Configuration, salt: UInt64, _ sink: LogSink
+    ) throws(NodeStartError) -> RecoveredLog {
+        var parameters = WALParameters(saltSeed: salt)
+        parameters.tailBytesMax = configuration.raftLogCache
+        parameters.segmentBytes = WALLimits.segmentBytes(forLogOf: configuration.walMaxSize)
+        do throws(LogStartError) {
+            let recovered: RecoveredLog
+            do throws(LogStartError) {
+                recovered = try directory.recoverLog(
+                    parameters, mayRepair: configuration.members.count > 1)
+            } catch {
+                guard case .log = error, configuration.members.count == 1,
+                    !isAlone(directory, configuration)
+                else { throw error }
+                recovered = try directory.recoverLog(parameters, mayRepair: true)
+            }
+            tell(recovered, Logger(sink))
+            return recovered
+        } catch {
+            guard case .log = error, isAlone(directory, configuration) else {
+                throw NodeStartError(error, in: configuration.dir)
+            }
+            // Peers could restore what is lost; without them the operator must decide.
+            throw NodeStartError(
+                "\(error) No other node has what is lost: restore a backup, or run 'skein recover' to see what remains",
+                in: configuration.dir)
+        }
+    }
+
+    /// Whether this node is the whole cluster, so that nobody can restore what a repair drops.
+    /// Without `initial-cluster` only the directory can tell.
+    private static func isAlone(
+        _ directory: DataDirectory, _ configuration: Configuration
+    ) -> Bool {
+        guard configuration.members.count == 1, let source = try? LogFileSource(directory) else {
+            return false
+        }
+        let members = Engine.memberCount(in: WALCheck.check(source).nodeRecords)
+        return members == 0 ? configuration.foundsAlone : members == 1
+    }
+
+    private static func tell(_ recovered: borrowing RecoveredLog, _ log: Logger) {
+        if let torn = recovered.tornTail {
+            log.notice(
+                "log-tail-dropped bytes=\(torn.bytes) reason=\"not synced at the last stop\"")
+        }
+        guard let damage = recovered.damage else { return }
+        guard let repair = recovered.repair else {
+            log.warning(
+                "log-damaged effect=\"none, snapshots hold all of it\" reason=\"\(damage)\"")
+            return
+        }
+        log.warning(
+            """
+            log-damaged reason="\(damage)" effect="cut behind batch \(repair.lastBatch), \
+            \(repair.setAside.count) files set aside; what is lost comes from the peers, no vote before"
+            """)
+    }
+
+    /// Raises the limit of open files, or lowers `maxclients` to what the limit allows, as Redis
+    /// does.
+    private static func fitToDescriptors(
+        _ configuration: Configuration, _ log: Logger
+    ) -> Configuration {
+        var configuration = configuration
+        switch DescriptorLimit.makeRoom(forClients: configuration.maxclients) {
+        case .sufficient: break
+        case .raised(let files): log.info("open-files-raised limit=\(files)")
+        case .insufficient(let files, let clients):
+            log.warning(
+                """
+                open-files-limited limit=\(files) maxclients=\(max(1, clients)) \
+                wanted=\(configuration.maxclients) advice="raise 'ulimit -n'"
+                """)
+            configuration.maxclients = max(1, clients)
+        }
+        return configuration
+    }
+}
+
+extension PairLiveness {
+    convenience init(_ configuration: Configuration, boot: UInt64, now: Instant) {
+        self.init(
+            // The engine sets the node's id and the peers.
+            node: NodeID(0), boot: boot, peers: [], promise: configuration.electionTimeout,
+            drift: configuration.leaseDrift,
+            busyLimit: configuration.busyLimit,
+            diskStallLimit: configuration.diskStallLimit, now: now)
+        priority = configuration.leaderPriority
+    }
+}
+
+extension LivenessSettings {
+    /// - Parameter engine: provides this node's id and its current peers.
+    init(_ configuration: Configuration, _ engine: borrowing Engine, from bind: BindAddresses) {
+        node = engine.nodeID
+        peers = PeerEndpoint.all(of: engine)
+        self.bind = bind
+        heartbeat = configuration.heartbeatInterval
+        // After a silence of two election timeouts a new connection is the better choice, whatever
+        // the cause.
+        silence = max(
+            configuration.electionTimeout + configuration.electionTimeout, .milliseconds(500))
+        let names = configuration.members.map { "\($0.name)=\($0.host):\($0.port)" }
+            .joined(separator: ",")
+        // A fixed key, because all nodes must compute the same number; it is not a secret.
+        let checksum = SipHash(key0: 0x736b_6569_6e00, key1: 1)
+        tokens = [names, engine.foundingList ?? names].map { checksum.hash(Array($0.utf8).span) }
+        token = tokens[0]
+        guard let cluster = engine.clusterToken else { return }
+        tokens.append(cluster)
+        if engine.foundingList != names { token = cluster }
+    }
+}

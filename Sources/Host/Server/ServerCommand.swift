@@ -1,0 +1,153 @@
+internal import CScripting
+internal import CSkein
+internal import Configuration
+internal import Engine
+internal import Glibc
+internal import Logging
+internal import NodeCore
+internal import UV
+
+/// The command line of `skein-server`.
+public enum ServerCommand {
+    /// The exit code when the node cannot run.
+    private static let failure: Int32 = 1
+
+    /// Runs the command with these arguments (without the program name). Returns the exit code.
+    public static func run(_ arguments: [String]) -> Int32 {
+        var arguments = arguments
+        switch arguments.first {
+        case "--help", "-h":
+            say(usage, to: STDOUT_FILENO)
+            return 0
+        case "--version", "-v":
+            say(BuildVersion.text, to: STDOUT_FILENO)
+            return 0
+        default: break
+        }
+        skein_bound_free()
+        skein_spare_addresses()
+        let onlyChecks = arguments.contains("--check-config")
+        arguments.removeAll { $0 == "--check-config" }
+        guard !arguments.isEmpty else {
+            complain(nothingNamed)
+            return failure
+        }
+        do {
+            let (configuration, file) = try configuration(arguments)
+            if onlyChecks { return checked(configuration) }
+            return try serve(configuration, file: file)
+        } catch {
+            for line in "\(error)".split(separator: "\n") { complain(String(line)) }
+            return failure
+        }
+    }
+
+    /// The configuration that the command line selects.
+    static func configuration(
+        _ arguments: [String]
+    ) throws -> (Configuration, file: String) {
+        let file = arguments.first.flatMap { $0.hasPrefix("--") ? nil : $0 }
+        let overrides = try Configuration.overrides(
+            from: Array(arguments.dropFirst(file == nil ? 0 : 1)))
+        guard let file else {
+            return (
+                try Configuration.parse(file: "", name: "command line", overrides: overrides), ""
+            )
+        }
+        let text = try file == "-" ? TextFile.readAll(STDIN_FILENO, name: "-") : TextFile.read(file)
+        // Empty input means that the program that should have written it failed; do not run with
+        // defaults.
+        guard file != "-" || !text.isEmpty else {
+            throw NodeStartError("standard input holds no configuration")
+        }
+        let configuration = try Configuration.parse(
+            file: text, name: file, overrides: overrides, include: { try? TextFile.read($0) })
+        return (configuration, file == "-" ? "" : TextFile.absolute(file))
+    }
+
+    private static func checked(_ configuration: Configuration) -> Int32 {
+        for warning in configuration.warnings { complain("warning: \(warning)") }
+        say("configuration ok: node \(configuration.nodeName)", to: STDOUT_FILENO)
+        return 0
+    }
+
+    private static func serve(_ configuration: Configuration, file: String) throws -> Int32 {
+        SignalWatcher.ignoreBrokenPipes()
+        // libuv uses half of its pool for name lookups: with the default of four threads, one name
+        // without an answer would hold up all others. The pool has no other work, and its threads
+        // start with the first lookup.
+        setenv("UV_THREADPOOL_SIZE", "\(ServerLimits.lookupThreads)", 0)
+        let timerError = skein_preemption_start()
+        guard timerError == 0 else {
+            throw NodeStartError(
+                "cannot create the timer for scripts: \(String(cString: strerror(timerError)))")
+        }
+        let sink = try LogSink(path: configuration.logfile, level: .init(configuration.loglevel))
+        defer { sink.flush(within: ServerLimits.logPartingTime) }
+        skein_report_crashes(configuration.logfile)
+        let log = Logger(sink)
+        for warning in configuration.warnings { log.warning("configuration \(warning)") }
+        let host = try NodeHost.start(configuration, file: file, sink: sink)
+        try host.watchSignals()
+        try host.startGateway()
+        // With `join` only on the command line, the file alone would found another cluster.
+        let fileFoundsAlone =
+            !file.isEmpty && (try? Self.configuration([file]))?.0.foundsAlone == true
+        host.startJoining(mustRecordJoin: configuration.join && fileFoundsAlone)
+        log.notice(
+            """
+            ready version=\(ServerVersion.skein) commit=\(BuildVersion.label) \
+            node=\(configuration.nodeName) \
+            clients=\(host.clientAddresses.joined(separator: ",")) dir=\(configuration.dir)
+            """)
+        let code = host.run()
+        // The write-ahead log is closed: nothing that follows may keep the process alive.
+        ExitLimit.begin(code: code, within: ServerLimits.partingTime)
+        host.close()
+        return code
+    }
+
+    private static func complain(_ text: String) { say("skein-server: \(text)", to: STDERR_FILENO) }
+
+    private static func say(_ text: String, to descriptor: Int32) {
+        var line = text + "\n"
+        line.withUTF8 { _ = write(descriptor, $0.baseAddress!, $0.count) }
+    }
+
+    private static let nothingNamed = """
+        no configuration was named. Try 'skein-server conf/skein.conf', or '--port 6379' for a node on the \
+        defaults with its data in ./data; --help tells more
+        """
+
+    private static let usage = """
+        Usage: skein-server FILE | - [--directive value ...] [--check-config]
+               skein-server --directive value ... [--check-config]
+               skein-server --version | --help
+
+        Starts a node with the configuration in FILE (- reads it from standard input). Directives on
+        the command line come after the file's, or stand alone; what is not said has its default:
+
+            skein-server conf/skein.conf --port 7000 --dir /var/lib/skein
+            skein-server --port 7000
+
+        Without any argument it does not start: a node on the defaults, which serves an empty ./data,
+        is seldom what was meant.
+
+        conf/skein.conf explains every directive. --check-config reads everything, says what is
+        wrong with file, line and reason, and exits: 0 when the node would start with it.
+        It does not look at the data directory: 'skein check' does.
+        SIGTERM and SIGINT stop the node cleanly (the second one at once), SIGHUP opens the
+        logfile anew.
+        """
+}
+
+extension Logger.Level {
+    init(_ directive: LogLevel) {
+        switch directive {
+        case .debug: self = .debug
+        case .verbose: self = .info
+        case .notice: self = .notice
+        case .warning: self = .warning
+        }
+    }
+}

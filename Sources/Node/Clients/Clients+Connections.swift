@@ -1,0 +1,324 @@
+public import Bytes
+internal import Commands
+internal import Configuration
+public import NodeCore
+internal import RESP
+public import Routing
+
+/// Clients: their connections, their bytes, and what becomes of those who hold too much.
+extension Clients {
+    /// Accepts a client connection. Returns nil when there are `maxclients` already: the host then
+    /// answers `-ERR max number of clients reached` and closes the connection.
+    ///
+    /// - Parameter isInClusterMode: whether the client came to `redirect-port`.
+    public mutating func open(
+        address: String, local: String, descriptor: Int32, isInClusterMode: Bool = false,
+        _ context: inout NodeContext
+    ) -> SessionID? {
+        guard sessions.count < context.configuration.maxclients else {
+            context.diagnostics.count(.connectionsRejected)
+            return nil
+        }
+        context.diagnostics.count(.connectionsReceived)
+        let session = sessions.open(
+            address: address, localAddress: local, descriptor: descriptor,
+            isInClusterMode: isInClusterMode, limits: context.respLimits, now: context.now.boot)
+        if let index = sessions.index(of: session) { forgetLogin(index, context) }
+        return session
+    }
+
+    /// The client's socket is gone. Commands in flight may still take effect.
+    public mutating func close(
+        _ session: SessionID, _ router: inout Router, _ context: inout NodeContext
+    ) {
+        if let index = sessions.index(of: session) {
+            if case .elements(let group, let number) = sessions[index].pipeline.wait {
+                router.routes[group].abandonWait(number)
+                // Until the leader hears of it, it may give the client an element.
+                context.hasMoreWork = true
+            }
+            if let job = sessions[index].pipeline.job {
+                router.abandon(job: job)
+                context.hasMoreWork = true
+            }
+            sessions[index].isClosing = true
+            if let transaction = sessions[index].pipeline.completing,
+                !transaction.announcements.isEmpty
+            {
+                dispatcher.bus.announce(&transaction.announcements, &context)
+                context.hasMoreWork = true
+            }
+            context.clientMemory.account(&sessions[index])
+            if sessions[index].subscriptions != nil {
+                unsubscribeAll(index)
+                // Nothing else may cause a turn in which the other nodes hear of it.
+                context.hasMoreWork = true
+            }
+        }
+        dispatcher.monitors.remove(session)
+        sessions.remove(session)
+    }
+
+    /// Free space at the end of the session's input for the host to read into. The host then calls
+    /// `received`.
+    @unsafe
+    public mutating func inputTail(of session: SessionID, minimum: Int)
+        -> UnsafeMutableRawBufferPointer
+    {
+        guard let index = sessions.index(of: session) else {
+            return unsafe UnsafeMutableRawBufferPointer(start: nil, count: 0)
+        }
+        return unsafe sessions[index].input.bytes.unsafeTail(minimum: minimum)
+    }
+
+    /// The host has read `count` bytes into `inputTail`. Returns the session's index; nil if it is gone.
+    public mutating func commitInput(_ count: Int, from session: SessionID) -> Int? {
+        guard let index = sessions.index(of: session) else { return nil }
+        sessions[index].input.bytes.commit(count)
+        return index
+    }
+
+    /// The client closed its side of the connection. The engine executes and answers what it sent,
+    /// then tells the host to close the session.
+    public mutating func inputEnded(
+        _ session: SessionID, _ router: inout Router, _ context: inout NodeContext
+    ) {
+        guard let index = sessions.index(of: session) else { return }
+        sessions[index].input.hasEnded = true
+        stopWaiting(index, &router, &context)
+        closeIfDone(index, &context)
+    }
+
+    /// Closes the connections of a node that has just lost its place in the cluster, and will get no more answers. Otherwise
+    /// clients would wait here for ever, and those of Sentinels would not look for another master. Clients of `redirect-port`
+    /// are sent on instead, and the operator who removes the node sees how that ends.
+    mutating func dismissClients(_ context: borrowing NodeContext) {
+        guard context.cluster.isExpelled, !hasDismissedClients else { return }
+        hasDismissedClients = true
+        for index in sessions.openIndices where !sessions[index].isClosing {
+            switch sessions[index].info.lastCommand.map({ CommandTable.all[$0].scope }) {
+            case .node(.forget), .node(.nodes): continue
+            default: break
+            }
+            let waits = sessions[index].pipeline.isBlocked || sessions[index].subscriptions != nil
+            guard waits || !sessions[index].isInClusterMode else { continue }
+            sessions[index].isClosing = true
+            sessions.markFlushing(index)
+        }
+    }
+
+    mutating func closeIfDone(_ index: Int, _ context: inout NodeContext) {
+        guard sessions[index].input.hasEnded, !sessions[index].isClosing, sessions[index].isDone
+        else { return }
+        sessions[index].isClosing = true
+        sessions.markFlushing(index)
+        context.hasMoreWork = true
+    }
+
+    /// Copies in bytes that a client sent. Returns the session's index; nil if it is gone.
+    public mutating func appendInput(_ bytes: Span<UInt8>, from session: SessionID) -> Int? {
+        guard let index = sessions.index(of: session) else { return nil }
+        sessions[index].input.bytes.append(bytes)
+        return index
+    }
+
+    /// Enforces `client-query-buffer-limit` on the input that could not be executed.
+    public mutating func boundInput(_ index: Int, _ context: inout NodeContext) {
+        let held = sessions[index].input.bytes.count
+        if held > context.configuration.clientQueryBufferLimit {
+            context.log(
+                .warning,
+                "client-closed addr=\(sessions[index].info.address) reason=\"query buffer limit\" bytes=\(held)"
+            )
+            sessions[index].isClosing = true
+            sessions[index].input.bytes.removeAll(keepingCapacityUpTo: 0)
+            sessions[index].input.cursor = 0
+            sessions.markFlushing(index)
+        }
+    }
+
+    /// Number of output bytes of the session. The host sends them with `writeOutput` or
+    /// `takeOutput`.
+    public func output(of session: SessionID) -> Int {
+        sessions.index(of: session).map { sessions[$0].output.count } ?? 0
+    }
+
+    /// Lends the session's output to `body`, which returns how many bytes it wrote.
+    public mutating func writeOutput(
+        of session: SessionID, _ context: inout NodeContext, _ body: (Span<UInt8>) -> Int
+    ) {
+        guard let index = sessions.index(of: session), !sessions[index].output.isEmpty else {
+            return
+        }
+        let written = body(sessions[index].output.readable)
+        context.diagnostics.count(.clientWrites)
+        context.diagnostics.count(.clientBytesSent, written)
+        sessions[index].output.consume(written)
+        if written > 0 { sessions[index].flow.hasRead = true }
+        if sessions[index].output.isEmpty {
+            sessions[index].output.removeAll(keepingCapacityUpTo: EngineLimits.idleBufferBytes)
+        }
+        outputShrank(index, &context)
+        closeIfDone(index, &context)
+    }
+
+    /// Lets a session continue that was held because of its unsent output, once there is room
+    /// again.
+    private mutating func outputShrank(_ index: Int, _ context: inout NodeContext) {
+        context.clientMemory.account(&sessions[index])
+        if sessions[index].unsentBytes == 0 {
+            sessions[index].flow.allowance = EngineLimits.heldOutputBytesMax
+        }
+        guard sessions[index].flow.isHeld, !sessions[index].isClosing,
+            sessions[index].unsentBytes <= sessions[index].flow.allowance
+        else { return }
+        sessions[index].flow.isHeld = false
+        sessions.markReady(index)
+        context.hasMoreWork = true
+    }
+
+    /// Moves the rest of the session's output out, for the host to queue.
+    public mutating func takeOutput(of session: SessionID, _ context: inout NodeContext)
+        -> ByteBuffer
+    {
+        guard let index = sessions.index(of: session) else { return ByteBuffer() }
+        context.diagnostics.count(.clientWrites)
+        context.diagnostics.count(.clientBytesSent, sessions[index].output.count)
+        return sessions[index].output.take()
+    }
+
+    /// Reports how many bytes the host has queued for the session.
+    public mutating func outputQueued(
+        _ bytes: Int, for session: SessionID, _ context: inout NodeContext
+    ) {
+        guard let index = sessions.index(of: session) else { return }
+        if bytes < sessions[index].flow.queuedInHost { sessions[index].flow.hasRead = true }
+        sessions[index].flow.queuedInHost = bytes
+        // Check this even if the queue did not shrink: what `takeOutput` moved may have been sent
+        // already.
+        outputShrank(index, &context)
+        boundOutput(index, &context)
+        closeIfDone(index, &context)
+    }
+
+    /// Enforces `client-output-buffer-limit`: the hard limit at once, the soft limit after
+    /// `softSeconds`.
+    mutating func boundOutput(_ index: Int, _ context: inout NodeContext) {
+        let limits = context.configuration.clientOutputBufferLimit
+        let limit = sessions[index].subscriptions == nil ? limits.normal : limits.pubsub
+        let bytes = sessions[index].unsentBytes
+        let isAboveSoft = limit.softBytes > 0 && bytes > limit.softBytes
+        if !isAboveSoft { sessions[index].flow.softLimitSince = nil }
+        if isAboveSoft, sessions[index].flow.softLimitSince == nil {
+            sessions[index].flow.softLimitSince = context.now.boot
+        }
+        let lasted =
+            sessions[index].flow.softLimitSince.map { context.now.boot - $0 } ?? .seconds(0)
+        let isOver =
+            (limit.hardBytes > 0 && bytes > limit.hardBytes)
+            || (isAboveSoft && lasted > .seconds(Int64(min(limit.softSeconds, Int(Int32.max)))))
+        guard isOver else { return }
+        dispatcher.drop(&sessions[index], reason: .outputLimit, &context)
+    }
+
+    /// Enforces the soft limit for clients that have stopped reading: no event comes from these.
+    public mutating func boundSilentOutput(_ context: inout NodeContext) {
+        for index in sessions.openIndices
+        where sessions[index].flow.softLimitSince != nil && !sessions[index].isClosing {
+            boundOutput(index, &context)
+        }
+    }
+
+    /// Enforces `timeout`: closes clients that were silent for that long and wait for nothing.
+    public mutating func closeIdle(_ context: borrowing NodeContext) {
+        guard context.configuration.timeoutSeconds > 0 else { return }
+        let limit = context.now.boot - .seconds(Int64(context.configuration.timeoutSeconds))
+        for index in sessions.openIndices
+        where sessions[index].info.lastActive < limit && sessions[index].pipeline.wait == .nothing
+            && !sessions[index].isClosing && sessions[index].subscriptions == nil
+            && !dispatcher.monitors.clients.contains(sessions[index].id)
+        {
+            sessions[index].isClosing = true
+            sessions.markFlushing(index)
+        }
+    }
+
+    /// Stops reading from a session that cannot continue and has enough input buffered.
+    ///
+    /// A client that waits for an element is read on, up to `client-query-buffer-limit`, as in Redis. The end of its
+    /// connection arrives behind its requests, and until that is seen it would be given elements.
+    mutating func pauseOrResume(_ index: Int, _ router: borrowing Router) {
+        let waits =
+            sessions[index].pipeline.wait != .nothing
+            || sessions[index].pipeline.blockedSince != nil
+            || sessions[index].unsentBytes > sessions[index].flow.allowance
+        let isFull =
+            waits && !sessions[index].input.parser.isBig
+            && sessions[index].input.bytes.count > EngineLimits.heldInputBytesMax
+            && !waitsForElement(index, router)
+        guard isFull != sessions[index].input.isPaused, !sessions[index].input.hasEnded else {
+            return
+        }
+        sessions[index].input.isPaused = isFull
+        if isFull {
+            toPause.append(sessions[index].id)
+        } else {
+            toResume.append(sessions[index].id)
+        }
+    }
+
+    /// Confirms the turn's replies that relied on leases. If one has expired, drops them; the sessions then queue these reads
+    /// instead.
+    public mutating func endLeaseReads(leasesHold holds: Bool, _ context: inout NodeContext) {
+        context.diagnostics.commands.endTurn(now: context.now.boot, leasesHold: holds)
+        defer { dispatcher.waiting.leaseReadsSettled() }
+        // Loop over indices: a `for` over the elements allocates once per loop in debug builds.
+        for at in dispatcher.waiting.leaseReaders.indices {
+            let id = dispatcher.waiting.leaseReaders[at]
+            guard let index = sessions.index(of: id), let mark = sessions[index].leaseMark else {
+                continue
+            }
+            sessions[index].leaseMark = nil
+            if holds {
+                let executed = sessions[index].input.cursor
+                sessions[index].input.bytes.consume(executed)
+                sessions[index].input.cursor = 0
+                if sessions[index].input.bytes.isEmpty {
+                    sessions[index].input.bytes.removeAll(
+                        keepingCapacityUpTo: EngineLimits.idleBufferBytes)
+                } else {
+                    sessions.markReady(index)
+                }
+                closeIfDone(index, &context)
+            } else {
+                context.diagnostics.count(.leaseReadsTakenBack)
+                // A session that was closed in the meantime may have less output than at its mark.
+                let kept = min(mark.output, sessions[index].output.count)
+                sessions[index].output.truncate(to: kept)
+                sessions[index].input.cursor = min(mark.cursor, sessions[index].input.bytes.count)
+                sessions[index].input.search = WriteSearch()
+                sessions[index].replyMode = mark.replyMode
+                sessions[index].input.isParsed = false
+                sessions[index].input.parser.reset()
+                sessions.markReady(index)
+            }
+        }
+    }
+
+    /// Closes clients, the largest first, until all together are within the limit.
+    mutating func boundClientMemory(_ context: inout NodeContext) {
+        while context.clientMemory.isOverLimit {
+            var largest: Int?
+            for index in sessions.openIndices
+            where !sessions[index].isClosing && !sessions[index].info.noEvict
+                && sessions[index].flow.countedBytes > largest.map({
+                    sessions[$0].flow.countedBytes
+                }) ?? 0
+            {
+                largest = index
+            }
+            guard let largest else { return }
+            dispatcher.drop(&sessions[largest], reason: .clientMemory, &context)
+        }
+    }
+}

@@ -1,0 +1,279 @@
+internal import Bytes
+internal import Cluster
+internal import Configuration
+public import NodeCore
+internal import RESP
+internal import Raft
+internal import Replication
+public import Routing
+
+/// What the split of a group, and locks, mean for clients. They notice nothing but a delay.
+extension Clients {
+    /// Keeps a command that its group did not execute. Returns false if it is not to be sent
+    /// again by itself: the parts of a gathered one are asked for again together.
+    mutating func keepMoved(
+        _ group: GroupID, _ queue: OriginQueue, _ sequence: UInt64, isReturned: Bool,
+        _ reply: Span<UInt8>, _ router: inout Router, _ context: inout NodeContext
+    ) -> Bool {
+        let session: SessionID
+        let bytes: [UInt8]
+        if queue == .placedReads {
+            guard
+                let read = router.routes[group].placedReads.first(where: { $0.number == sequence })
+            else { return false }
+            (session, bytes) = (read.item.session, reply.copied)
+        } else {
+            guard let copy = router.routes[group].copy(queue, sequence) else { return false }
+            (session, bytes) = copy
+        }
+        guard let index = sessions.index(of: session), sessions[index].pipeline.gather == nil else {
+            return false
+        }
+        let client = queue == .waiters ? router.routes[group].blocked[sequence] : nil
+        let large = queue == .writes ? router.routes[group].takeLarge(sequence) : nil
+        let item = router.routes[group].answer(
+            queue, sequence, waitLimit: context.configuration.queueWaitLimit, now: context.now.boot)
+        guard let item else { return false }
+        router.moved.add(
+            MovedCommands.Command(
+                group: group, item: item,
+                // Reads between writes stay there: in the log.
+                queue: queue == .placedReads || isReturned
+                    ? .writes : queue == .followerReads ? .reads : queue,
+                isReturned: isReturned,
+                bytes: bytes, client: client, large: large))
+        sessions[index].pipeline.underWay.end(group)
+        sessions[index].pipeline.underWay.begin(.writes, .undetermined)
+        sessions[index].pipeline.moved += 1
+        context.diagnostics.count(.movedCommands)
+        return true
+    }
+
+    /// Sends commands to the groups that have their keys now, as far as this node knows these.
+    public mutating func followSplits(_ router: inout Router, _ context: inout NodeContext) {
+        if !router.splitGroups.isEmpty {
+            let split = router.takeSplitGroups()
+            for index in sessions.openIndices { regroup(index, split) }
+            continueGathers(&router)
+        }
+        guard !router.moved.clients.isEmpty else { return }
+        for session in router.moved.clients { resend(session, &router, &context) }
+    }
+
+    /// What the client watches may belong to other groups now.
+    private mutating func regroup(_ index: Int, _ split: [GroupID]) {
+        if !sessions[index].watched.groups.isDisjoint(with: split) {
+            // EXEC will say that they have changed, and the client tries again.
+            var watched = WatchedKeys()
+            watched.isBroken = true
+            sessions[index].watched = watched
+        }
+    }
+
+    /// Sends a client's commands again if nothing else of it is under way, as far as they may be under way together.
+    private mutating func resend(
+        _ session: SessionID, _ router: inout Router, _ context: inout NodeContext
+    ) {
+        guard let index = sessions.index(of: session) else {
+            return router.moved.removeAll(of: session)
+        }
+        guard sessions[index].pipeline.moved == sessions[index].pipeline.underWay.count else {
+            return
+        }
+        var isFirst = true
+        while let moved = router.moved.first(of: session),
+            moved.isReturned || isRoutable(moved, router, context)
+        {
+            let owner = nextGroup(of: moved, router, context)
+            if owner == nil, router.hasUncertainWrites(session) { return }
+            let goesAlone = owner == nil || moved.large != nil
+            if !isFirst,
+                goesAlone
+                    || !sessions[index].pipeline.underWay.accepts(
+                        moved.queue, owner ?? .undetermined)
+            {
+                return
+            }
+            isFirst = false
+            router.moved.removeFirst(of: session)
+            sessions[index].pipeline.moved -= 1
+            if let owner {
+                moved.withCommand { resend(moved, $0, to: owner, index, &router, context) }
+            } else {
+                coordinate(moved, index, &router, &context)
+            }
+            if goesAlone { return router.moved.renew(session, now: context.now.boot) }
+        }
+    }
+
+    /// Nil if the command needs the coordinator.
+    private func nextGroup(
+        of moved: MovedCommands.Command, _ router: borrowing Router,
+        _ context: borrowing NodeContext
+    ) -> GroupID? {
+        if moved.isReturned, moved.withCommand({ $0.flags.contains(.scripted) }) { return nil }
+        switch router.owner(of: moved, context) {
+        case .one(let group): return group
+        case .any: return moved.group
+        case .several: return nil
+        }
+    }
+
+    private mutating func coordinate(
+        _ moved: MovedCommands.Command, _ index: Int, _ router: inout Router,
+        _ context: inout NodeContext
+    ) {
+        let (item, maySpan) = (moved.item, dispatcher.maySpanGroups(sessions[index], context))
+        // SCAN and the like name no keys that could be in different slots.
+        let hasNoKeys = moved.withCommand { $0.kind == .command && $0.slotsEnd > 0 }
+        guard maySpan || moved.isReturned || hasNoKeys else {
+            return refuse(
+                item.session, item.ticket, of: .undetermined, "\(Dispatcher.crossSlot)",
+                command: item.command, since: item.queuedAt, &context)
+        }
+        var slots = SlotRange.all
+        if sessions[index].isInClusterMode, !maySpan,
+            let own = context.map?.group(moved.group.raw)
+        {
+            slots = own.slots
+        }
+        let (kind, flags, database) = moved.withCommand { ($0.kind, $0.flags, Int($0.database)) }
+        let packed = PackedRequest(moved.withRequest { $0.copied })
+        dispatcher.coordinate(
+            packed.request, kind, item, of: &sessions[index], flags: flags, database: database,
+            waitsUntil: moved.client?.deadline, scriptSlots: slots, &router, &context)
+        if let end = moved.client?.end { _ = endCoordinatedWait(index, end, &router, &context) }
+    }
+
+    /// Whether this node's map is as new as the split that the command met.
+    private func isRoutable(
+        _ moved: MovedCommands.Command, _ router: borrowing Router, _ context: borrowing NodeContext
+    ) -> Bool {
+        switch router.owner(of: moved, context) {
+        case .several: return true
+        case .one(let owner) where owner != moved.group: return true
+        case .one, .any:
+            let slotsEnd = moved.withCommand { $0.slotsEnd }
+            return slotsEnd > 0 && slotsEnd != context.cluster.slotsEnd(of: moved.group)
+        }
+    }
+
+    private mutating func resend(
+        _ moved: MovedCommands.Command, _ command: borrowing LoggedCommand, to owner: GroupID,
+        _ index: Int, _ router: inout Router, _ context: borrowing NodeContext
+    ) {
+        sessions[index].pipeline.underWay.end(.undetermined)
+        sessions[index].pipeline.underWay.begin(moved.queue, owner)
+        if let client = moved.client {
+            let number = router.routes[owner].block(client, now: context.now.boot)
+            sessions[index].pipeline.waitMoved(to: owner, number)
+            return
+        }
+        if let large = moved.large {
+            sessions[index].pipeline.largeCommandMoved(to: owner)
+            router.routes[owner].addLargeCommand(
+                large.command, large.kind, session: large.session, ticket: large.ticket,
+                flags: large.flags, database: large.database, tableID: large.tableID,
+                limits: context.limits, now: context.now.boot)
+            return
+        }
+        let number = router.routes[owner].resend(
+            moved.item, command.kind, to: moved.queue,
+            after: sessions[index].pipeline.underWay.last(in: moved.queue, of: owner),
+            flags: command.flags, database: Int(command.database),
+            slotsEnd: command.slotsEnd > 0
+                ? router.slotsEnd(for: command.kind, in: owner, context) : 0,
+            arguments: command.arguments.copied)
+        sessions[index].pipeline.underWay.queued(number, for: owner)
+    }
+
+    /// Answers commands that no newer map has come for.
+    mutating func expireMoved(
+        since limit: Instant, _ router: inout Router, _ context: inout NodeContext
+    ) {
+        for command in router.moved.takeOld(since: limit) {
+            if let index = sessions.index(of: command.item.session) {
+                sessions[index].pipeline.moved -= 1
+            }
+            timeOut(
+                command.item.session, command.item.ticket, of: .undetermined, Self.downError,
+                command: command.item.command, since: command.item.queuedAt, &router, &context)
+        }
+        continueGathers(&router)
+    }
+
+    private mutating func continueGathers(_ router: inout Router) {
+        for session in router.moved.takeGathers() {
+            if let index = sessions.index(of: session) { sessions.markReady(index) }
+        }
+    }
+
+    // MARK: Commands that go to every group
+
+    private func isLate(_ index: Int, _ context: borrowing NodeContext) -> Bool {
+        guard let since = sessions[index].pipeline.startedAt else { return true }
+        return since + context.configuration.requestTimeout < context.now.boot
+    }
+
+    /// Whether a gathered command may end, or be repeated. It waits for a newer map if a group had other slots than this node
+    /// knows.
+    func mayFinishGather(_ index: Int, _ router: inout Router, _ context: borrowing NodeContext)
+        -> Bool
+    {
+        guard let gather = sessions[index].pipeline.gather, gather.isStale, gather.remaining == 0,
+            let question = gather.question, let revision = context.map?.revision,
+            revision <= question.revision, !isLate(index, context)
+        else { return true }
+        router.moved.hold(sessions[index].id)
+        return false
+    }
+
+    /// Repeats a gathered command, because a group was split meanwhile.
+    mutating func askAgain(
+        _ index: Int, _ gather: Gather, _ router: inout Router, _ replicas: borrowing LocalReplicas,
+        _ context: inout NodeContext
+    ) {
+        if let wait = gather.replicaWait { return countReplicas(index, wait, &router, context) }
+        guard let question = gather.question, !isLate(index, context) else {
+            if gather.merge == .watch { sessions[index].watched.isBroken = true }
+            return refuseAgain(
+                index,
+                gather.question?.isWrite == true
+                    ? Gather.partialError
+                    : "CLUSTERDOWN A group was split, and its new parts did not answer", &context)
+        }
+        if let listing = gather.listing {
+            _ = askForNames(index, listing, tableID: gather.tableID, &router, context)
+            return
+        }
+        if let listing = gather.slotListing {
+            let group = context.cluster.group(of: listing.slot)
+            _ = askForKeys(index, listing, of: group, tableID: gather.tableID, &router, context)
+            return
+        }
+        if gather.merge == .watch {
+            if askForConditions(index, question.request, tableID: gather.tableID, &router, context)
+            {
+                return
+            }
+            return refuseAgain(index, Dispatcher.crossSlot.description, &context)
+        }
+        if question.isWrite, let map = context.map {
+            let (rest, groups) = gather.remainder(by: map)
+            return ask(
+                index, groups, question.request, question.flags, isWrite: true, rest, &router,
+                context)
+        }
+        let groups = Redirects.groupsAsked(by: sessions[index], router, replicas, context)
+        ask(
+            index, groups, question.request, question.flags, isWrite: false,
+            Gather(
+                merge: gather.merge == .firstFound ? .pick : gather.merge, tableID: gather.tableID,
+                groups: groups), &router, context)
+    }
+
+    private mutating func refuseAgain(_ index: Int, _ error: String, _ context: inout NodeContext) {
+        dispatcher.writeReply(to: &sessions[index], &context) { $0.error(text: error) }
+        sessions.markFlushing(index)
+    }
+}

@@ -1,0 +1,213 @@
+public import Bytes
+public import NodeCore
+public import PeerProtocol
+public import Peers
+public import Raft
+public import Routing
+
+/// The connections of clients: parsing, authentication, MULTI queues, the order of replies, subscriptions, cluster mode and
+/// Sentinel.
+///
+/// A command's path is `execute`, `Dispatcher.executeOne`, then a reply in place or a queue of the `Router`. Its reply comes back
+/// through `deliver`. Sessions are named by their index in `sessions` within a call, and by `SessionID` between calls.
+public struct Clients: ~Copyable {
+    public internal(set) var sessions = SessionTable()
+    public var dispatcher: Dispatcher
+    var begunScans = BegunScans()
+    /// The node that SENTINEL named last.
+    var announcedMaster: SentinelView.Place?
+    /// When the host last called much too late: the process or the machine may have been suspended.
+    public var resumedAt = Instant(nanoseconds: .min)
+    /// See `dismissClients`.
+    var hasDismissedClients = false
+    /// The sessions that get messages, while these are delivered.
+    var pushed: [Int] = []
+    /// Sessions whose sockets the host must stop reading, or read again.
+    var toPause: [SessionID] = []
+    var toResume: [SessionID] = []
+    private let addressOnly = AddressOnly()
+
+    /// - Parameter order: a secret key for hashing the names that clients choose.
+    public init(order: SipHash) { dispatcher = Dispatcher(order: order) }
+
+    // MARK: Running sessions
+
+    /// Whether some session may be able to continue.
+    public var hasReady: Bool { !sessions.ready.isEmpty }
+
+    /// Exchanges the list of these sessions for an empty one. A copy would cost an allocation per turn.
+    public mutating func swapReady(with list: inout [SessionID]) { swap(&list, &sessions.ready) }
+
+    /// Prepares a session of that list to continue. Returns its index; nil if it is gone.
+    public mutating func resume(
+        _ session: SessionID, _ router: inout Router, _ replicas: borrowing LocalReplicas,
+        _ context: inout NodeContext
+    ) -> Int? {
+        guard let index = sessions.index(of: session) else { return nil }
+        sessions[index].lists.isReady = false
+        finishGather(index, &router, replicas, &context)
+        return index
+    }
+
+    /// Lets a session continue that waited for something other than a reply.
+    public mutating func wake(_ session: SessionID) {
+        if let index = sessions.index(of: session) { sessions.markReady(index) }
+    }
+
+    /// Executes a session's input until it has to wait. Returns true if it stops at a command about the node or all groups,
+    /// which the engine executes. The caller ends with `endRun`.
+    ///
+    /// - Parameter mayRead: false once the turn's leases have been checked.
+    public mutating func execute(
+        _ index: Int, mayRead: Bool, _ router: inout Router, _ replicas: inout LocalReplicas,
+        _ context: inout NodeContext
+    ) -> Bool {
+        switch dispatcher.execute(&sessions[index], mayRead: mayRead, &router, &replicas, &context)
+        {
+        case .nodeCommand: return true
+        case .shared, .readHeld: sessions.markReady(index)
+        case .waiting: break
+        }
+        return false
+    }
+
+    /// Schedules the session's output, and applies backpressure to its input.
+    public mutating func endRun(
+        _ index: Int, _ router: borrowing Router, _ context: inout NodeContext
+    ) {
+        if !sessions[index].output.isEmpty || sessions[index].isClosing {
+            sessions.markFlushing(index)
+        }
+        context.clientMemory.account(&sessions[index])
+        pauseOrResume(index, router)
+        closeIfDone(index, &context)
+    }
+
+    /// Tells sessions which of their commands the router has moved to other queues.
+    public mutating func noteRequeued(_ router: inout Router) {
+        guard !router.requeued.isEmpty else { return }
+        for change in router.takeRequeued() {
+            switch change {
+            case .largeCommand(let session, let write):
+                if let index = sessions.index(of: session) {
+                    sessions[index].pipeline.largeCommandQueued(as: write)
+                }
+            case .read(let session, let read, let group):
+                if let index = sessions.index(of: session) {
+                    sessions[index].pipeline.underWay.releaseReads(of: group, last: read)
+                }
+            }
+        }
+    }
+
+    // MARK: Pub/sub
+
+    public mutating func linkUp(
+        _ peer: NodeID, _ peers: inout Peers, _ context: borrowing NodeContext
+    ) { dispatcher.bus.linkUp(peer, &peers, context) }
+    public mutating func linkDown(_ peer: NodeID) { dispatcher.bus.linkDown(peer) }
+
+    /// Takes a `published` or `listening` frame.
+    public mutating func receive(
+        _ kind: PeerFrameKind, _ body: Span<UInt8>, from peer: NodeID, _ peers: inout Peers,
+        _ context: borrowing NodeContext
+    ) throws(DecodeError) {
+        if kind == .published {
+            try dispatcher.bus.receivePublished(body, from: peer, &peers, context)
+        } else {
+            try dispatcher.bus.receiveListening(body, from: peer, &peers)
+        }
+    }
+
+    /// The subscriptions of all nodes.
+    public var subscriptions: PubSub { dispatcher.bus.pubsub }
+
+    /// Comes before the group applies entries: has it record keyspace events if anybody listens.
+    public func beforeApplying(
+        _ group: GroupID, _ replicas: inout LocalReplicas, _ context: borrowing NodeContext
+    ) { dispatcher.bus.listenToChanges(of: group, &replicas, context) }
+
+    /// Publishes the events of these entries.
+    public mutating func afterApplying(
+        _ group: GroupID, _ replicas: borrowing LocalReplicas, _ context: inout NodeContext
+    ) { dispatcher.bus.publishEvents(of: group, replicas, &context) }
+
+    // MARK: Turns
+
+    /// Ends the waits whose time is over.
+    public mutating func tick(
+        _ router: inout Router, _ replicas: inout LocalReplicas, _ peers: inout Peers,
+        _ context: inout NodeContext
+    ) {
+        expireWaiting(&router, &replicas, &context)
+        continueReplicaWaits(&router, context)
+        dispatcher.waiting.releaseHeld(&sessions, now: context.now.boot)
+        dispatcher.bus.tick(&peers, &context)
+    }
+
+    /// Delivers the turn's messages, and tells the host which sessions to write to, to close, to pause and to resume.
+    public mutating func flush(
+        into outbox: inout Outbox, _ peers: inout Peers, _ context: inout NodeContext
+    ) {
+        dismissClients(context)
+        invariant(dispatcher.waiting.leaseReaders.isEmpty, "a lease read after the end of the turn")
+        dispatcher.bus.releaseMessages(&context)
+        deliverPushes(&context)
+        boundClientMemory(&context)
+        for at in sessions.flushing.indices {
+            let session = sessions.flushing[at]
+            guard let index = sessions.index(of: session) else { continue }
+            sessions[index].lists.isFlushing = false
+            if !sessions[index].output.isEmpty { outbox.sessionsToFlush.append(session) }
+            if sessions[index].isClosing { outbox.sessionsToClose.append(session) }
+        }
+        sessions.flushing.removeAll(keepingCapacity: true)
+        Self.move(&dispatcher.dropped, to: &outbox.sessionsToDrop)
+        Self.move(&toPause, to: &outbox.sessionsToPause)
+        Self.move(&toResume, to: &outbox.sessionsToResume)
+        dispatcher.bus.flush(&peers)
+    }
+
+    private static func move(_ source: inout [SessionID], to target: inout [SessionID]) {
+        guard !source.isEmpty else { return }
+        target += source
+        source.removeAll(keepingCapacity: true)
+    }
+
+    /// Whether another turn has work at once.
+    public func hasWork(_ peers: borrowing Peers) -> Bool {
+        hasReady || dispatcher.bus.hasWork(peers)
+    }
+
+    public func nextDeadline(_ context: borrowing NodeContext) -> Instant {
+        min(dispatcher.waiting.deadline, dispatcher.bus.nextDeadline(context))
+    }
+
+    /// - Parameter isExporting: whether the host is reading a piece of a snapshot for a session.
+    public func checkInvariants(
+        _ router: borrowing Router, _ context: borrowing NodeContext,
+        isExporting: (SessionID) -> Bool
+    ) {
+        sessions.checkInvariants()
+        dispatcher.bus.pushes.checkInvariants()
+        dispatcher.bus.pubsub.checkInvariants(sessions)
+        dispatcher.monitors.checkInvariants(sessions)
+        dispatcher.waiting.checkInvariants(sessions, isServed: isExporting)
+        let awaited = router.awaitedCounts
+        var held = 0
+        for index in sessions.openIndices {
+            invariant(sessions[index].flow.countedBytes >= 0, "a client holds less than nothing")
+            held += sessions[index].flow.countedBytes
+            guard !sessions[index].isClosing else { continue }
+            let owed =
+                sessions[index].pipeline.underWay.count
+                + (sessions[index].pipeline.gather?.remaining ?? 0)
+            invariant(
+                awaited[sessions[index].id] ?? 0 == owed,
+                "a client waits for a reply that nobody owes")
+        }
+        invariant(
+            held == context.clientMemory.bytes,
+            "clients hold \(held) bytes and \(context.clientMemory.bytes) are accounted for")
+    }
+}

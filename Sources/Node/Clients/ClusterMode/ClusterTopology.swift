@@ -1,0 +1,127 @@
+public import Cluster
+public import Configuration
+public import NodeCore
+public import PeerProtocol
+public import Raft
+internal import Replication
+
+/// The cluster as Redis Cluster would describe it.
+///
+/// Clients rely on it that a node is either a master or a replica of one master. So a node that leads a group is
+/// a master, whatever else it holds. Any other node is shown as the replica of one master whose groups it holds.
+public struct ClusterTopology {
+    public struct Node {
+        public let number: NodeID
+        /// 40 hexadecimal digits.
+        public let id: String
+        public let address: RedirectAddress
+        public let isLinked: Bool
+        /// What it leads. Adjoining slots are one range.
+        public internal(set) var slots: [SlotRange] = []
+        public internal(set) var groups: [GroupID] = []
+        /// The position of its master; nil for a master.
+        public internal(set) var master: Int?
+        /// The highest term in which it leads, as far as this node knows.
+        public internal(set) var epoch: Term = 0
+    }
+
+    /// Consecutive slots with the same nodes, by their positions: the master first.
+    public struct Row {
+        public internal(set) var slots: SlotRange
+        public let nodes: [Int]
+    }
+
+    public private(set) var nodes: [Node] = []
+    public private(set) var rows: [Row] = []
+    /// This node's position.
+    public let own: Int
+    /// The number of slots whose group has a leader.
+    public private(set) var ledSlots = 0
+    public let preferred: EndpointType
+
+    public init(_ replicas: borrowing LocalReplicas, _ context: borrowing NodeContext) {
+        preferred = context.configuration.preferredEndpoint
+        let members = context.map?.members ?? []
+        for member in members {
+            let number = NodeID(member.id)
+            nodes.append(
+                Node(
+                    number: number, id: PublicID.id(of: member, context.map!),
+                    address: Redirects.redirects(of: number, context),
+                    isLinked: context.isLinked(to: member)))
+        }
+        guard !context.cluster.isExpelled,
+            let own = members.firstIndex(where: { $0.id == context.id.raw })
+        else {
+            // It waits to join, or was removed: then it knows nobody.
+            nodes = [
+                Node(
+                    number: context.id,
+                    id: PublicID.id(of: context.cluster.storeID.raw, context.id.raw, nil),
+                    address: Redirects.redirects(of: context.id, context), isLinked: true)
+            ]
+            self.own = 0
+            return
+        }
+        self.own = own
+        let groups = context.map!.groups.map {
+            (id: GroupID($0.id), slots: $0.slots, parent: $0.parent.map { GroupID($0) })
+        }
+        let holders = groups.map { replicas.holders(of: $0.id, context) }
+        for group in groups {
+            // A new group is served by the old one's nodes within moments.
+            let leader =
+                replicas.leader(of: group.id, context)
+                ?? group.parent.flatMap { replicas.leader(of: $0, context) }
+            if leader != nil { ledSlots += group.slots.count }
+            lead(group.id, group.slots, replicas, context)
+        }
+        for at in nodes.indices where nodes[at].groups.isEmpty {
+            let number = nodes[at].number
+            let held = groups.indices.filter { holders[$0].contains(number) }
+            // Spread over the masters, in the same way on all nodes.
+            guard !held.isEmpty else { continue }
+            let group = groups[held[Int(number.raw) % held.count]].id
+            nodes[at].master = nodes.firstIndex { $0.groups.contains(group) }
+        }
+        for (group, holders) in zip(groups, holders) {
+            addRow(group.id, group.slots, holders)
+        }
+    }
+
+    private mutating func lead(
+        _ group: GroupID, _ slots: SlotRange, _ replicas: borrowing LocalReplicas,
+        _ context: borrowing NodeContext
+    ) {
+        let number = Redirects.master(of: group, replicas, context)
+        guard let at = nodes.firstIndex(where: { $0.number == number }) else { return }
+        nodes[at].groups.append(group)
+        if replicas.contains(group) {
+            nodes[at].epoch = max(nodes[at].epoch, replicas[group].core.term)
+        }
+        if let last = nodes[at].slots.last, last.last.raw + 1 == slots.first.raw {
+            nodes[at].slots[nodes[at].slots.count - 1] = SlotRange(last.first, slots.last)
+        } else {
+            nodes[at].slots.append(slots)
+        }
+    }
+
+    /// Redis leaves out replicas that are down, and so does this.
+    private mutating func addRow(_ group: GroupID, _ slots: SlotRange, _ holders: [NodeID]) {
+        guard let master = nodes.firstIndex(where: { $0.groups.contains(group) }) else { return }
+        let replicas = nodes.indices.filter {
+            nodes[$0].master == master && nodes[$0].isLinked && nodes[$0].address.port != 0
+                && holders.contains(nodes[$0].number)
+        }
+        if let last = rows.last, last.nodes == [master] + replicas {
+            rows[rows.count - 1].slots = SlotRange(last.slots.first, slots.last)
+        } else {
+            rows.append(Row(slots: slots, nodes: [master] + replicas))
+        }
+    }
+
+    /// The position of the node with this public id.
+    public func position(of id: String) -> Int? { nodes.firstIndex { $0.id == id.lowercased() } }
+
+    public func epoch(of node: Node) -> Term { node.master.map { nodes[$0].epoch } ?? node.epoch }
+}

@@ -1,0 +1,199 @@
+internal import Cluster
+internal import Commands
+public import Configuration
+internal import NodeCore
+public import PeerProtocol
+internal import RESP
+internal import Raft
+internal import Routing
+
+/// Clients of `redirect-port` send each command to the node that leads the group of its keys. A node that does
+/// not lead it tells them who does, and forwards nothing.
+///
+/// It forwards all the same while there is nobody to name: no leader, no link to it, or one without such a port.
+/// So these clients, too, see a failover as a pause, and not as errors.
+enum Redirects {
+    /// What becomes of a command on keys.
+    enum Direction {
+        case here(GroupID)
+        /// The text of an error: MOVED, or why no node takes the command.
+        case refused(String)
+    }
+
+    static func direct(
+        _ request: Request, _ spec: CommandSpec, of session: borrowing Session,
+        _ router: borrowing Router, _ replicas: borrowing LocalReplicas,
+        _ context: borrowing NodeContext
+    ) -> Direction {
+        let (slot, isOne) = slot(of: request, spec)
+        guard let slot else {
+            // A group that has the scripts and functions which the client loaded through this node.
+            for group in router.routes.ids.data
+            where replicas.leader(of: group, context) == context.id { return .here(group) }
+            return .here(groupsAsked(by: session, router, replicas, context)[0])
+        }
+        guard isOne || context.configuration.crossSlot
+        else {
+            return .refused("\(Dispatcher.crossSlot)")
+        }
+        let group = context.cluster.group(of: slot)
+        let readsHere =
+            session.wantsFollowerReads && spec.flags.contains(.readonly)
+            && replicas.contains(group) && !context.configuration.witness
+        if !readsHere, let leader = replicas.leader(of: group, context), leader != context.id,
+            isNamed(leader, context)
+        {
+            return .refused(redirect(slot, to: leader, context))
+        }
+        if let refusal = refusalOfDatabase(request) { return .refused("\(refusal)") }
+        return .here(group)
+    }
+
+    /// A node that was removed sends its clients to one that had the group then. Nil if it knows none, as after a restart.
+    static func lastRedirect(
+        of request: Request, _ spec: CommandSpec, _ router: borrowing Router,
+        _ replicas: borrowing LocalReplicas, _ context: borrowing NodeContext
+    ) -> String? {
+        guard context.cluster.isExpelled, router.hasDataGroups, let slot = slot(of: request, spec).0
+        else {
+            return nil
+        }
+        for node in replicas.holders(of: context.cluster.group(of: slot), context)
+        where node != context.id && redirects(of: node, context).port != 0 {
+            return redirect(slot, to: node, context)
+        }
+        return nil
+    }
+
+    private static func redirect(
+        _ slot: HashSlot, to node: NodeID, _ context: borrowing NodeContext
+    ) -> String {
+        let address = redirects(of: node, context)
+        return
+            "MOVED \(slot.raw) \(address.endpoint(context.configuration.preferredEndpoint)):\(address.port)"
+    }
+
+    /// The slot of the first key, and whether all keys are in it.
+    private static func slot(of request: Request, _ spec: CommandSpec) -> (HashSlot?, isOne: Bool) {
+        var first: HashSlot?
+        var isOne = true
+        spec.keys.forEachKey(of: request) { position in
+            let slot = HashSlot.of(key: request[position])
+            if first == nil { first = slot }
+            if first != slot { isOne = false }
+        }
+        return (first, isOne)
+    }
+
+    // MARK: Transactions
+
+    /// Why a transaction of such a client does not take a command; nil if it does.
+    static func refusal(
+        of request: Request, _ spec: CommandSpec, in transaction: TransactionQueue,
+        _ session: borrowing Session, _ router: borrowing Router,
+        _ replicas: borrowing LocalReplicas, _ context: borrowing NodeContext
+    ) -> String? {
+        switch spec.scope {
+        case .keyed where router.hasDataGroups:
+            if case .refused(let text) = direct(
+                request, spec, of: session, router, replicas, context)
+            {
+                return text
+            }
+            if let slot = slot(of: request, spec).0 { transaction.note(slot) }
+            return nil
+        // The replicas execute these, and know nothing of cluster mode.
+        case .node(.select) where (1..<16).contains(request.integer(at: 1) ?? 0):
+            return Self.noSelect
+        case .everyGroup(.swapDatabases): return Self.noSwap
+        default: return nil
+        }
+    }
+
+    // MARK: Databases
+
+    static let noSelect = "ERR SELECT is not allowed in cluster mode"
+
+    static let noSwap = "ERR SWAPDB is not allowed in cluster mode"
+
+    /// As in Redis Cluster, there is only database 0.
+    private static func refusalOfDatabase(_ request: Request) -> StaticString? {
+        if request.matches(0, "move") { return "ERR MOVE is not allowed in cluster mode" }
+        guard request.matches(0, "copy") else { return nil }
+        for position in 3..<max(3, request.count - 1)
+        where request.matches(position, "db")
+            && (1..<16).contains(request.integer(at: position + 1) ?? 0)
+        {
+            return "ERR Copying to another database is not allowed in cluster mode"
+        }
+        return nil
+    }
+
+    /// Whether clients are sent to a node: it has a redirect port, and seems to be up.
+    static func isNamed(_ node: NodeID, _ context: borrowing NodeContext) -> Bool {
+        node == context.id
+            || context.cluster.isLinked(node)
+                && (context.cluster.hello(of: node)?.redirects.port ?? 0) != 0
+    }
+
+    /// Where clients reach a node, complete except for what is unknown.
+    static func redirects(of node: NodeID, _ context: borrowing NodeContext) -> RedirectAddress {
+        var address =
+            node == context.id
+            ? context.ownRedirects : context.cluster.hello(of: node)?.redirects ?? RedirectAddress()
+        let member = context.map?.member(node.raw)
+        // An address that stands for all of a machine's says nothing to others.
+        if address.ip.isEmpty, let host = member?.host, host != "0.0.0.0", host != "::" {
+            address.ip = host
+        }
+        if address.busPort == 0 {
+            address.busPort = member?.peerPort ?? UInt16(context.configuration.peerPort)
+        }
+        return address
+    }
+
+    /// The node that clients are to ask for a group's keys. All nodes name the same one, as soon as they know
+    /// the same of each other. Without a leader to name, it is one that forwards or waits.
+    static func master(
+        of group: GroupID, _ replicas: borrowing LocalReplicas, _ context: borrowing NodeContext
+    ) -> NodeID {
+        if let leader = replicas.leader(of: group, context), isNamed(leader, context) {
+            return leader
+        }
+        for node in replicas.holders(of: group, context) where isNamed(node, context) {
+            return node
+        }
+        return context.id
+    }
+
+    /// The groups whose keys a client expects here. Clients of `redirect-port` ask every master, so each
+    /// answers for its own groups, which may be none, and a replica for those of its master.
+    static func groupsShown(
+        to session: borrowing Session, _ router: borrowing Router,
+        _ replicas: borrowing LocalReplicas, _ context: borrowing NodeContext
+    ) -> [GroupID] {
+        guard session.isInClusterMode else { return Array(router.routes.ids.data) }
+        let view = ClusterTopology(replicas, context)
+        return view.nodes[view.nodes[view.own].master ?? view.own].groups
+    }
+
+    /// The groups that a command on all keys, or on scripts, goes to: all of them if the node stands for none.
+    static func groupsAsked(
+        by session: borrowing Session, _ router: borrowing Router,
+        _ replicas: borrowing LocalReplicas, _ context: borrowing NodeContext
+    ) -> [GroupID] {
+        let shown = groupsShown(to: session, router, replicas, context)
+        return shown.isEmpty ? Array(router.routes.ids.data) : shown
+    }
+}
+
+extension RedirectAddress {
+    /// The host that clients are told to use.
+    public func endpoint(_ type: EndpointType) -> String {
+        switch type {
+        case .ip: ip
+        case .hostname: hostname.isEmpty ? "?" : hostname
+        case .unknown: ""
+        }
+    }
+}

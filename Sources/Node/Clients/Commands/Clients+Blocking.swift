@@ -1,0 +1,197 @@
+internal import Bytes
+internal import Commands
+internal import NodeCore
+internal import RESP
+internal import Raft
+internal import Replication
+public import Routing
+
+/// The ends of blocking commands: see `BlockedClients`.
+extension Clients {
+    /// The number of clients that wait in blocking commands.
+    public func blockedCount(_ router: borrowing Router) -> Int {
+        dispatcher.waiting.sleeperCount + router.blockedCount
+    }
+
+    /// Ends the waits whose time is over, and those whose end no leader has confirmed for long.
+    mutating func expireBlocked(
+        _ group: GroupID, since limit: Instant, _ router: inout Router, _ context: inout NodeContext
+    ) {
+        router.routes[group].expireWaits(
+            patience: router.answerPatience(context), now: context.now.boot)
+        while let client = router.routes[group].giveUpWait(since: limit) {
+            timeOut(
+                client.session, client.ticket, of: group,
+                Self.isRead(client.command) ? Self.downError : Self.uncertainError,
+                command: client.command, since: context.now.boot, &router, &context)
+        }
+    }
+
+    /// Ends a wait for keys of several groups. False if the client has none.
+    func endCoordinatedWait(
+        _ index: Int, _ end: BlockedClients.End, _ router: inout Router,
+        _ context: inout NodeContext
+    )
+        -> Bool
+    {
+        guard let job = sessions[index].pipeline.job else { return false }
+        return router.endWait(ofJob: job, end, &context)
+    }
+
+    /// Whether the client's blocking command has found nothing, so that it may wait for any length of time.
+    func waitsForElement(_ index: Int, _ router: borrowing Router) -> Bool {
+        switch sessions[index].pipeline.wait {
+        case .elements(let group, let number):
+            router.routes[group].blocked[number]?.hasWaited == true
+        case .coordinatedElements: true
+        default: false
+        }
+    }
+
+    /// The client has closed its side of the connection, so it may be gone. It gets what is there, but
+    /// nothing that comes later.
+    mutating func stopWaiting(_ index: Int, _ router: inout Router, _ context: inout NodeContext) {
+        if sessions[index].pipeline.wait == .replicas {
+            sessions[index].isClosing = true
+            sessions.markFlushing(index)
+            context.hasMoreWork = true
+        }
+        _ = endCoordinatedWait(index, .timeout, &router, &context)
+        guard case .elements(let group, let number) = sessions[index].pipeline.wait else { return }
+        if router.routes[group].blocked[number]?.hasWaited == true {
+            sessions[index].isClosing = true
+            sessions.markFlushing(index)
+            context.hasMoreWork = true
+        } else {
+            _ = router.routes[group].endWait(number, .timeout, now: context.now.boot)
+        }
+    }
+
+    /// CLIENT UNBLOCK.
+    mutating func unblock(
+        _ index: Int, _ request: NodeRequest, _ router: inout Router, _ context: inout NodeContext
+    )
+        -> NodeCommandStep?
+    {
+        guard request.count <= 4 else {
+            return reply(index, &context) {
+                $0.error(
+                    "ERR unknown subcommand or wrong number of arguments for 'UNBLOCK'. Try CLIENT HELP."
+                )
+            }
+        }
+        var end = BlockedClients.End.timeout
+        if request.count == 4 {
+            switch request.word(3) {
+            case "timeout": break
+            case "error": end = .unblocked
+            default:
+                return reply(index, &context) {
+                    $0.error("ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR")
+                }
+            }
+        }
+        guard let id = request.integer(2) else {
+            return reply(index, &context) {
+                $0.error("ERR value is not an integer or out of range")
+            }
+        }
+        var isUnblocked = false
+        for other in sessions.openIndices where sessions[other].info.id == id {
+            if case .elements(let group, let number) = sessions[other].pipeline.wait {
+                isUnblocked = router.routes[group].endWait(number, end, now: context.now.boot)
+            } else if sessions[other].pipeline.job != nil {
+                isUnblocked = endCoordinatedWait(other, end, &router, &context)
+            } else {
+                isUnblocked = unblockReplicaWait(other, end, &router, context)
+            }
+        }
+        return reply(index, &context) { $0.integer(isUnblocked ? 1 : 0) }
+    }
+}
+
+extension Clients {
+    /// WAIT.
+    mutating func waitForReplicas(
+        _ index: Int, _ request: NodeRequest, _ spec: CommandSpec, _ router: inout Router,
+        _ context: inout NodeContext
+    ) -> NodeCommandStep? {
+        guard let wanted = request.integer(1) else {
+            return reply(index, &context) { $0.error(ErrorText.notAnInteger) }
+        }
+        guard let timeout = request.integer(2) else {
+            return reply(index, &context) {
+                $0.error("ERR timeout is not an integer or out of range")
+            }
+        }
+        guard timeout >= 0 else {
+            return reply(index, &context) { $0.error("ERR timeout is negative") }
+        }
+        let longest = Interval.milliseconds(min(timeout, EngineLimits.blockingTimeMax))
+        sessions[index].pipeline.startedAt = context.now.boot
+        countReplicas(
+            index,
+            ReplicaWait(
+                Array(router.routes.ids.data), wanted: wanted,
+                deadline: timeout == 0 ? .distantFuture : context.now.boot + longest,
+                tableID: UInt16(spec.id)), &router, context)
+        return .started
+    }
+
+    mutating func countReplicas(
+        _ index: Int, _ wait: ReplicaWait, _ router: inout Router, _ context: borrowing NodeContext
+    ) {
+        sessions[index].pipeline.begin(
+            Gather(
+                merge: .replicas, tableID: wait.tableID, groups: wait.targets.map(\.group),
+                replicaWait: wait))
+        for target in wait.targets {
+            enqueue(
+                index, target.group, [Array("WAIT".utf8), Array("\(target.index)".utf8), [0x30]],
+                command: CommandStatistics.none, flags: .countsReplicas, isWrite: false, &router,
+                context)
+        }
+    }
+
+    /// Lets the client wait on if too few replicas have its writes. Returns false if it gets its answer.
+    mutating func pause(
+        _ index: Int, _ wait: ReplicaWait, _ router: inout Router, _ context: inout NodeContext
+    ) -> Bool {
+        guard !wait.isOver(now: context.now.boot) else { return false }
+        var wait = wait
+        let next = wait.nextQuestion(now: context.now.boot)
+        sessions[index].pipeline.pause(wait)
+        if sessions[index].input.hasEnded {
+            stopWaiting(index, &router, &context)
+            return true
+        }
+        dispatcher.waiting.sleep(sessions[index].id, until: next)
+        return true
+    }
+
+    /// Asks again for the clients whose pause is over.
+    mutating func continueReplicaWaits(_ router: inout Router, _ context: borrowing NodeContext) {
+        while let session = dispatcher.waiting.takeAwake(now: context.now.boot) {
+            guard let index = sessions.index(of: session) else { continue }
+            continueReplicaWait(index, &router, context)
+        }
+    }
+
+    private mutating func continueReplicaWait(
+        _ index: Int, _ router: inout Router, _ context: borrowing NodeContext
+    ) {
+        guard var wait = sessions[index].pipeline.endPause() else { return }
+        wait.keep(router.routes.ids.data)
+        countReplicas(index, wait, &router, context)
+    }
+
+    /// CLIENT UNBLOCK. Returns false if the client is not in WAIT.
+    mutating func unblockReplicaWait(
+        _ index: Int, _ end: BlockedClients.End, _ router: inout Router,
+        _ context: borrowing NodeContext
+    ) -> Bool {
+        guard sessions[index].pipeline.endReplicaWait(end) else { return false }
+        continueReplicaWait(index, &router, context)
+        return true
+    }
+}

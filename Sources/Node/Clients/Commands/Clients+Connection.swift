@@ -1,0 +1,559 @@
+internal import Bytes
+public import Commands
+internal import Configuration
+public import NodeCore
+public import RESP
+public import Raft
+internal import Replication
+public import Routing
+
+/// Commands about the connection or the node. The engine takes each with `beginCommand`, has it executed, and calls `endCommand`.
+extension Clients {
+    /// A command that is being executed.
+    public struct Command {
+        public let request: NodeRequest
+        public let spec: CommandSpec
+        /// Its length in the input, in bytes.
+        fileprivate let length: Int
+        /// The session's transaction before the command.
+        fileprivate let transaction: TransactionQueue?
+    }
+
+    /// Copies the request at which `execute` has stopped.
+    public mutating func beginCommand(_ index: Int) -> Command {
+        invariant(
+            sessions[index].input.isParsed && sessions[index].input.cursor == 0,
+            "a node command behind provisional reads")
+        let (request, spec) = dispatcher.copyRequest(sessions[index])
+        sessions[index].info.commands += 1
+        return Command(
+            request: request, spec: spec, length: sessions[index].input.parser.consumed,
+            transaction: sessions[index].transaction)
+    }
+
+    /// Moves past the command, which has been executed or started. Returns whether the session can continue at once.
+    public mutating func endCommand(
+        _ index: Int, _ command: Command, _ step: NodeCommandStep, _ context: inout NodeContext
+    ) -> Bool {
+        if !dispatcher.monitors.isEmpty {
+            if case .node(.exec) = command.spec.scope, let transaction = command.transaction,
+                !transaction.isSpoiled
+            {
+                dispatcher.show(transaction, of: &sessions[index], context)
+            }
+            dispatcher.show(
+                PackedRequest(command.request.arguments).request, of: &sessions[index], context)
+        }
+        sessions[index].pipeline.blockedSince = nil
+        // CLIENT KILL and QUIT may have closed the session or dropped its input.
+        if !sessions[index].isGone, sessions[index].input.isParsed {
+            sessions[index].input.isParsed = false
+            sessions[index].input.parser.reset()
+            sessions[index].input.bytes.consume(
+                min(command.length, sessions[index].input.bytes.count))
+        }
+        guard case .done(let kind) = step else {
+            context.diagnostics.commands.step(command.spec.id)
+            return false
+        }
+        context.diagnostics.commands.answeredInPlace(command.spec.id, kind)
+        return true
+    }
+
+    /// Sends the reply that `body` writes.
+    public mutating func reply(
+        _ index: Int, _ context: inout NodeContext, _ body: (inout ReplyWriter) -> Void
+    )
+        -> NodeCommandStep?
+    {
+        .done(dispatcher.writeReply(to: &sessions[index], &context, body))
+    }
+
+    /// Replies with the error, or with `+OK` if there is none.
+    public mutating func reply(_ index: Int, _ error: String?, _ context: inout NodeContext)
+        -> NodeCommandStep?
+    {
+        reply(index, &context) { writer in
+            if let error { writer.error(text: error) } else { writer.ok() }
+        }
+    }
+
+    /// Leaves the command in the input, and has it tried again soon. It is refused after `request-timeout`.
+    public mutating func retryLater(_ index: Int, _ context: borrowing NodeContext)
+        -> NodeCommandStep?
+    {
+        dispatcher.waiting.block(&sessions[index], now: context.now.boot)
+        return nil
+    }
+
+    /// Leaves the command in the input until `wake`.
+    public mutating func suspend(_ index: Int, _ context: borrowing NodeContext) -> NodeCommandStep?
+    {
+        sessions[index].pipeline.blockedSince = context.now.boot
+        return nil
+    }
+
+    /// The error for a command that has been tried again for too long; nil if it may go on.
+    public mutating func takeRefusal(_ index: Int) -> String? {
+        sessions[index].pipeline.refusal.take()
+    }
+
+    public mutating func quit(_ index: Int, _ context: inout NodeContext) -> NodeCommandStep? {
+        defer { sessions[index].isClosing = true }
+        return reply(index, nil, &context)
+    }
+
+    /// READONLY and READWRITE.
+    public mutating func setFollowerReads(
+        _ index: Int, _ isWanted: Bool, _ context: inout NodeContext
+    ) -> NodeCommandStep? {
+        sessions[index].wantsFollowerReads = isWanted
+        return reply(index, nil, &context)
+    }
+
+    public mutating func unwatch(_ index: Int, _ context: inout NodeContext) -> NodeCommandStep? {
+        sessions[index].watched = WatchedKeys()
+        return reply(index, nil, &context)
+    }
+
+    public mutating func monitor(_ index: Int, _ context: inout NodeContext) -> NodeCommandStep? {
+        dispatcher.monitors.add(sessions[index].id)
+        return reply(index, nil, &context)
+    }
+
+    /// PUBLISH within a transaction, where it cannot wait.
+    public mutating func publishQueued(
+        _ index: Int, _ kind: TopicKind, _ request: NodeRequest, _ context: inout NodeContext
+    ) -> NodeCommandStep? {
+        let (channel, text) = (request.arguments[1], request.arguments[2])
+        let count = dispatcher.bus.announce(text.span, to: channel.span, kind, &context)
+        return reply(index, &context) { $0.integer(Int64(count)) }
+    }
+
+    /// Gives a backup's mark, which locks all groups, to the coordinator.
+    public mutating func markAllGroups(
+        _ index: Int, _ request: NodeRequest, _ spec: CommandSpec, _ router: inout Router,
+        _ context: inout NodeContext
+    ) -> NodeCommandStep? {
+        let item = sessions[index].nextItem(UInt16(spec.id), now: context.now)
+        let packed = PackedRequest(request.arguments)
+        sessions[index].pipeline.begin(.writes, .undetermined)
+        dispatcher.coordinate(
+            packed.request, .command, item, of: &sessions[index], flags: [], database: 0, &router,
+            &context)
+        return .started
+    }
+
+    /// Applies a changed configuration to the sessions' parsers.
+    public mutating func configurationChanged(_ context: borrowing NodeContext) {
+        for index in sessions.openIndices {
+            sessions[index].input.parser.limits = context.respLimits
+            // A client that connected while there was a password may stay without one.
+            sessions[index].input.parser.limits.isStranger =
+                !sessions[index].isLoggedIn && !context.configuration.requirepass.isEmpty
+        }
+    }
+
+    /// Returns an error, or nil.
+    public mutating func select(_ index: Int, _ request: NodeRequest) -> String? {
+        guard let number = request.integer(1) else {
+            return "ERR value is not an integer or out of range"
+        }
+        guard Int32(exactly: number) != nil else {
+            return "ERR value is out of range, value must between -2147483648 and 2147483647"
+        }
+        if sessions[index].isInClusterMode, number != 0 { return Redirects.noSelect }
+        guard (0..<16).contains(number) else { return "ERR DB index is out of range" }
+        sessions[index].database = Int(number)
+        return nil
+    }
+
+    public mutating func reset(_ index: Int, _ context: inout NodeContext) -> NodeCommandStep? {
+        sessions[index].database = 0
+        sessions[index].endTransaction()
+        sessions[index].resp = .two
+        sessions[index].info.name = ""
+        sessions[index].replyMode = .on
+        sessions[index].info.noEvict = false
+        sessions[index].noTouch = false
+        sessions[index].wantsFollowerReads = false
+        forgetLogin(index, context)
+        dispatcher.monitors.remove(sessions[index].id)
+        unsubscribeAll(index)
+        dispatcher.bus.pushes.withdraw(from: sessions[index].id)
+        return reply(index, &context) { $0.simple("RESET") }
+    }
+
+    /// `HELLO [protover [AUTH user password] [SETNAME name]]`. If any part is invalid, only what stands in
+    /// front of it takes effect.
+    public mutating func hello(_ index: Int, _ request: NodeRequest, _ context: inout NodeContext)
+        -> NodeCommandStep?
+    {
+        var version: RESPVersion?
+        if request.count > 1 {
+            guard let number = request.integer(1) else {
+                return reply(index, &context) {
+                    $0.error("ERR Protocol version is not an integer or out of range")
+                }
+            }
+            guard let known = UInt8(exactly: number).flatMap(RESPVersion.init(rawValue:)) else {
+                return reply(index, &context) { $0.error("NOPROTO unsupported protocol version") }
+            }
+            version = known
+        }
+        var at = 2
+        while at < request.count {
+            let left = request.count - at - 1
+            switch request.word(at) {
+            case "auth" where left >= 2:
+                guard
+                    dispatcher.accepts(
+                        user: request.arguments[at + 1], request.arguments[at + 2], context)
+                else { return reply(index, &context) { $0.error(Login.refused) } }
+                // As in Redis, also if a later option is wrong.
+                sessions[index].isLoggedIn = true
+                at += 3
+            case "setname" where left >= 1:
+                guard ClientName.isValid(request.arguments[at + 1]) else {
+                    return reply(index, &context) { $0.error(text: ClientName.error) }
+                }
+                // The same.
+                sessions[index].info.name = request.text(at + 1)
+                at += 2
+            default:
+                let option = request.shown(at)
+                return reply(index, &context) {
+                    $0.error(text: "ERR Syntax error in HELLO option '\(option)'")
+                }
+            }
+        }
+        guard sessions[index].isLoggedIn || context.configuration.requirepass.isEmpty else {
+            return reply(index, &context) { $0.error(Login.helloRefused) }
+        }
+        if let version { sessions[index].resp = version }
+        let (id, resp) = (sessions[index].info.id, sessions[index].resp)
+        let mode = sessions[index].isInClusterMode ? "cluster" : "standalone"
+        return reply(index, &context) {
+            NodeReplies.hello(id: id, version: resp, mode: mode, to: &$0)
+        }
+    }
+
+    /// Makes the client log in again, if there is a password.
+    mutating func forgetLogin(_ index: Int, _ context: borrowing NodeContext) {
+        sessions[index].isLoggedIn = context.configuration.requirepass.isEmpty
+    }
+
+    /// Executes `AUTH [user] password`.
+    public mutating func logIn(_ index: Int, _ request: NodeRequest, _ context: inout NodeContext)
+        -> NodeCommandStep?
+    {
+        guard request.count <= 3 else { return reply(index, "ERR syntax error", &context) }
+        if request.count == 2, context.configuration.requirepass.isEmpty {
+            return reply(index, &context) { $0.error(Login.noPassword) }
+        }
+        let user = request.count == 3 ? request.arguments[1] : Array("default".utf8)
+        guard dispatcher.accepts(user: user, request.arguments[request.count - 1], context) else {
+            return reply(index, &context) { $0.error(Login.refused) }
+        }
+        sessions[index].isLoggedIn = true
+        return reply(index, nil, &context)
+    }
+
+    /// Waits like a linearizable read that this node's own replica answers, whoever leads.
+    public mutating func syncReplica(
+        _ index: Int, _ group: GroupID, _ spec: CommandSpec, _ router: inout Router,
+        _ context: inout NodeContext
+    ) -> NodeCommandStep? {
+        if let reason = sessions[index].pipeline.refusal {
+            sessions[index].pipeline.refusal = nil
+            return reply(index, reason, &context)
+        }
+        let size = PackedRequest([Array("DBSIZE".utf8)])
+        router.routes[group].append(
+            size.request, to: .followerReads, flags: sessions[index].flags, database: 0,
+            session: sessions[index].id, ticket: sessions[index].pipeline.order.next,
+            command: UInt16(spec.id), now: context.now.boot)
+        sessions[index].pipeline.begin(.followerReads, group)
+        return .started
+    }
+
+}
+
+/// CLIENT and its subcommands.
+extension Clients {
+    public mutating func client(
+        _ index: Int, _ command: NodeCommand.ClientCommand, _ request: NodeRequest,
+        _ router: inout Router, _ context: inout NodeContext
+    ) -> NodeCommandStep? {
+        var error: String?
+        switch command {
+        case .id:
+            let id = sessions[index].info.id
+            return reply(index, &context) { $0.integer(id) }
+        case .getName:
+            let name = sessions[index].info.name
+            return reply(index, &context) { writer in
+                if name.isEmpty { writer.null() } else { writer.bulk(name) }
+            }
+        case .setName:
+            if ClientName.isValid(request.arguments[2]) {
+                sessions[index].info.name = request.text(2)
+            } else {
+                error = ClientName.error
+            }
+        case .setInfo:
+            error = setLibrary(index, request)
+        case .info:
+            let line = describe(index, context) + "\n"
+            return reply(index, &context) { $0.verbatim(Array(line.utf8).span) }
+        case .list:
+            return list(index, request, &context)
+        case .noEvict:
+            error = Self.flag(request, &sessions[index].info.noEvict)
+        case .noTouch:
+            error = Self.flag(request, &sessions[index].noTouch)
+        case .reply:
+            return replyMode(index, request, &context)
+        case .kill:
+            return kill(index, request, &context)
+        case .unblock:
+            return unblock(index, request, &router, &context)
+        case .help:
+            return reply(index, &context) {
+                NodeReplies.help(
+                    [
+                        "CLIENT <subcommand>:",
+                        "GETNAME",
+                        "ID", "INFO", "KILL <ip:port>", "KILL <option> <value> [...]",
+                        "LIST [TYPE (NORMAL|MASTER|REPLICA|PUBSUB)] [ID <id> ...]",
+                        "NO-EVICT (ON|OFF)", "NO-TOUCH (ON|OFF)", "REPLY (ON|OFF|SKIP)",
+                        "SETINFO (LIB-NAME|LIB-VER) <value>", "SETNAME <name>",
+                        "UNBLOCK <clientid> [TIMEOUT|ERROR]",
+                    ], to: &$0)
+            }
+        }
+        return reply(index, error, &context)
+    }
+
+    private static func flag(_ request: NodeRequest, _ flag: inout Bool) -> String? {
+        switch request.word(2) {
+        case "on": flag = true
+        case "off": flag = false
+        default: return "ERR syntax error"
+        }
+        return nil
+    }
+
+    private mutating func setLibrary(_ index: Int, _ request: NodeRequest) -> String? {
+        let option = request.word(2)
+        guard option == "lib-name" || option == "lib-ver" else {
+            return "ERR Unrecognized option '\(request.shown(2))'"
+        }
+        guard ClientName.isValid(request.arguments[3]) else {
+            return "ERR \(option) cannot contain spaces, newlines or special characters."
+        }
+        if option == "lib-name" {
+            sessions[index].info.libraryName = request.text(3)
+        } else {
+            sessions[index].info.libraryVersion = request.text(3)
+        }
+        return nil
+    }
+
+    /// CLIENT REPLY: OFF and SKIP themselves get no reply.
+    private mutating func replyMode(
+        _ index: Int, _ request: NodeRequest, _ context: inout NodeContext
+    ) -> NodeCommandStep? {
+        switch request.word(2) {
+        case "on":
+            sessions[index].replyMode = .on
+            return reply(index, &context) { $0.ok() }
+        case "off":
+            sessions[index].replyMode = .off
+        case "skip":
+            if sessions[index].replyMode != .off { sessions[index].replyMode = .skipping }
+        default:
+            return reply(index, &context) { $0.error("ERR syntax error") }
+        }
+        return .done(.success)
+    }
+
+    // MARK: Listing
+
+    /// One line of CLIENT LIST.
+    private func describe(_ index: Int, _ context: borrowing NodeContext) -> String {
+        let age = (context.now.boot - sessions[index].info.openedAt).milliseconds / 1000
+        let idle = (context.now.boot - sessions[index].info.lastActive).milliseconds / 1000
+        let letters = [
+            (dispatcher.monitors.clients.contains(sessions[index].id), "O"),
+            (sessions[index].subscriptions != nil, "P"), (sessions[index].pipeline.isBlocked, "b"),
+            (sessions[index].isClosing, "c"),
+            (sessions[index].info.noEvict, "e"),
+        ]
+        let flags = letters.contains { $0.0 } ? letters.map { $0 ? $1 : "" }.joined() : "N"
+        let held = sessions[index].input.bytes.count
+        let output = sessions[index].output.count + sessions[index].flow.queuedInHost
+        let last = sessions[index].info.lastCommand.flatMap { id in
+            CommandTable.all.first { $0.id == id }
+        }
+        let command = last?.name.description ?? "NULL"
+        let subscriptions = sessions[index].subscriptions
+        let (channels, patterns, shards) = (
+            subscriptions?.count(.channel) ?? 0, subscriptions?.count(.pattern) ?? 0,
+            subscriptions?.count(.shardChannel) ?? 0
+        )
+        return
+            "id=\(sessions[index].info.id) addr=\(sessions[index].info.address) laddr=\(sessions[index].info.localAddress) fd=\(sessions[index].info.descriptor) name=\(sessions[index].info.name) age=\(age) idle=\(idle) flags=\(flags) db=\(sessions[index].database) sub=\(channels) psub=\(patterns) ssub=\(shards) multi=-1 qbuf=\(held) qbuf-free=\(sessions[index].input.bytes.capacity - held) argv-mem=0 multi-mem=0 rbs=\(sessions[index].output.capacity) rbp=0 obl=\(output) oll=0 omem=0 tot-mem=\(sessions[index].input.bytes.capacity + sessions[index].output.capacity) events=r cmd=\(command) user=default redir=-1 resp=\(sessions[index].resp.rawValue) lib-name=\(sessions[index].info.libraryName) lib-ver=\(sessions[index].info.libraryVersion)"
+    }
+
+    private mutating func list(_ index: Int, _ request: NodeRequest, _ context: inout NodeContext)
+        -> NodeCommandStep?
+    {
+        var wanted: Set<Int64>?
+        var type: ClientType?
+        if request.count == 4, request.word(2) == "type" {
+            type = ClientType(request.word(3))
+            guard type != nil else {
+                let type = request.shown(3)
+                return reply(index, &context) {
+                    $0.error(text: "ERR Unknown client type '\(type)'")
+                }
+            }
+        } else if request.count > 3, request.word(2) == "id" {
+            var ids: Set<Int64> = []
+            for at in 3..<request.count {
+                guard let id = request.integer(at) else {
+                    return reply(index, &context) { $0.error("ERR Invalid client ID") }
+                }
+                ids.insert(id)
+            }
+            wanted = ids
+        } else if request.count != 2 {
+            return reply(index, &context) { $0.error("ERR syntax error") }
+        }
+        var text = ""
+        for other in sessions.openIndices where type?.includes(sessions[other]) ?? true {
+            if let wanted, !wanted.contains(sessions[other].info.id) { continue }
+            text += describe(other, context) + "\n"
+        }
+        return reply(index, &context) { $0.verbatim(Array(text.utf8).span) }
+    }
+
+    // MARK: Killing
+
+    /// The types of clients in Redis. Nodes are no clients of each other here.
+    private enum ClientType {
+        case normal, subscribed, node
+
+        init?(_ name: String) {
+            switch name {
+            case "normal": self = .normal
+            case "pubsub": self = .subscribed
+            case "master", "replica", "slave": self = .node
+            default: return nil
+            }
+        }
+
+        func includes(_ session: borrowing Session) -> Bool {
+            switch self {
+            case .normal: session.subscriptions == nil
+            case .subscribed: session.subscriptions != nil
+            case .node: false
+            }
+        }
+    }
+
+    private struct KillFilter {
+        var id: Int64?
+        var address: String?
+        var localAddress: String?
+        var type: ClientType?
+        var skipsMe = true
+        var error: String?
+
+        init(_ request: NodeRequest) {
+            var at = 2
+            while at < request.count {
+                guard at + 1 < request.count else {
+                    error = "ERR syntax error"
+                    return
+                }
+                let value = request.shown(at + 1)
+                switch request.word(at) {
+                case "id":
+                    guard let id = request.integer(at + 1), id > 0 else {
+                        error = "ERR client-id should be greater than 0"
+                        return
+                    }
+                    self.id = id
+                case "addr": address = value
+                case "laddr": localAddress = value
+                case "user":
+                    guard value == "default" else {
+                        error = "ERR No such user '\(value)'"
+                        return
+                    }
+                case "type":
+                    type = ClientType(value.lowercased())
+                    guard type != nil else {
+                        error = "ERR Unknown client type '\(value)'"
+                        return
+                    }
+                case "skipme":
+                    switch value.lowercased() {
+                    case "yes": skipsMe = true
+                    case "no": skipsMe = false
+                    default:
+                        error = "ERR syntax error"
+                        return
+                    }
+                default:
+                    error = "ERR syntax error"
+                    return
+                }
+                at += 2
+            }
+        }
+    }
+
+    private mutating func kill(_ index: Int, _ request: NodeRequest, _ context: inout NodeContext)
+        -> NodeCommandStep?
+    {
+        if request.count == 3 {
+            let address = request.text(2)
+            guard
+                let victim = sessions.openIndices.first(where: {
+                    sessions[$0].info.address == address
+                })
+            else { return reply(index, &context) { $0.error("ERR No such client") } }
+            let step = reply(index, &context) { $0.ok() }
+            cutOff(victim, by: index)
+            return step
+        }
+        let filter = KillFilter(request)
+        if let error = filter.error { return reply(index, &context) { $0.error(text: error) } }
+        let victims = sessions.openIndices.filter { other in
+            if filter.skipsMe && other == index { return false }
+            if let type = filter.type, !type.includes(sessions[other]) { return false }
+            if let id = filter.id, sessions[other].info.id != id { return false }
+            if let address = filter.address, sessions[other].info.address != address {
+                return false
+            }
+            if let local = filter.localAddress, sessions[other].info.localAddress != local {
+                return false
+            }
+            return true
+        }
+        let step = reply(index, &context) { $0.integer(Int64(victims.count)) }
+        for victim in victims { cutOff(victim, by: index) }
+        return step
+    }
+
+    /// Closes a connection. A client that kills itself still gets the reply; others get nothing
+    /// more.
+    private mutating func cutOff(_ victim: Int, by index: Int) {
+        if victim != index { sessions[victim].output.removeAll(keepingCapacityUpTo: 0) }
+        sessions[victim].isClosing = true
+        sessions.markFlushing(victim)
+    }
+}

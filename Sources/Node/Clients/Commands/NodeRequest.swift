@@ -1,0 +1,51 @@
+internal import Bytes
+internal import Commands
+public import NodeCore
+internal import RESP
+
+/// The arguments of a command about the connection or the node. They are copied, because these
+/// commands are rare and may access all of the engine.
+public struct NodeRequest {
+    public let arguments: [[UInt8]]
+
+    init(_ request: Request) { arguments = request.copied }
+
+    public var count: Int { arguments.count }
+
+    public func text(_ position: Int) -> String {
+        String(decoding: arguments[position], as: UTF8.self)
+    }
+
+    /// The argument in lower case, for comparisons with names.
+    public func word(_ position: Int) -> String { text(position).lowercased() }
+
+    /// The argument as Redis prints it in errors: up to the first zero byte.
+    public func shown(_ position: Int) -> String {
+        let argument = arguments[position]
+        return CommandTable.printed(argument.span).text
+    }
+
+    public func integer(_ position: Int) -> Int64? {
+        let argument = arguments[position]
+        return IntegerText.parse(argument.span)
+    }
+}
+
+/// The outcome of a node command.
+public enum NodeCommandStep {
+    /// Finished; the reply, if any, is written.
+    case done(ReplyKind)
+    /// In progress; the reply comes later.
+    case started
+    /// An EXEC of which the node runs all commands itself.
+    case runsLocally(TransactionQueue)
+}
+
+/// Names that clients choose for themselves.
+enum ClientName {
+    static let error = "ERR Client names cannot contain spaces, newlines or special characters."
+
+    static func isValid(_ name: [UInt8]) -> Bool {
+        name.allSatisfy { (UInt8(ascii: "!")...UInt8(ascii: "~")).contains($0) }
+    }
+}

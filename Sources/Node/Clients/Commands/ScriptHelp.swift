@@ -1,0 +1,47 @@
+/// The texts of SCRIPT HELP and FUNCTION HELP.
+public enum ScriptHelp {
+    public static let script = [
+        "SCRIPT <subcommand>:",
+        "DEBUG (YES|SYNC|NO)",
+        "    Accepted for compatibility. Skein has no script debugger.",
+        "EXISTS <sha1> [<sha1> ...]",
+        "    Reply with 1 for each digest whose script is cached, and 0 for the others.",
+        "FLUSH [ASYNC|SYNC]",
+        "    Empty the script cache of every group. The option makes no difference.",
+        "KILL",
+        "    Abort a running script and discard its writes. Cross-group scripts cannot be",
+        "    killed; they end at request-timeout.",
+        "LOAD <script>",
+        "    Compile <script>, cache it in every group, and reply with its SHA-1 digest",
+        "    for EVALSHA. Outside MULTI, it stays cached until SCRIPT FLUSH.",
+        "HELP",
+        "    Show this text.",
+    ]
+
+    public static let function = [
+        "FUNCTION <subcommand>:",
+        "DELETE <library>",
+        "    Remove a library and its functions.",
+        "DUMP",
+        "    Export all libraries as one binary payload for FUNCTION RESTORE.",
+        "FLUSH [ASYNC|SYNC]",
+        "    Remove every library. The option makes no difference.",
+        "KILL",
+        "    Abort a running function and discard its writes. Cross-group calls cannot be",
+        "    killed; they end at request-timeout.",
+        "LIST [LIBRARYNAME <pattern>] [WITHCODE]",
+        "    Describe each library and its functions. LIBRARYNAME filters the libraries by",
+        "    a glob pattern, and WITHCODE adds their source.",
+        "LOAD [REPLACE] <source>",
+        "    Install a library in every group. The first line of <source> must be",
+        "    '#!lua name=<library>'. REPLACE allows overwriting a library of that name.",
+        "RESTORE <payload> [APPEND|REPLACE|FLUSH]",
+        "    Import the output of FUNCTION DUMP. APPEND, the default, fails if a library",
+        "    name is taken. REPLACE overwrites such a library. FLUSH removes every",
+        "    installed library first.",
+        "STATS",
+        "    Show which function is running, if any, and count libraries and functions.",
+        "HELP",
+        "    Show this text.",
+    ]
+}

@@ -1,0 +1,48 @@
+internal import Bytes
+internal import NodeCore
+
+/// Why a client's connection is closed at once.
+enum DropReason: String {
+    case clientMemory = "maxmemory-clients"
+    case outputLimit = "client-output-buffer-limit"
+    case longAnswer = "the answer is longer than what clients may still hold"
+}
+
+extension Session {
+    /// Output that the kernel has not taken yet.
+    var unsentBytes: Int { output.count + flow.queuedInHost }
+
+    public var heldBytes: Int {
+        input.bytes.count + unsentBytes + pipeline.order.earlyBytes + (transaction?.byteCount ?? 0)
+            + watched.byteCount + (pipeline.gather?.byteCount ?? 0)
+            + (subscriptions?.heldBytes ?? 0)
+    }
+}
+
+extension ClientMemory {
+    /// Updates the sum with what the session holds now.
+    mutating func account(_ session: inout Session) {
+        let held = session.isClosing ? 0 : session.heldBytes
+        update(from: session.flow.countedBytes, to: held)
+        session.flow.countedBytes = held
+    }
+}
+
+extension Dispatcher {
+    /// Closes a connection at once and discards all that its client holds here. Commands in flight
+    /// go on.
+    mutating func drop(_ session: inout Session, reason: DropReason, _ context: inout NodeContext) {
+        guard !session.isClosing else { return }
+        context.log(
+            .warning,
+            "client-closed addr=\(session.info.address) reason=\"\(reason.rawValue)\" bytes=\(session.heldBytes) all-clients=\(context.clientMemory.bytes)"
+        )
+        context.diagnostics.count(
+            reason == .clientMemory ? .clientsEvicted : .outputLimitDisconnections)
+        session.isClosing = true
+        session.output.removeAll(keepingCapacityUpTo: 0)
+        session.endTransaction()
+        context.clientMemory.account(&session)
+        dropped.append(session.id)
+    }
+}

@@ -1,0 +1,70 @@
+internal import Commands
+internal import NodeCore
+internal import RESP
+internal import Replication
+internal import Routing
+
+/// SKEIN.ONCE at the client's node. It refuses what cannot be executed. Everything else, reads too,
+/// takes the path of writes to the group that owns the inner command's keys, because the reply must
+/// be kept.
+extension Dispatcher {
+    mutating func executeOnce(
+        _ session: inout Session, _ request: Request, _ spec: CommandSpec, _ router: inout Router,
+        _ replicas: inout LocalReplicas, _ context: inout NodeContext
+    ) -> Step {
+        let command = OnceCall.command(of: request)
+        let resolution = CommandTable.resolve(command, version: context.cluster.commandVersion)
+        if let error = refusalOfOnce(request, context) {
+            let step = refuse(&session, spec, error, &context)
+            // EXEC ends the transaction, also when it is refused.
+            if case .done = step, case .found(let carried) = resolution, carried.id == Self.execID {
+                session.endTransaction()
+            }
+            return step
+        }
+        guard case .found(let carried) = resolution else {
+            let step = answerInPlace(&session, spec, isRejection: true, &context) {
+                CommandTable.writeError(resolution, command, to: &$0)
+            }
+            if case .done = step { session.transaction?.isSpoiled = true }
+            return step
+        }
+        if carried.id == Self.execID {
+            guard session.pipeline.wait == .nothing, session.leaseMark == nil else { return .wait }
+            return .node
+        }
+        if session.transaction != nil {
+            return refuse(&session, spec, OnceCall.inTransaction, &context)
+        }
+        guard OnceCall.mayCarry(carried) else {
+            return answerInPlace(&session, spec, isRejection: true, &context) {
+                $0.error(text: "ERR SKEIN.ONCE cannot carry '\(carried.name)'")
+            }
+        }
+        return executeKeyed(
+            &session, request, spec, keysOf: command, carried, mayRead: false, &router, &replicas,
+            &context)
+    }
+
+    /// Why the request cannot be executed, whatever command it carries.
+    private func refusalOfOnce(_ request: Request, _ context: borrowing NodeContext)
+        -> StaticString?
+    {
+        if context.isLoading { return Self.loadingError }
+        if OnceCall.sequence(of: request) == nil { return OnceCall.noSequence }
+        if request[1].count > OnceSession.bytesMax { return OnceCall.expired }
+        return nil
+    }
+
+    /// Refuses a command, and spoils the transaction that it would have joined.
+    func refuse(
+        _ session: inout Session, _ spec: CommandSpec, _ error: StaticString,
+        _ context: inout NodeContext
+    ) -> Step {
+        let step = answerInPlace(&session, spec, isRejection: true, &context) { $0.error(error) }
+        if case .done = step { session.transaction?.isSpoiled = true }
+        return step
+    }
+
+    static let execID = CommandTable.all.first { $0.name.description == "exec" }!.id
+}

@@ -1,0 +1,299 @@
+internal import Bytes
+public import Commands
+internal import Configuration
+public import NodeCore
+public import RESP
+public import Raft
+internal import Replication
+public import Routing
+
+/// Reads that are answered in place, and commands that are queued for their group's leader.
+extension Dispatcher {
+    /// Whether the session's next command may go to a queue of the group now, behind those that are
+    /// under way.
+    func maySend(
+        _ session: borrowing Session, _ queue: OriginQueue, _ group: GroupID,
+        _ router: borrowing Router, _ context: borrowing NodeContext
+    ) -> Bool {
+        guard session.leaseMark == nil else { return false }
+        switch session.pipeline.wait {
+        case .nothing: return true
+        case .answers:
+            guard session.pipeline.moved == 0, session.pipeline.job == nil,
+                !isFenced(group, for: session, router)
+            else {
+                return false
+            }
+            guard session.pipeline.inFlight < context.limits.sessionInFlight, session.mayPipeline
+            else {
+                return false
+            }
+            if session.pipeline.underWay.areAll(in: queue, of: group) { return true }
+            // One group's overload must not have commands for others refused, and one group's
+            // silence must not fill the memory with answers of others.
+            return context.configuration.pipelineOrder == .group
+                && session.pipeline.refusedBehind == 0
+                && session.pipeline.inFlight < session.pipeline.order.window
+                && session.pipeline.underWay.accepts(queue, group)
+        case .gather, .replicas, .largeCommand, .transaction, .subscription, .elements,
+            .coordinatedElements:
+            return false
+        }
+    }
+
+    /// Whether the group was split off one that the session still waits for.
+    private func isFenced(
+        _ group: GroupID, for session: borrowing Session, _ router: borrowing Router
+    ) -> Bool {
+        guard let fence = router.routes[group].fence else { return false }
+        return session.pipeline.underWay.count(of: fence.parent) > 0
+    }
+
+    // MARK: Reads
+
+    public mutating func read(
+        _ session: inout Session, _ request: Request, _ spec: CommandSpec, group: GroupID,
+        mayRead: Bool, _ router: inout Router, _ replicas: inout LocalReplicas,
+        _ context: inout NodeContext
+    ) -> Step {
+        if session.pipeline.wait == .nothing, replicas.contains(group),
+            replicas[group].canReadByLease(now: context.now.boot, liveness: context.liveness)
+        {
+            guard mayRead else { return .held }
+            if readInPlace(&session, request, spec, group: group, &replicas, &context) {
+                return .done
+            }
+        }
+        if encodedArgumentsCount(of: request) > context.limits.inlineCommandBytes {
+            // Too large for a frame: it goes through the log in fragments, as large writes do.
+            return queueWrite(&session, request, spec, group: group, &router, &context)
+        }
+        if mayPlaceRead(session, group, router, replicas, context) { return .placeable(group) }
+        if !replicas.keeps(group), session.pipeline.underWay.count(.writes, group) > 0 {
+            // No replica stays here that could execute it between its session's writes. In the log it takes its place
+            // among them, and the pipeline does not stop.
+            return queueWrite(&session, request, spec, group: group, &router, &context)
+        }
+        return queueRead(&session, request, spec, group: group, &router, replicas, &context)
+    }
+
+    /// Queues a read for the group's leader, or for this node's replica if the session uses
+    /// follower reads.
+    mutating func queueRead(
+        _ session: inout Session, _ request: Request, _ spec: CommandSpec, group: GroupID,
+        _ router: inout Router, _ replicas: borrowing LocalReplicas, _ context: inout NodeContext
+    ) -> Step {
+        let queue =
+            readsHere(session, group, replicas, context) ? OriginQueue.followerReads : .reads
+        guard maySend(session, queue, group, router, context) else { return .wait }
+        if session.pipeline.refusedBehind > 0
+            || isOverloaded(group, queue, session, router, context)
+        {
+            return refuseOverload(&session, spec, &context)
+        }
+        return enqueueRead(&session, request, spec, group: group, queue, &router, &context)
+    }
+
+    /// Executes a read under the leader's lease and appends its answer to the session's output. The
+    /// answer is provisional until the lease is checked again at the end of the turn.
+    ///
+    /// Returns false, with nothing written, if the read met an expired key that is not deleted yet
+    /// or if there is no log time. The read must be queued then.
+    private mutating func readInPlace(
+        _ session: inout Session, _ request: Request, _ spec: CommandSpec, group: GroupID,
+        _ replicas: inout LocalReplicas, _ context: inout NodeContext
+    ) -> Bool {
+        guard let time = replicas[group].logTime(at: context.moment)?.time else { return false }
+        let before = session.output.count
+        let outcome = replicas[group].read(
+            request, spec, flags: session.flags, database: session.database, clock: time,
+            limit: context.answerRoom, into: &session.output)
+        guard outcome != .mustWait else {
+            session.output.truncate(to: before)
+            return false
+        }
+        if outcome == .tooLong {
+            drop(&session, reason: .longAnswer, &context)
+            return true
+        }
+        if session.leaseMark == nil {
+            waiting.readsUnderLease(&session, outputBefore: before)
+        }
+        let kind = context.diagnostics.commands.judge(
+            session.output.readable.extracting(before..<session.output.count), isProvisional: true)
+        context.diagnostics.commands.answeredInPlace(spec.id, kind, isProvisional: true)
+        if !session.repliesAreVisible { session.output.truncate(to: before) }
+        session.commandFinished()
+        return true
+    }
+
+    private mutating func enqueueRead(
+        _ session: inout Session, _ request: Request, _ spec: CommandSpec, group: GroupID,
+        _ queue: OriginQueue, _ router: inout Router, _ context: inout NodeContext
+    ) -> Step {
+        guard router.routes[group].byteCount < context.limits.queueBytes else {
+            return blocked(&session, context)
+        }
+        if queue == .followerReads { context.diagnostics.count(.followerReads) }
+        let read = router.routes[group].append(
+            request, to: queue, flags: session.flags, database: session.database,
+            session: session.id, ticket: session.pipeline.nextTicket,
+            after: session.pipeline.underWay.last(in: queue, of: group), command: UInt16(spec.id),
+            now: context.now.boot)
+        context.diagnostics.commands.step(spec.id)
+        session.pipeline.begin(queue, group)
+        session.pipeline.underWay.queued(read, for: group)
+        return .done
+    }
+
+    // MARK: Writes
+
+    mutating func queueWrite(
+        _ session: inout Session, _ request: Request, _ spec: CommandSpec, runsScript: Bool = false,
+        group: GroupID, _ router: inout Router, _ context: inout NodeContext
+    ) -> Step {
+        guard maySend(session, .writes, group, router, context) else { return .wait }
+        if session.pipeline.refusedBehind > 0
+            || isOverloaded(group, .writes, session, router, context)
+        {
+            return refuseOverload(&session, spec, &context)
+        }
+        guard router.routes[group].byteCount < context.limits.queueBytes else {
+            return blocked(&session, context)
+        }
+        if encodedArgumentsCount(of: request) > context.limits.inlineCommandBytes {
+            guard session.pipeline.wait == .nothing else { return .wait }
+            let bytes = Router.largeCommandBytes(
+                of: request.argumentBytes, arguments: request.count)
+            guard bytes <= router.largeCommandBytesMax(runsScript: runsScript, context) else {
+                writeReply(to: &session, &context) { $0.error("ERR The command is too large") }
+                return .done
+            }
+            switch router.admission(ofLargeCommand: bytes, context) {
+            case .admitted: break
+            case .mustWait: return blocked(&session, context)
+            case .refused:
+                return answerInPlace(&session, spec, isRejection: true, &context) {
+                    $0.error(AllocationBudget.error)
+                }
+            }
+            session.pipeline.beginLargeCommand(to: group)
+            session.pipeline.sendsScript = runsScript
+            return .taken
+        }
+        let write = router.routes[group].append(
+            request, to: .writes, spec.id == CommandTable.onceID ? .once : .command,
+            flags: runsScript ? session.flags.union(scriptFlags) : session.flags,
+            database: session.database,
+            session: session.id, ticket: session.pipeline.nextTicket,
+            after: session.pipeline.underWay.last(in: .writes, of: group), command: UInt16(spec.id),
+            now: context.now.boot)
+        context.diagnostics.commands.step(spec.id)
+        session.pipeline.begin(.writes, group)
+        session.pipeline.underWay.queued(write, for: group)
+        return .done
+    }
+
+    /// Moves the bytes of a large command from the input to the group's route, without copying
+    /// them.
+    func takeOver(
+        _ session: inout Session, _ input: inout ByteBuffer, consumed: Int, _ router: inout Router,
+        _ context: inout NodeContext
+    ) {
+        guard case .largeCommand(let group) = session.pipeline.wait else {
+            invariantFailed("a large command without a group")
+        }
+        invariant(session.leaseMark == nil, "a large command behind provisional reads")
+        input.consume(session.input.cursor)
+        session.input.cursor = 0
+        session.input.search = WriteSearch()
+        session.input.isParsed = false
+        guard let command = session.info.lastCommand else {
+            invariantFailed("a large command without a name")
+        }
+        session.pipeline.startedAt = context.now.boot
+        context.diagnostics.commands.step(command)
+        var rest = ByteBuffer()
+        rest.append(input.readable.extracting(consumed..<input.count))
+        input.truncate(to: consumed)
+        swap(&input, &rest)
+        router.routes[group].addLargeCommand(
+            SharedBytes(rest), command == CommandTable.onceID ? .once : .command,
+            session: session.id, ticket: session.pipeline.order.next,
+            flags: session.pipeline.sendsScript ? session.flags.union(scriptFlags) : session.flags,
+            database: session.database, tableID: UInt16(command), limits: context.limits,
+            now: context.now.boot)
+    }
+
+    /// Copies the session's parsed request.
+    func copyRequest(_ session: borrowing Session) -> (request: NodeRequest, spec: CommandSpec) {
+        let request = session.input.parser.request(over: session.input.bytes.readable)
+        guard case .found(let spec) = CommandTable.resolve(request) else {
+            invariantFailed("a node command that is not in the table")
+        }
+        return (NodeRequest(request), spec)
+    }
+
+    /// Stops at a command that finds no room.
+    mutating func blocked(_ session: inout Session, _ context: borrowing NodeContext) -> Step {
+        waiting.block(&session, now: context.now.boot)
+        return .wait
+    }
+
+    /// Whether this node's own replica answers a read of this session.
+    func readsHere(
+        _ session: borrowing Session, _ group: GroupID, _ replicas: borrowing LocalReplicas,
+        _ context: borrowing NodeContext
+    ) -> Bool {
+        (session.wantsFollowerReads || context.configuration.followerReads) && replicas.keeps(group)
+            && replicas[group].servesFollowerReads
+    }
+}
+
+/// Blocking commands: see `BlockedClients`.
+extension Dispatcher {
+    /// Makes the client wait until the group's leader has an answer. Its later commands wait, too.
+    func waitForElements(
+        _ session: inout Session, _ request: Request, _ spec: CommandSpec, group: GroupID,
+        _ router: inout Router, _ context: inout NodeContext
+    ) -> Step {
+        guard session.pipeline.wait == .nothing, session.leaseMark == nil else { return .wait }
+        if let refused = refuseLongWaiter(&session, request, spec, &context) { return refused }
+        guard router.routes[group].blocked.byteCount < context.limits.queueBytes else {
+            return answerInPlace(&session, spec, &context) {
+                $0.error("TRYAGAIN Too many clients are blocked, the command was not executed")
+            }
+        }
+        let timeout = Self.timeout(of: request, spec)
+        let number = router.routes[group].block(
+            request, flags: session.flags, database: session.database, session: session.id,
+            ticket: session.pipeline.nextTicket, command: UInt16(spec.id),
+            timeout: timeout, now: context.now.boot)
+        context.diagnostics.commands.step(spec.id)
+        session.pipeline.beginWait(for: group, number)
+        // Nobody would notice that this client is gone.
+        if session.input.hasEnded {
+            _ = router.routes[group].endWait(number, .timeout, now: context.now.boot)
+        }
+        return .done
+    }
+
+    /// Refuses a blocking command that would not fit into an entry beside others. Nil if it may proceed.
+    func refuseLongWaiter(
+        _ session: inout Session, _ request: Request, _ spec: CommandSpec,
+        _ context: inout NodeContext
+    ) -> Step? {
+        let bytes =
+            encodedArgumentsCount(of: request)
+            + (spec.awaits == .stream ? StreamWait.growth(of: request) : 0)
+        guard bytes > EngineLimits.blockingCommandBytesMax else { return nil }
+        return answerInPlace(&session, spec, &context) {
+            $0.error("ERR The arguments of a blocking command must not exceed 32768 bytes")
+        }
+    }
+
+    /// How long the client of a blocking command waits; nil without end.
+    static func timeout(of request: Request, _ spec: CommandSpec) -> Interval? {
+        spec.timeout(of: request).map { .milliseconds(min($0, EngineLimits.blockingTimeMax)) }
+    }
+}

@@ -1,0 +1,483 @@
+internal import Bytes
+public import Commands
+internal import Configuration
+public import NodeCore
+public import RESP
+public import Raft
+internal import Replication
+public import Routing
+
+/// Why the execution of a session's input stopped.
+public enum ExecutionStop: Equatable {
+    /// No complete request is left, or the next one must wait for an answer.
+    case waiting
+    /// The next command concerns the node: the engine answers it and continues.
+    case nodeCommand
+    /// The session has used up its share of the turn.
+    case shared
+    /// The next request is a read, and this late in the turn no reads are executed.
+    case readHeld
+}
+
+/// Executes the commands of one session at a time: replies in place, or queues them for their group's leader. It holds what all
+/// sessions share. `Clients` keeps the sessions apart from it, so that one of them can be lent to it.
+public struct Dispatcher: ~Copyable {
+    public internal(set) var waiting = WaitingSessions()
+    var monitors = Monitors()
+    public var bus: MessageBus
+    /// Sessions that were closed because they, or all clients together, held too much.
+    var dropped: [SessionID] = []
+    private let addressOnly = AddressOnly()
+
+    init(order: SipHash) { bus = MessageBus(order: order) }
+
+    /// Executes what the session has sent, as far as program order allows.
+    ///
+    /// Reads on a leader with a lease are answered in place; everything else is queued for its
+    /// group's leader, which may be this node.
+    public mutating func execute(
+        _ session: inout Session, mayRead: Bool, _ router: inout Router,
+        _ replicas: inout LocalReplicas, _ context: inout NodeContext
+    )
+        -> ExecutionStop
+    {
+        var input = session.input.bytes.take()
+        var parser = RequestParser()
+        swap(&session.input.parser, &parser)
+        defer {
+            swap(&session.input.bytes, &input)
+            swap(&session.input.parser, &parser)
+        }
+        var shared = 0
+        while !session.isClosing {
+            if session.unsentBytes > session.flow.allowance {
+                waiting.holdOutput(&session, now: context.now.boot)
+                return .waiting
+            }
+            // These answers wait for that to an earlier command, not for the client.
+            if session.pipeline.order.earlyBytes > EngineLimits.heldOutputBytesMax {
+                return .waiting
+            }
+            if !session.input.isParsed {
+                guard session.input.cursor < input.count else { break }
+                let status = parser.parse(
+                    input.readable.extracting(session.input.cursor..<input.count))
+                switch status {
+                case .incomplete:
+                    return .waiting
+                case .empty:
+                    skip(&session, &input, &parser)
+                    continue
+                case .failed(let failure):
+                    guard session.pipeline.wait == .nothing, session.leaseMark == nil else {
+                        return .waiting
+                    }
+                    writeReply(to: &session, &context) { failure.write(to: &$0) }
+                    session.isClosing = true
+                    input.removeAll(keepingCapacityUpTo: 0)
+                    session.input.cursor = 0
+                    return .waiting
+                case .request:
+                    session.input.isParsed = true
+                }
+            }
+            let consumed = parser.consumed
+            var step = executeOne(
+                &session, parser, input.readable.extracting(session.input.cursor..<input.count),
+                mayRead: mayRead, &router, &replicas, &context)
+            if case .placeable(let group) = step {
+                step = placeRead(
+                    &session, parser, input.readable.extracting(session.input.cursor..<input.count),
+                    group: group, &router, &replicas, &context)
+            }
+            if !monitors.isEmpty, session.transaction == nil {
+                switch step {
+                case .done, .taken:
+                    let rest = input.readable.extracting(session.input.cursor..<input.count)
+                    show(parser.request(over: rest), of: &session, context)
+                case .wait, .node, .held, .placeable: break
+                }
+            }
+            switch step {
+            case .done:
+                session.pipeline.blockedSince = nil
+                session.info.commands += 1
+                skip(&session, &input, &parser)
+                shared += consumed
+                if shared > context.limits.sessionBytesPerTurn { return .shared }
+            case .taken:
+                // A large command: its bytes leave the input and are sent in fragments.
+                session.pipeline.blockedSince = nil
+                session.info.commands += 1
+                parser.reset()
+                takeOver(&session, &input, consumed: consumed, &router, &context)
+                return .waiting
+            case .wait:
+                return .waiting
+            case .node:
+                return .nodeCommand
+            case .held:
+                return .readHeld
+            case .placeable:
+                invariantFailed("a read that was not placed")
+            }
+        }
+        return .waiting
+    }
+
+    /// Moves past the executed request. Its bytes stay in the input while lease reads are
+    /// provisional.
+    private func skip(
+        _ session: inout Session, _ input: inout ByteBuffer, _ parser: inout RequestParser
+    ) {
+        session.input.cursor += parser.consumed
+        session.input.search.advance(by: parser.consumed)
+        session.input.isParsed = false
+        parser.reset()
+        guard session.leaseMark == nil else { return }
+        input.consume(session.input.cursor)
+        session.input.cursor = 0
+        if input.isEmpty { input.removeAll(keepingCapacityUpTo: EngineLimits.idleBufferBytes) }
+    }
+
+    /// The outcome of one request.
+    public enum Step {
+        case done, wait, node, held, taken
+        /// A read that may take a place among the session's writes to this group (`PlacedReads`).
+        case placeable(GroupID)
+    }
+
+    private mutating func executeOne(
+        _ session: inout Session, _ parser: borrowing RequestParser, _ input: Span<UInt8>,
+        mayRead: Bool, _ router: inout Router, _ replicas: inout LocalReplicas,
+        _ context: inout NodeContext
+    ) -> Step {
+        let request = parser.request(over: input)
+        // What a transaction queues now is logged as it is.
+        let version =
+            session.transaction == nil
+            ? context.cluster.commandVersion : context.cluster.clusterVersion
+        let resolution = CommandTable.resolve(request, version: version)
+        guard case .found(let spec) = resolution else {
+            if Self.isHTTP(request) { return refuseHTTP(&session, &context) }
+            var spec: CommandSpec?
+            if case .wrongArity(let refused) = resolution { spec = refused }
+            if let spec, spec.id == Self.execID { return refuseExec(&session, spec, &context) }
+            let step = answerInPlace(&session, spec, isRejection: true, &context) {
+                CommandTable.writeError(resolution, request, to: &$0)
+            }
+            if case .done = step { session.transaction?.isSpoiled = true }
+            return step
+        }
+        session.info.lastActive = context.now.boot
+        session.info.lastCommand = spec.id
+        if !session.isLoggedIn, let refused = refuseStranger(&session, spec, &context) {
+            return refused
+        }
+        if session.subscriptions != nil, session.resp == .two, !Self.isForSubscribers(spec) {
+            return answerInPlace(&session, spec, isRejection: true, &context) {
+                $0.error(
+                    text:
+                        "ERR Can't execute '\(spec.name)': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context"
+                )
+            }
+        }
+        if spec.id == CommandTable.onceID {
+            return executeOnce(&session, request, spec, &router, &replicas, &context)
+        }
+        if case .node(.debug) = spec.scope, !mayDebug(session, context) {
+            return refuse(&session, spec, Self.debugRefusal, &context)
+        }
+        if let transaction = session.transaction, Self.isQueued(spec) {
+            guard session.pipeline.wait == .nothing, session.leaseMark == nil else { return .wait }
+            if session.isInClusterMode,
+                let refusal = Redirects.refusal(
+                    of: request, spec, in: transaction, session, router, replicas, context)
+            {
+                transaction.isSpoiled = true
+                return answerInPlace(&session, spec, isRejection: true, &context) {
+                    $0.error(text: refusal)
+                }
+            }
+            if let refusal = queue(request, spec, in: transaction, of: session, router, context) {
+                return answerInPlace(&session, spec, isRejection: true, &context) {
+                    $0.error(refusal)
+                }
+            }
+            context.diagnostics.commands.step(spec.id)
+            return answerInPlace(&session, nil, &context) { $0.simple("QUEUED") }
+        }
+        if spec.id == Self.readyID { return replyWhetherReady(&session, spec, replicas, &context) }
+        if context.isLoading, !spec.flags.contains(.loading) {
+            return answerInPlace(&session, spec, isRejection: true, &context) {
+                $0.error(Self.loadingError)
+            }
+        }
+        switch spec.scope {
+        case .node(.ping): return ping(&session, request, spec, &context)
+        case .node(.publish(let kind)): return publish(&session, request, spec, kind, &context)
+        case .node:
+            guard session.pipeline.wait == .nothing, session.leaseMark == nil else { return .wait }
+            return .node
+        // With one group it may be pipelined. If that is split meanwhile, the new group fetches the script when it needs it.
+        case .everyGroup where spec.script == .loadScript && router.routes.ids.onlyData != nil:
+            return executeKeyed(
+                &session, request, spec, keysOf: request, spec, mayRead: mayRead, &router,
+                &replicas, &context)
+        case .everyGroup:
+            guard session.pipeline.wait == .nothing, session.leaseMark == nil else { return .wait }
+            if let refused = refuseForRoom(&session, spec, isWrite: spec.isWrite, in: nil, &context)
+            {
+                return refused
+            }
+            return .node
+        case .keyed:
+            return executeKeyed(
+                &session, request, spec, keysOf: request, spec, mayRead: mayRead, &router,
+                &replicas, &context)
+        case .container: invariantFailed("\(spec.name) was found without a subcommand")
+        }
+    }
+
+    private static let readyID = CommandTable.all.first { $0.name.description == "skein.ready" }!.id
+
+    /// SKEIN.READY
+    private func replyWhetherReady(
+        _ session: inout Session, _ spec: CommandSpec, _ replicas: borrowing LocalReplicas,
+        _ context: inout NodeContext
+    ) -> Step {
+        if context.isLoading {
+            return answerInPlace(&session, spec, isRejection: true, &context) {
+                $0.error(Self.loadingError)
+            }
+        }
+        guard let reason = whyNotReady(replicas, context) else {
+            return answerInPlace(&session, spec, &context) { $0.ok() }
+        }
+        return answerInPlace(&session, spec, &context) { $0.error(text: "CLUSTERDOWN \(reason)") }
+    }
+
+    static let loadingError: StaticString = "LOADING Redis is loading the dataset in memory"
+
+    /// Sends a request to the group of its keys.
+    ///
+    /// - Parameters:
+    ///   - command: the command whose keys choose the group: the request itself, or the one in it.
+    ///   - carried: the table entry of `command`.
+    mutating func executeKeyed(
+        _ session: inout Session, _ request: Request, _ spec: CommandSpec, keysOf command: Request,
+        _ carried: CommandSpec, mayRead: Bool, _ router: inout Router,
+        _ replicas: inout LocalReplicas, _ context: inout NodeContext
+    ) -> Step {
+        if let reason = session.pipeline.refusal {
+            guard session.pipeline.wait == .nothing, session.leaseMark == nil else { return .wait }
+            session.pipeline.refusal = nil
+            return answerInPlace(&session, spec, &context) { $0.error(text: reason) }
+        }
+        if let reason = context.cluster.muteReason {
+            let moved =
+                session.isInClusterMode
+                ? Redirects.lastRedirect(of: command, carried, router, replicas, context) : nil
+            return answerInPlace(&session, spec, &context) {
+                $0.error(text: moved ?? "CLUSTERDOWN \(reason)")
+            }
+        }
+        guard router.hasDataGroups else { return blocked(&session, context) }
+        let owner: GroupID?
+        if session.isInClusterMode {
+            switch Redirects.direct(command, carried, of: session, router, replicas, context) {
+            case .here(let group):
+                owner =
+                    context.configuration.crossSlot
+                        && router.group(of: command, carried, context) == nil ? nil : group
+            case .refused(let text):
+                return answerInPlace(&session, spec, isRejection: true, &context) {
+                    $0.error(text: text)
+                }
+            }
+        } else {
+            owner = router.group(of: command, carried, context)
+        }
+        guard owner != nil || maySpanGroups(session, context) else {
+            return answerInPlace(&session, spec, &context) { $0.error(Self.crossSlot) }
+        }
+        if let refused = refuseForRoom(
+            &session, carried, isWrite: spec.isWrite, in: owner, &context)
+        {
+            return refused
+        }
+        guard let group = owner else {
+            return beginCoordinated(&session, request, spec, &router, &context)
+        }
+        if let script = router.busyScript(in: group, replicas, context) {
+            return answerInPlace(&session, spec, isRejection: true, &context) {
+                $0.error(script.busyError)
+            }
+        }
+        if spec.mayWait(request) {
+            return waitForElements(&session, request, spec, group: group, &router, &context)
+        }
+        return spec.isWrite
+            ? queueWrite(
+                &session, request, spec, runsScript: carried.script != nil, group: group, &router,
+                &context)
+            : read(
+                &session, request, spec, group: group, mayRead: mayRead, &router, &replicas,
+                &context)
+    }
+
+    /// Refuses a write when the disk has no room for it. Returns nil if the command may proceed.
+    private func refuseForRoom(
+        _ session: inout Session, _ spec: CommandSpec, isWrite: Bool, in group: GroupID?,
+        _ context: inout NodeContext
+    ) -> Step? {
+        guard isWrite,
+            let refusal = context.diskRefusal(adds: spec.flags.contains(.denyoom), in: group)
+        else {
+            return nil
+        }
+        return answerInPlace(&session, spec, isRejection: true, &context) {
+            $0.error(text: refusal.error)
+        }
+    }
+
+    /// Whether the request is a line of HTTP. A web page can make a browser send commands hidden in
+    /// the body of an HTTP request, which starts with one of these lines.
+    private static func isHTTP(_ request: Request) -> Bool {
+        request.matches(0, "post") || request.matches(0, "host:")
+    }
+
+    /// Closes the connection without a reply, as Redis does, before the body of the HTTP request is
+    /// executed.
+    private func refuseHTTP(_ session: inout Session, _ context: inout NodeContext) -> Step {
+        guard session.pipeline.wait == .nothing, session.leaseMark == nil else { return .wait }
+        context.log(
+            .warning,
+            "client-closed addr=\(session.info.address) reason=\"HTTP: perhaps an attack through a browser\""
+        )
+        session.output.removeAll(keepingCapacityUpTo: 0)
+        session.isClosing = true
+        return .done
+    }
+
+    /// Answers a request that needs only the session, and counts it under `spec`.
+    func answerInPlace(
+        _ session: inout Session, _ spec: CommandSpec?, isRejection: Bool = false,
+        _ context: inout NodeContext, _ body: (inout ReplyWriter) -> Void
+    ) -> Step {
+        guard session.pipeline.wait == .nothing, session.leaseMark == nil else { return .wait }
+        let kind = writeReply(to: &session, &context, body)
+        if let spec {
+            context.diagnostics.commands.answeredInPlace(spec.id, isRejection ? .rejection : kind)
+        }
+        return .done
+    }
+
+    private func ping(
+        _ session: inout Session, _ request: Request, _ spec: CommandSpec,
+        _ context: inout NodeContext
+    )
+        -> Step
+    {
+        guard session.pipeline.wait == .nothing else { return .wait }
+        let isProvisional = session.leaseMark != nil
+        let isSubscribed = session.subscriptions != nil && session.resp == .two
+        let kind = writeReply(to: &session, isProvisional: isProvisional, &context) { reply in
+            switch request.count {
+            case 1...2 where isSubscribed:
+                reply.array(2)
+                reply.bulk("pong")
+                if request.count == 2 { reply.bulk(request[1]) } else { reply.bulk("") }
+            case 1: reply.simple("PONG")
+            case 2: reply.bulk(request[1])
+            default: reply.error("ERR wrong number of arguments for 'ping' command")
+            }
+        }
+        context.diagnostics.commands.answeredInPlace(spec.id, kind, isProvisional: isProvisional)
+        return .done
+    }
+
+    /// Writes one reply to the session's output, and discards it if the client wants no replies.
+    /// Errors are counted either way.
+    @discardableResult
+    func writeReply(
+        to session: inout Session, isProvisional: Bool = false, _ context: inout NodeContext,
+        _ body: (inout ReplyWriter) -> Void
+    ) -> ReplyKind {
+        let start = session.output.count
+        var writer = ReplyWriter(version: session.resp)
+        swap(&writer.bytes, &session.output)
+        body(&writer)
+        swap(&writer.bytes, &session.output)
+        let kind = context.diagnostics.commands.judge(
+            session.output.readable.extracting(start..<session.output.count),
+            isProvisional: isProvisional)
+        if !session.repliesAreVisible { session.output.truncate(to: start) }
+        session.commandFinished()
+        return kind
+    }
+
+    /// Whether a subscribed client may use the command in RESP2, which cannot tell messages from
+    /// replies.
+    private static func isForSubscribers(_ spec: CommandSpec) -> Bool {
+        switch spec.scope {
+        case .node(.subscribe), .node(.unsubscribe), .node(.ping), .node(.quit), .node(.reset): true
+        default: false
+        }
+    }
+
+    /// Whether `enable-debug-command` allows DEBUG on this connection.
+    private func mayDebug(_ session: borrowing Session, _ context: borrowing NodeContext) -> Bool {
+        switch context.configuration.enableDebugCommand {
+        case .yes: true
+        case .no: false
+        case .local:
+            session.info.address.hasPrefix("127.0.0.1:") || session.info.address.hasPrefix("[::1]:")
+        }
+    }
+
+    private static let debugRefusal: StaticString =
+        """
+        ERR DEBUG command not allowed. If the enable-debug-command option is set to "local", you can run it \
+        from a local connection, otherwise you need to set this option in the configuration file, and then \
+        restart the server.
+        """
+
+    /// Answers PUBLISH or SPUBLISH. The message leaves with the turn.
+    public mutating func publish(
+        _ session: inout Session, _ request: Request, _ spec: CommandSpec, _ kind: TopicKind,
+        _ context: inout NodeContext
+    ) -> Step {
+        guard session.pipeline.wait == .nothing, session.leaseMark == nil else { return .wait }
+        // This one continues in the next turn, in which the messages have left.
+        if bus.pushes.byteCount > EngineLimits.pushedBytesPerTurn { return .held }
+        if let reason = context.cluster.muteReason {
+            return answerInPlace(&session, spec, &context) {
+                $0.error(text: "CLUSTERDOWN \(reason)")
+            }
+        }
+        // Nobody waits for peers that are down.
+        bus.releaseMessages(&context)
+        if bus.mustWaitToPublish(session, context) { return blocked(&session, context) }
+        session.pipeline.refusal = nil
+        let count = bus.publish(request[2], to: request[1], kind, &context)
+        return answerInPlace(&session, spec, &context) { $0.integer(Int64(count)) }
+    }
+
+    /// Why clients should use another node; nil if this one is ready.
+    ///
+    /// Groups that are down do not count, since they are down on every node, and a load balancer would drop them all. A node
+    /// can route unless it is cut off: from the majority of the nodes, and from every leader of a group with keys.
+    func whyNotReady(_ replicas: borrowing LocalReplicas, _ context: borrowing NodeContext)
+        -> String?
+    {
+        if let reason = context.whyNoMember { return reason }
+        if context.isShuttingDown { return "this node is shutting down" }
+        let reached = context.reachedNodes()
+        if 2 * reached.count > context.cluster.peers.count + 1 { return nil }
+        let health = ClusterHealth(replicas, context)
+        let servesKeys = health.groups.contains { $0.key != .system && $0.value.state.isAvailable }
+        return servesKeys ? nil : "this node reaches neither a majority of the nodes nor a leader"
+    }
+
+}

@@ -1,0 +1,104 @@
+internal import Bytes
+internal import Commands
+internal import NodeCore
+internal import RESP
+internal import Replication
+
+/// The clients that watch with MONITOR what this node's clients ask for.
+struct Monitors {
+    private(set) var clients: [SessionID] = []
+
+    var isEmpty: Bool { clients.isEmpty }
+
+    mutating func add(_ client: SessionID) {
+        if !clients.contains(client) { clients.append(client) }
+    }
+
+    mutating func remove(_ client: SessionID) { clients.removeAll { $0 == client } }
+
+    func checkInvariants(_ sessions: borrowing SessionTable) {
+        for client in clients {
+            invariant(sessions.index(of: client) != nil, "a client that is gone watches")
+            invariant(clients.count { $0 == client } == 1, "a client sees every command twice")
+        }
+    }
+}
+
+extension Dispatcher {
+    /// Shows a command to all monitors, unless it is an administrator's, as in Redis.
+    mutating func show(
+        _ request: Request, of session: inout Session, _ context: borrowing NodeContext
+    ) {
+        guard case .found(let spec) = CommandTable.resolve(request), !spec.flags.contains(.admin)
+        else { return }
+        var text = ByteBuffer()
+        text.append("[\(session.database) \(session.info.address)]")
+        MonitorLine.write(request, to: &text)
+        show(text.readable, context)
+    }
+
+    /// Sends a line as redis-server 7.0 does: `+1339518083.107412 [0 127.0.0.1:60866] "get" "k"`.
+    ///
+    /// - Parameter text: what follows the time.
+    mutating func show(_ text: Span<UInt8>, _ context: borrowing NodeContext) {
+        var line = ByteBuffer()
+        line.append(
+            "+\(IntegerText.seconds(context.now.wall * 1000 + context.now.wallMicroseconds)) ")
+        line.append(text)
+        line.append("\r\n")
+        let receivers = monitors.clients
+        bus.pushes.push(to: receivers) { $0.append(line.readable) }
+    }
+
+    /// The flags of a command that runs scripts.
+    var scriptFlags: LoggedCommand.Flags { monitors.isEmpty ? .scripted : [.scripted, .monitored] }
+
+    /// Counts the commands that a client's scripts have called, and shows them to the monitors.
+    mutating func report(scriptCalls encoded: Span<UInt8>, _ context: inout NodeContext) {
+        var reader = ByteReader(encoded)
+        do throws(DecodeError) {
+            try CallReport.readCounts(from: &reader) { context.diagnostics.commands.add($0) }
+            while reader.remaining > 0, !monitors.isEmpty {
+                show(try reader.readLengthPrefixed(), context)
+            }
+        } catch {
+            context.fail("the calls of a script cannot be read: \(error)")
+        }
+    }
+
+    /// Shows the commands of a transaction, which were queued in silence.
+    mutating func show(
+        _ transaction: TransactionQueue, of session: inout Session, _ context: borrowing NodeContext
+    ) {
+        var decoder = ArgumentDecoder()
+        for (position, command) in transaction.commands.enumerated() {
+            if let own = transaction.ownCommands[position] {
+                show(PackedRequest(own.arguments).request, of: &session, context)
+                continue
+            }
+            guard (try? decoder.decode(command.span)) != nil else {
+                invariantFailed("a queued command that cannot be read")
+            }
+            show(decoder.request(over: command.span), of: &session, context)
+        }
+    }
+
+    /// Reports the calls and publishes the messages in front of a reply.
+    ///
+    /// - Parameter transaction: the client's, if this node is still to run its own commands in it. They may publish,
+    ///   too, and all must keep their order.
+    mutating func announce(
+        _ ahead: Span<UInt8>, within transaction: TransactionQueue?, _ context: inout NodeContext
+    ) {
+        let calls = Announcement.calls(in: ahead)
+        if !calls.isEmpty { report(scriptCalls: calls, &context) }
+        let list = Announcement.list(in: ahead)
+        guard !list.isEmpty else { return }
+        if let transaction {
+            transaction.announcements.append(list)
+        } else {
+            var list = ByteBuffer(copying: list)
+            bus.announce(&list, &context)
+        }
+    }
+}

@@ -1,0 +1,236 @@
+internal import Bytes
+internal import Cluster
+internal import NodeCore
+public import Raft
+internal import Replication
+
+/// A command that is sent to every group, with the groups' answers so far.
+public struct Gather {
+    enum Merge: Equatable {
+        /// Adds integers: DBSIZE.
+        case sum
+        /// Concatenates arrays: KEYS.
+        case concatenate
+        /// Takes the first answer, since all are the same: FLUSHALL, FLUSHDB.
+        case first
+        /// Collects the groups' key counts, which weight the random choice of a group: RANDOMKEY.
+        case pick
+        /// Asks one group after the other until one has an answer other than nil: RANDOMKEY.
+        case firstFound
+        /// Keeps the leader's answer for EXEC: WATCH.
+        case watch
+        /// Takes the greatest integer at each place of the arrays: SCRIPT EXISTS.
+        case maximum
+        /// Takes the first answer that is no error: SCRIPT KILL.
+        case firstSuccess
+        /// Merges names in order, and asks on if some may be missing: SKEIN.RANGE.
+        case names
+        /// Asks a slot's group for all its keys, piece by piece: CLUSTER GETKEYSINSLOT.
+        case slot
+        /// Asks again until enough replicas have the client's writes: WAIT.
+        case replicas
+    }
+
+    let merge: Merge
+    /// The command's place in the command table.
+    let tableID: UInt16
+    public private(set) var remaining: Int
+    /// The groups that were asked, and the answer of each.
+    public let groups: [GroupID]
+    private(set) var parts: [[UInt8]]
+    /// For `firstFound`: the groups still to be asked, in order.
+    private(set) var candidates: [GroupID] = []
+    /// For `names`: what has been found so far.
+    private(set) var listing: NameListing?
+    /// For `slot`, likewise.
+    private(set) var slotListing: SlotListing?
+    /// For `replicas`.
+    var replicaWait: ReplicaWait?
+    /// What the groups were asked.
+    var question: Question?
+    /// The groups that had other slots than this node knew, and have executed nothing.
+    var staleGroups: [GroupID] = []
+    var isStale: Bool { !staleGroups.isEmpty }
+
+    struct Question {
+        var request: [[UInt8]]
+        var flags: LoggedCommand.Flags
+        var isWrite: Bool
+        /// The map by which the groups were chosen.
+        var map: ClusterMap?
+        var revision: UInt64 { map?.revision ?? 0 }
+    }
+
+    init(
+        merge: Merge, tableID: UInt16 = CommandStatistics.none, groups: [GroupID],
+        listing: NameListing? = nil, slotListing: SlotListing? = nil,
+        replicaWait: ReplicaWait? = nil
+    ) {
+        invariant(!groups.isEmpty, "a command for every group, and no group")
+        self.merge = merge
+        self.tableID = tableID
+        self.groups = groups
+        self.listing = listing
+        self.slotListing = slotListing
+        self.replicaWait = replicaWait
+        remaining = groups.count
+        parts = Array(repeating: [], count: groups.count)
+    }
+
+    /// Prepares to ask the groups that hold keys according to `counts`, one after the other,
+    /// starting with `first`. The counts include expired keys that are not deleted yet, so a group
+    /// may find nothing.
+    init(findingIn counts: Gather, first: GroupID) {
+        merge = .firstFound
+        question = counts.question
+        tableID = counts.tableID
+        remaining = 0
+        parts = []
+        groups = counts.groups
+        guard let start = groups.firstIndex(of: first) else {
+            invariantFailed("\(first) is to be asked first, and was not counted")
+        }
+        candidates = groups.indices.map { ($0 + start) % groups.count }
+            .filter { (Gather.integer(in: counts.parts[$0]) ?? 0) > 0 }
+            .map { counts.groups[$0] }
+    }
+
+    /// For a write, which no group may execute twice: the answers so far, and the groups that have the stale ones' slots now.
+    func remainder(by map: ClusterMap) -> (Gather, missing: [GroupID]) {
+        guard let former = question?.map else { invariantFailed("a write before genesis") }
+        let missing = map.groups.filter {
+            staleGroups.contains(GroupID(former.group(for: $0.slots.first)))
+        }.map { GroupID($0.id) }
+        let done = zip(groups, parts).filter { !staleGroups.contains($0.0) }
+        var rest = Gather(merge: merge, tableID: tableID, groups: done.map(\.0) + missing)
+        for (group, part) in done { rest.add(part, of: group) }
+        return (rest, missing)
+    }
+
+    /// The next group to ask for `firstFound`; nil when all have been asked.
+    mutating func nextCandidate() -> GroupID? {
+        guard !candidates.isEmpty else { return nil }
+        remaining = 1
+        return candidates.removeFirst()
+    }
+
+    /// Adds a group's answer, which may be an error.
+    public mutating func add(_ part: [UInt8], of group: GroupID) {
+        if merge == .firstFound {
+            invariant(remaining == 1, "a group answered that was not asked")
+            parts = [part]
+        } else {
+            guard let at = groups.firstIndex(of: group) else {
+                invariantFailed("\(group) answered and was not asked")
+            }
+            invariant(parts[at].isEmpty && !part.isEmpty, "a group answered twice")
+            parts[at] = part
+        }
+        remaining -= 1
+    }
+
+    /// The integer in a part such as `:12\r\n`.
+    public static func integer(in part: [UInt8]) -> Int64? {
+        guard part.first == UInt8(ascii: ":") else { return nil }
+        return Int64(String(decoding: part.dropFirst().dropLast(2), as: UTF8.self))
+    }
+
+    /// The error for a write to all groups that some of them may not have executed.
+    static let partialError =
+        "UNCERTAIN Not every group answered in time, the command may have been executed in some of them"
+
+    /// The error to report if any group answered with one. It never claims that a write was not
+    /// executed if some group has, or may have, executed it.
+    private var error: [UInt8]? {
+        guard let first = parts.first(where: { $0.first == UInt8(ascii: "-") }) else { return nil }
+        if merge == .first, parts.contains(where: { $0 != first }) {
+            return Array("-\(Self.partialError)\r\n".utf8)
+        }
+        return first
+    }
+
+    /// Adds the answers to the listing, if there is one. Returns false if a group answered with an error.
+    public mutating func list() -> Bool {
+        guard error == nil else { return false }
+        listing?.add(parts)
+        slotListing?.add(parts[0])
+        return true
+    }
+
+    /// Takes note of how many replicas have the client's writes. Returns false if a leader answered
+    /// with an error, or if nobody wants to know.
+    public mutating func count() -> Bool {
+        guard replicaWait != nil, error == nil else { return false }
+        replicaWait?.add(parts)
+        return true
+    }
+
+    /// The merged reply: an error if any group answered with one, otherwise as `merge` says.
+    func merged() -> [UInt8] {
+        if merge == .firstSuccess {
+            return parts.first { $0.first != UInt8(ascii: "-") } ?? parts[0]
+        }
+        if let error { return error }
+        switch merge {
+        case .first, .firstFound, .firstSuccess, .watch:
+            return parts[0]
+        case .maximum:
+            // All elements are `:0` or `:1`, so all arrays have the same length.
+            var most = parts[0]
+            for part in parts { for at in most.indices { most[at] = max(most[at], part[at]) } }
+            return most
+        case .names:
+            return listing?.reply ?? []
+        case .slot:
+            return slotListing?.reply ?? []
+        case .replicas:
+            return replicaWait?.reply ?? []
+        case .sum, .pick:
+            let total = parts.reduce(Int64(0)) { $0 + (Gather.integer(in: $1) ?? 0) }
+            return Array(":\(total)\r\n".utf8)
+        case .concatenate:
+            var count = 0
+            var body: [UInt8] = []
+            for part in parts {
+                guard let lineEnd = part.firstIndex(of: UInt8(ascii: "\r")) else { continue }
+                count += Int(String(decoding: part[1..<lineEnd], as: UTF8.self)) ?? 0
+                body += part[(lineEnd + 2)...]
+            }
+            return Array("*\(count)\r\n".utf8) + body
+        }
+    }
+
+    /// The data group (0-based) that holds the key with this rank, counted over all groups; nil if
+    /// the rank is beyond the last key.
+    public func group(holding rank: UInt64) -> GroupID? {
+        var rest = rank
+        for (at, part) in parts.enumerated() {
+            let keys = UInt64(Gather.integer(in: part) ?? 0)
+            if rest < keys { return groups[at] }
+            rest -= keys
+        }
+        return nil
+    }
+
+    /// Whether the answer is nil, in either protocol version.
+    var isNothing: Bool {
+        parts == [Array("$-1\r\n".utf8)] || parts == [Array("_\r\n".utf8)]
+    }
+
+    public var byteCount: Int {
+        let listed = (listing?.byteCount ?? 0) + (slotListing?.byteCount ?? 0)
+        return parts.reduce(listed) { $0 + $1.count }
+    }
+
+    public func checkInvariants() {
+        invariant(
+            merge == .firstFound
+                ? 0...1 ~= remaining : remaining == parts.count(where: \.isEmpty),
+            "a gathered command miscounts the missing answers")
+    }
+
+    /// The number of keys in all groups.
+    public var total: UInt64 {
+        parts.reduce(0) { $0 + UInt64(max(0, Gather.integer(in: $1) ?? 0)) }
+    }
+}

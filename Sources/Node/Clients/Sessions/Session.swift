@@ -1,0 +1,193 @@
+public import Bytes
+public import NodeCore
+public import RESP
+public import Replication
+
+/// One client connection.
+///
+/// Program order: a session's commands for one group take effect in the order in which the client
+/// sent them (see `CommandsUnderWay`). A command that may not follow those under way stays unparsed
+/// in `input` until they are answered.
+///
+/// Reads under the leader's lease are provisional until the lease is checked again at the end of
+/// the turn. `leaseMark` holds the positions in input and output before the first of them, and
+/// commands that would change state wait until they are confirmed.
+public struct Session: ~Copyable {
+    /// The mode set by CLIENT REPLY.
+    enum ReplyMode: Equatable { case on, off, skipNext, skipping }
+
+    public let id: SessionID
+    /// The client came to `redirect-port`, where this node speaks as one of Redis Cluster.
+    public let isInClusterMode: Bool
+    public internal(set) var info: ClientInfo
+    var input: SessionInput
+    public internal(set) var pipeline = Pipeline()
+    var flow = OutputFlow()
+    var lists = Lists()
+
+    public internal(set) var output = ByteBuffer()
+
+    /// The queued commands between MULTI and EXEC.
+    var transaction: TransactionQueue?
+    var watched = WatchedKeys()
+    /// Nil for a client without subscriptions.
+    public internal(set) var subscriptions: ClientSubscriptions?
+    var leaseMark: LeaseMark?
+
+    /// Whether the client has logged in, or needed no password when it connected. Parsers of
+    /// requests have smaller limits until then.
+    var isLoggedIn = true {
+        didSet { input.parser.limits.isStranger = !isLoggedIn }
+    }
+    public internal(set) var resp = RESPVersion.two
+    /// READONLY: this node's own replicas answer reads. The answers are linearizable, too.
+    var wantsFollowerReads = false
+    var database = 0
+    var replyMode = ReplyMode.on
+    /// The connection closes once the output is written.
+    public internal(set) var isClosing = false
+    /// The connection is closed and the slot is free.
+    private(set) var isGone = false
+    /// Commands do not count as uses of their keys (CLIENT NO-TOUCH).
+    var noTouch = false
+    /// What the session's commands bring along to where they are executed.
+    public var flags: LoggedCommand.Flags {
+        var flags: LoggedCommand.Flags = resp == .three ? .resp3 : []
+        if noTouch { flags.insert(.noTouch) }
+        return flags
+    }
+    private let addressOnly = AddressOnly()
+
+    struct LeaseMark {
+        var cursor: Int
+        var output: Int
+        var replyMode: ReplyMode
+    }
+
+    /// The work lists that have the session, so that none gets it twice.
+    struct Lists {
+        var isReady = false
+        var isFlushing = false
+        var isPushed = false
+    }
+
+    init(
+        id: SessionID, clientID: Int64, address: String, localAddress: String, descriptor: Int32,
+        isInClusterMode: Bool, limits: RESPLimits, now: Instant
+    ) {
+        self.id = id
+        self.isInClusterMode = isInClusterMode
+        info = ClientInfo(
+            id: clientID, address: address, localAddress: localAddress, descriptor: descriptor,
+            openedAt: now, lastActive: now)
+        input = SessionInput(parser: RequestParser(limits: limits))
+    }
+
+    /// Whether every complete command is answered and all output is written.
+    var isDone: Bool {
+        pipeline.wait == .nothing && leaseMark == nil && pipeline.blockedSince == nil
+            && !input.isParsed && !lists.isReady
+            && output.isEmpty && flow.queuedInHost == 0
+    }
+
+    /// Whether CLIENT REPLY lets the client see the reply to the current command.
+    var repliesAreVisible: Bool { replyMode == .on || replyMode == .skipNext }
+
+    /// Updates the mode after a command: CLIENT REPLY SKIP covers exactly the next one.
+    mutating func commandFinished() {
+        switch replyMode {
+        case .skipNext: replyMode = .skipping
+        case .skipping: replyMode = .on
+        case .on, .off: break
+        }
+    }
+
+    /// Frees what the session holds, as its connection is closed.
+    mutating func end() {
+        invariant(!isGone, "a session ends twice")
+        isGone = true
+        input.bytes = ByteBuffer()
+        output = ByteBuffer()
+        pipeline.order = ReplyOrder()
+        pipeline.gather = nil
+        pipeline.replicaWait = nil
+        endTransaction()
+        (pipeline.completing, pipeline.executing) = (nil, [])
+    }
+
+    /// EXEC, DISCARD or an error has ended the transaction, and with it WATCH.
+    mutating func endTransaction() {
+        transaction = nil
+        watched = WatchedKeys()
+    }
+
+    // MARK: Subscriptions
+
+    /// A change of subscriptions is answered later.
+    mutating func awaitConfirmation(_ confirmation: consuming ByteBuffer) {
+        invariant(
+            pipeline.wait == .nothing && subscriptions != nil,
+            "a subscription behind other commands")
+        subscriptions?.confirmation = confirmation
+        pipeline.wait = .subscription
+    }
+
+    mutating func endAwaitedConfirmation() {
+        invariant(pipeline.wait == .subscription, "a confirmation that nobody waits for")
+        pipeline.wait = .nothing
+    }
+
+    /// Takes the answer to a command in flight.
+    mutating func answer(_ reply: Span<UInt8>, to ticket: UInt32) {
+        guard pipeline.isNext(ticket) else {
+            pipeline.order.keep(ByteBuffer(copying: reply), for: ticket)
+            return
+        }
+        // `*-1` is the answer if watched keys have changed.
+        if let completing = pipeline.completing, reply.count > 1, reply[0] == UInt8(ascii: "*"),
+            reply[1] != UInt8(ascii: "-")
+        {
+            invariant(completing.groupReply == nil, "a transaction answered twice")
+            completing.groupReply = reply.copied
+            return
+        }
+        pipeline.completing = nil
+        if repliesAreVisible { output.append(reply) }
+        finishOne()
+    }
+
+    /// Takes the answer to a command in flight, without copying it if possible.
+    mutating func answer(moving reply: inout ByteBuffer, to ticket: UInt32) {
+        guard pipeline.isNext(ticket) else {
+            pipeline.order.keep(reply.take(), for: ticket)
+            return
+        }
+        guard output.isEmpty, repliesAreVisible, pipeline.completing == nil else {
+            return answer(reply.readable, to: ticket)
+        }
+        swap(&output, &reply)
+        finishOne()
+    }
+
+    /// Takes an error from the engine itself in place of an answer.
+    mutating func answer(error: String, to ticket: UInt32) {
+        var reply = ByteBuffer()
+        reply.append("-\(error)\r\n")
+        answer(reply.readable, to: ticket)
+    }
+
+    /// Finishes the oldest command, and those after it whose answers have already arrived.
+    private mutating func finishOne() {
+        var early: SharedBytes?
+        repeat {
+            if let early, repliesAreVisible { output.append(early.span) }
+            early = pipeline.order.advance()
+            pipeline.inFlight -= 1
+            if pipeline.inFlight == 0 { pipeline.wait = .nothing }
+            commandFinished()
+        } while early != nil
+        guard pipeline.inFlight == 0 else { return }
+        if !input.isParsed { pipeline.order.resetWindow() }
+        if pipeline.refusedBehind > 0 { answerRefused() }
+    }
+}

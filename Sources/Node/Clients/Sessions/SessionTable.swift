@@ -1,0 +1,113 @@
+public import Bytes
+public import NodeCore
+public import RESP
+
+/// All client connections, by index. A freed index is reused with a new generation.
+public struct SessionTable: ~Copyable {
+    public private(set) var slots = Slab<Session>()
+    private var generations: [UInt32] = []
+    private var free: [UInt32] = []
+    private var nextClientID: Int64 = 1
+    /// The number of open connections.
+    public private(set) var count = 0
+    /// Sessions that may be able to continue: input or an answer arrived.
+    var ready: [SessionID] = []
+    /// Sessions with new output.
+    var flushing: [SessionID] = []
+
+    public mutating func open(
+        address: String, localAddress: String, descriptor: Int32, isInClusterMode: Bool = false,
+        limits: RESPLimits, now: Instant
+    ) -> SessionID {
+        let index = free.popLast() ?? UInt32(slots.count)
+        if index == slots.count { generations.append(0) }
+        let id = SessionID(index: index, generation: generations[Int(index)])
+        let session = Session(
+            id: id, clientID: nextClientID, address: address, localAddress: localAddress,
+            descriptor: descriptor, isInClusterMode: isInClusterMode, limits: limits, now: now)
+        nextClientID += 1
+        if index == slots.count {
+            slots.append(session)
+        } else {
+            invariant(slots[Int(index)].isGone, "a slot is given to a second session")
+            slots[Int(index)] = session
+        }
+        count += 1
+        return id
+    }
+
+    /// Frees the slot. `id` is invalid from then on.
+    public mutating func remove(_ id: SessionID) {
+        guard let index = index(of: id) else { return }
+        invariant(slots[index].flow.countedBytes == 0, "a closed client's memory is still counted")
+        generations[index] &+= 1
+        slots[index].end()
+        free.append(id.index)
+        count -= 1
+    }
+
+    /// The slot of a session; nil if the session is closed.
+    @inline(__always)
+    public func index(of id: SessionID) -> Int? {
+        let index = Int(id.index)
+        guard index < generations.count, generations[index] == id.generation,
+            !slots[index].isGone
+        else { return nil }
+        return index
+    }
+
+    public subscript(index: Int) -> Session {
+        unsafeAddress { unsafe UnsafePointer(slots.unsafeAddress(of: index)) }
+        unsafeMutableAddress { unsafe slots.unsafeAddress(of: index) }
+    }
+
+    /// The indices of all open sessions.
+    public var openIndices: [Int] {
+        var open: [Int] = []
+        for index in 0..<slots.count where !slots[index].isGone { open.append(index) }
+        return open
+    }
+
+    mutating func markReady(_ index: Int) {
+        guard !slots[index].lists.isReady else { return }
+        slots[index].lists.isReady = true
+        ready.append(slots[index].id)
+    }
+
+    mutating func markFlushing(_ index: Int) {
+        guard !slots[index].lists.isFlushing else { return }
+        slots[index].lists.isFlushing = true
+        flushing.append(slots[index].id)
+    }
+
+    public func checkInvariants() {
+        var (open, isReadyCount, isFlushingCount) = (0, 0, 0)
+        for index in 0..<slots.count where !slots[index].isGone {
+            let id = slots[index].id
+            invariant(
+                id.index == index && id.generation == generations[index],
+                "a session is not where its id says")
+            invariant(slots[index].info.id < nextClientID, "a client's id will be given twice")
+            slots[index].checkInvariants()
+            open += 1
+            if slots[index].lists.isReady { isReadyCount += 1 }
+            if slots[index].lists.isFlushing { isFlushingCount += 1 }
+        }
+        invariant(open == count, "\(open) sessions are open, not \(count)")
+        invariant(open + free.count == slots.count, "a slot is neither in use nor free")
+        // Each list names a session once, so equal numbers mean that no flag is without its entry.
+        for id in ready {
+            guard let index = index(of: id) else { continue }
+            invariant(slots[index].lists.isReady, "a session is listed as ready and is not marked")
+            isReadyCount -= 1
+        }
+        for id in flushing {
+            guard let index = index(of: id) else { continue }
+            invariant(
+                slots[index].lists.isFlushing, "a session is listed as flushing and is not marked")
+            isFlushingCount -= 1
+        }
+        invariant(isReadyCount == 0, "a ready session that nobody continues")
+        invariant(isFlushingCount == 0, "a session whose output nobody writes")
+    }
+}

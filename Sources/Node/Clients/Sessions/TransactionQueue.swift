@@ -1,0 +1,127 @@
+internal import Bytes
+public import Cluster
+public import Commands
+internal import NodeCore
+public import RESP
+internal import Replication
+
+/// The commands between MULTI and EXEC, in the binary form in which they are logged.
+///
+/// The transaction is logged as one command, `EXEC`, with the queued commands as its arguments. So
+/// it takes effect at one place in the group's order, on every replica, and has one reply.
+///
+/// **Commands about the node or the connection** (TIME, CONFIG, CLIENT ...) cannot run on every
+/// replica. The client's node keeps them and logs a PING in place of each, so that the group's
+/// reply has one element per command. When that reply arrives, the node runs its own commands in
+/// order and replaces these elements (`Engine.finishTransaction`). SELECT runs in both places: the
+/// replicas need it for the commands after it, the node for its session.
+public final class TransactionQueue {
+    public private(set) var commands: [[UInt8]] = []
+    /// Their ids in the command table.
+    public private(set) var tableIDs: [UInt16] = []
+    /// The commands that the node answers itself, by their positions in `commands`.
+    public private(set) var ownCommands: [Int: NodeRequest] = [:]
+    private var ownBytes = 0
+    public private(set) var byteCount = 0
+    /// A command was refused, so EXEC will refuse the whole transaction.
+    var isSpoiled = false
+
+    /// The slot of the first key, for clients in cluster mode.
+    private var slot: HashSlot?
+    /// These have named keys of several slots.
+    private(set) var crossesSlots = false
+    /// The group's reply, kept until the node has added the replies of its own commands.
+    var groupReply: [UInt8]?
+
+    /// What its scripts have published (`Announcement`), kept likewise, because some of the node's own commands may
+    /// publish, too.
+    var announcements = ByteBuffer()
+
+    /// Whether it has a PUBLISH or SPUBLISH.
+    var publishes: Bool {
+        ownCommands.keys.contains {
+            if case .node(.publish) = CommandTable.all[Int(tableIDs[$0])].scope {
+                true
+            } else {
+                false
+            }
+        }
+    }
+
+    /// Adds a command. Returns false, and adds nothing, if the commands would exceed `bytesMax`
+    /// bytes in total.
+    public func append(_ request: Request, _ spec: CommandSpec, bytesMax: Int) -> Bool {
+        let size = encodedArgumentsCount(of: request)
+        guard byteCount + ownBytes + size <= bytesMax else { return false }
+        var encoded = ByteBuffer()
+        if LoggedTransaction.runsOnReplicas(spec) {
+            encodeArguments(of: request, into: &encoded)
+        } else {
+            let placeholder = PackedRequest([Array("PING".utf8)])
+            encodeArguments(of: placeholder.request, into: &encoded)
+        }
+        if Self.isOwn(spec) {
+            ownCommands[commands.count] = NodeRequest(request)
+            ownBytes += size
+        }
+        byteCount += encoded.count
+        commands.append(encoded.copyBytes())
+        tableIDs.append(UInt16(spec.id))
+        return true
+    }
+
+    /// A client in cluster mode names a key of this slot.
+    public func note(_ slot: HashSlot) {
+        if self.slot == nil { self.slot = slot }
+        if self.slot != slot { crossesSlots = true }
+    }
+
+    /// Whether the client's node answers this command itself.
+    private static func isOwn(_ spec: CommandSpec) -> Bool {
+        spec.handler == nil && !LoggedTransaction.isAnswerable(spec)
+    }
+
+    /// Whether the node answers all commands itself, so that there is nothing to log.
+    var isOwnAlone: Bool { ownCommands.count == commands.count }
+
+    /// The first command that no replica runs, if there is one. SKEIN.ONCE cannot keep the reply of
+    /// such a command.
+    var commandOfNodeAlone: CommandSpec? {
+        tableIDs.lazy.map { CommandTable.all[Int($0)] }
+            .first { !LoggedTransaction.runsOnReplicas($0) }
+    }
+
+    /// The commands under which the elements of the group's reply are counted in the statistics.
+    /// The node's own commands are counted when they run.
+    var countedIDs: [UInt16] {
+        tableIDs.enumerated().map { ownCommands[$0] == nil ? $1 : CommandStatistics.none }
+    }
+
+    /// The request that is logged.
+    ///
+    /// - Parameter conditions: of WATCH.
+    public func request(after conditions: [[UInt8]]) -> [[UInt8]] {
+        [Array("EXEC".utf8)] + conditions + commands
+    }
+
+    public func checkInvariants() {
+        invariant(commands.count == tableIDs.count, "queued commands without a name")
+        invariant(ownCommands.count <= commands.count, "the node answers more than was queued")
+        invariant(
+            ownCommands.keys.allSatisfy(commands.indices.contains),
+            "the node answers a command that was not queued")
+        var bytes = 0
+        for command in commands { bytes += command.count }
+        invariant(bytes == byteCount, "queued commands hold \(bytes) bytes, not \(byteCount)")
+    }
+}
+
+extension TransactionQueue {
+    /// Whether one of the queued commands may add data.
+    var addsData: Bool {
+        tableIDs.contains { CommandTable.all[Int($0)].flags.contains(.denyoom) }
+    }
+
+    /// Whether one of them runs a script.
+    var runsScript: Bool { tableIDs.contains { CommandTable.all[Int($0)].script != nil } }
+}

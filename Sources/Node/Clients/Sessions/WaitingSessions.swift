@@ -1,0 +1,145 @@
+public import Bytes
+internal import DequeModule
+public import NodeCore
+internal import RESP
+
+/// Sessions that wait for something else than an answer.
+public struct WaitingSessions: ~Copyable {
+    /// Sessions that read under the lease in this turn. Their replies wait for its end.
+    private(set) var leaseReaders: [SessionID] = []
+    /// Sessions that wait for room in a queue, or for the cluster.
+    private var blocked = RetryList(every: EngineLimits.blockedRetryInterval)
+    /// Sessions whose commands wait until the client has read more output.
+    private var held = RetryList(every: EngineLimits.heldOutputTime)
+    /// Searches a session's input for writes that a read may wait for. All share it, as it keeps
+    /// its memory.
+    private var searchParser: RequestParser? = RequestParser()
+
+    /// Sessions in WAIT, in order of the time at which they ask again.
+    private var sleepers = Deque<(until: Instant, session: SessionID)>()
+
+    /// When sessions try again next.
+    public var deadline: Instant {
+        // `first` would allocate in debug builds.
+        min(blocked.deadline, held.deadline, sleepers.isEmpty ? .distantFuture : sleepers[0].until)
+    }
+
+    // MARK: Reads under the lease
+
+    /// The session's next reply is provisional, and all that follow in this turn.
+    mutating func readsUnderLease(_ session: inout Session, outputBefore: Int) {
+        invariant(session.leaseMark == nil, "a second mark would lose the first")
+        invariant(session.pipeline.wait == .nothing, "a read overtakes the commands in flight")
+        session.leaseMark = Session.LeaseMark(
+            cursor: session.input.cursor, output: outputBefore, replyMode: session.replyMode)
+        leaseReaders.append(session.id)
+    }
+
+    /// The replies were confirmed or taken back.
+    mutating func leaseReadsSettled() { leaseReaders.removeAll(keepingCapacity: true) }
+
+    // MARK: Sessions that try again
+
+    /// Makes the session wait for room: a group's queue is full, or there are no groups yet. The
+    /// command stays in the input.
+    mutating func block(_ session: inout Session, now: Instant) {
+        guard session.pipeline.blockedSince == nil else { return }
+        session.pipeline.blockedSince = now
+        blocked.add(session.id, now: now)
+    }
+
+    /// Lets blocked sessions try again, and refuses the command of those that have waited since
+    /// `limit` or longer. Returns how many these are.
+    mutating func retryBlocked(
+        _ sessions: inout SessionTable, refusal: String, since limit: Instant, now: Instant
+    ) -> Int {
+        var refused = 0
+        for id in blocked.takeDue(now: now) {
+            guard let index = sessions.index(of: id),
+                let since = sessions[index].pipeline.blockedSince
+            else { continue }
+            if since <= limit {
+                sessions[index].pipeline.blockedSince = nil
+                sessions[index].pipeline.refusal = refusal
+                refused += 1
+            } else {
+                blocked.add(id, now: now)
+            }
+            sessions.markReady(index)
+        }
+        return refused
+    }
+
+    /// Holds the session's commands until the client has read some of its output.
+    mutating func holdOutput(_ session: inout Session, now: Instant) {
+        guard !session.flow.isHeld else { return }
+        session.flow.isHeld = true
+        session.flow.hasRead = false
+        held.add(session.id, now: now)
+    }
+
+    /// Resumes held sessions whose client has read nothing for `heldOutputTime`: it may have to
+    /// send its whole pipeline before it reads. Each time, such a session may have more unsent
+    /// output.
+    mutating func releaseHeld(_ sessions: inout SessionTable, now: Instant) {
+        for id in held.takeDue(now: now) {
+            guard let index = sessions.index(of: id), sessions[index].flow.isHeld else { continue }
+            if sessions[index].flow.hasRead {
+                sessions[index].flow.hasRead = false
+                held.add(id, now: now)
+                continue
+            }
+            sessions[index].flow.allowance *= EngineLimits.heldOutputGrowth
+            sessions[index].flow.isHeld = false
+            sessions.markReady(index)
+        }
+    }
+
+    // MARK: Sessions in WAIT
+
+    var sleeperCount: Int { sleepers.count }
+
+    public mutating func sleep(_ session: SessionID, until: Instant) {
+        var at = sleepers.count
+        while at > 0, sleepers[at - 1].until > until { at -= 1 }
+        sleepers.insert((until, session), at: at)
+    }
+
+    /// The next session whose pause is over. It may be gone, or continue already.
+    mutating func takeAwake(now: Instant) -> SessionID? {
+        guard !sleepers.isEmpty, sleepers[0].until <= now else { return nil }
+        return sleepers.removeFirst().session
+    }
+
+    // MARK: Searches
+
+    mutating func takeSearchParser(limits: RESPLimits) -> RequestParser {
+        guard var parser = searchParser.take() else { invariantFailed("a search within a search") }
+        parser.limits = limits
+        return parser
+    }
+
+    mutating func giveBack(_ parser: consuming RequestParser) { searchParser = consume parser }
+
+    // MARK: Invariants
+
+    /// - Parameter isServed: whether something else will wake a blocked session.
+    public func checkInvariants(_ sessions: borrowing SessionTable, isServed: (SessionID) -> Bool) {
+        invariant(searchParser != nil, "the search parser was not given back")
+        blocked.checkInvariants()
+        held.checkInvariants()
+        let (blocked, held) = (blocked.members, held.members)
+        for index in 0..<sessions.slots.count where !sessions[index].isGone {
+            let id = sessions[index].id
+            invariant(
+                sessions[index].pipeline.blockedSince == nil || blocked.contains(id)
+                    || isServed(id),
+                "nobody wakes a blocked session")
+            invariant(
+                !sessions[index].flow.isHeld || held.contains(id), "nobody wakes a held session")
+            invariant(
+                sessions[index].leaseMark == nil || leaseReaders.contains(id),
+                "a provisional reply that nobody confirms")
+        }
+    }
+}

@@ -1,0 +1,25 @@
+internal import Raft
+
+/// The keys that a client watches.
+struct WatchedKeys {
+    /// The groups that own them.
+    private(set) var groups: Set<GroupID> = []
+    /// For each WATCH the condition that EXEC carries to the group's leader (`WatchMark`).
+    private(set) var conditions: [[UInt8]] = []
+    private(set) var byteCount = 0
+    /// The revision of the map by which the first one's group was found.
+    private(set) var revision: UInt64 = 0
+    /// A WATCH failed, and the client may not have looked at the answer: EXEC must not run.
+    var isBroken = false { didSet { if isBroken { parts = [] } } }
+    /// The parts of a long WATCH that are still to be asked for, the next one last.
+    var parts: [[[UInt8]]] = []
+
+    var isEmpty: Bool { conditions.isEmpty }
+
+    mutating func add(_ condition: [UInt8], of group: GroupID, revision: UInt64) {
+        if isEmpty { self.revision = revision }
+        groups.insert(group)
+        conditions.append(condition)
+        byteCount += condition.count
+    }
+}

@@ -1,0 +1,177 @@
+internal import Bytes
+internal import Clients
+internal import Cluster
+internal import Configuration
+internal import Groups
+internal import NodeCore
+internal import PeerProtocol
+internal import Peers
+internal import RESP
+internal import Raft
+internal import Replication
+
+/// The answers of CLUSTER, in the forms of redis-server 7.0.
+extension ClusterTopology {
+    func writeSlots(to reply: inout ReplyWriter) {
+        reply.array(rows.count)
+        for row in rows {
+            reply.array(2 + row.nodes.count)
+            reply.integer(Int64(row.slots.first.raw))
+            reply.integer(Int64(row.slots.last.raw))
+            for at in row.nodes { writePlace(of: nodes[at], to: &reply) }
+        }
+    }
+
+    private func writePlace(of node: Node, to reply: inout ReplyWriter) {
+        reply.array(4)
+        if preferred == .unknown {
+            reply.null()
+        } else {
+            reply.bulk(node.address.endpoint(preferred))
+        }
+        reply.integer(Int64(node.address.port))
+        reply.bulk(node.id)
+        var others: [(String, String)] = []
+        if preferred != .ip { others.append(("ip", node.address.ip)) }
+        if preferred != .hostname, !node.address.hostname.isEmpty {
+            others.append(("hostname", node.address.hostname))
+        }
+        reply.map(others.count)
+        for (name, value) in others {
+            reply.bulk(name)
+            reply.bulk(value)
+        }
+    }
+
+    func writeShards(_ engine: borrowing Engine, to reply: inout ReplyWriter) {
+        let masters = nodes.indices.filter {
+            nodes[$0].master == nil && nodes[$0].address.port != 0
+        }
+        reply.array(masters.count)
+        for master in masters {
+            reply.map(2)
+            reply.bulk("slots")
+            reply.array(2 * nodes[master].slots.count)
+            for range in nodes[master].slots {
+                reply.integer(Int64(range.first.raw))
+                reply.integer(Int64(range.last.raw))
+            }
+            let replicas = nodes.indices.filter {
+                nodes[$0].master == master && nodes[$0].address.port != 0
+            }
+            reply.bulk("nodes")
+            reply.array(1 + replicas.count)
+            for at in [master] + replicas {
+                let group = nodes[master].groups.first
+                write(
+                    nodes[at],
+                    offset: group.map {
+                        engine.groups.replicas.offset(of: nodes[at].number, in: $0, engine.context)
+                    } ?? 0,
+                    to: &reply)
+            }
+        }
+    }
+
+    private func write(_ node: Node, offset: LogIndex, to reply: inout ReplyWriter) {
+        let (address, hasName) = (node.address, !node.address.hostname.isEmpty)
+        reply.map(hasName ? 8 : 7)
+        reply.bulk("id")
+        reply.bulk(node.id)
+        reply.bulk("port")
+        reply.integer(Int64(address.port))
+        reply.bulk("ip")
+        reply.bulk(address.ip)
+        reply.bulk("endpoint")
+        reply.bulk(address.endpoint(preferred))
+        if hasName {
+            reply.bulk("hostname")
+            reply.bulk(address.hostname)
+        }
+        reply.bulk("role")
+        reply.bulk(node.master == nil ? "master" : "replica")
+        reply.bulk("replication-offset")
+        reply.integer(Int64(clamping: offset))
+        reply.bulk("health")
+        reply.bulk(node.isLinked ? "online" : "fail")
+    }
+
+    /// A node's line in CLUSTER NODES and CLUSTER REPLICAS.
+    func line(_ at: Int, _ engine: borrowing Engine) -> String {
+        let node = nodes[at]
+        var flags = at == own ? ["myself"] : []
+        flags.append(node.master == nil ? "master" : "slave")
+        if !node.isLinked { flags.append("fail") }
+        if node.address.port == 0 { flags.append("noaddr") }
+        let heard =
+            at == own
+            ? engine.context.now.wall
+            : engine.context.liveness.lastHeard(from: node.number)
+                .map { engine.context.now.wall - (engine.context.now.boot - $0).milliseconds } ?? 0
+        let name = node.address.hostname.isEmpty ? "" : ",\(node.address.hostname)"
+        let words =
+            [
+                node.id, "\(node.address.ip):\(node.address.port)@\(node.address.busPort)\(name)",
+                flags.joined(separator: ","), node.master.map { nodes[$0].id } ?? "-", "0",
+                "\(heard)", "\(epoch(of: node))", node.isLinked ? "connected" : "disconnected",
+            ]
+            + node.slots.map {
+                $0.count == 1 ? "\($0.first.raw)" : "\($0.first.raw)-\($0.last.raw)"
+            }
+        return words.joined(separator: " ")
+    }
+
+    func info(_ engine: borrowing Engine) -> String {
+        let assigned = rows.reduce(0) { $0 + $1.slots.count }
+        let counts = engine.context.diagnostics.counts
+        return [
+            "cluster_state:\(ledSlots == HashSlot.count ? "ok" : "fail")",
+            "cluster_slots_assigned:\(assigned)", "cluster_slots_ok:\(ledSlots)",
+            "cluster_slots_pfail:0", "cluster_slots_fail:\(assigned - ledSlots)",
+            "cluster_known_nodes:\(nodes.count)",
+            "cluster_size:\(nodes.count { !$0.slots.isEmpty })",
+            "cluster_current_epoch:\(nodes.map(\.epoch).max() ?? 0)",
+            "cluster_my_epoch:\(epoch(of: nodes[own]))",
+            "cluster_stats_messages_sent:\(counts[.peerWrites])",
+            "cluster_stats_messages_received:\(counts[.peerReads])",
+            "total_cluster_links_buffer_limit_exceeded:0",
+        ].map { $0 + "\r\n" }.joined()
+    }
+
+    /// Redis has two links for each pair of nodes, Skein one.
+    func writeLinks(_ engine: borrowing Engine, to reply: inout ReplyWriter) {
+        let links = engine.peers.links.openIndices.filter { index in
+            nodes.contains { $0.number == engine.peers.links[index].peer }
+        }
+        reply.array(links.count)
+        for index in links {
+            let node = nodes.first { $0.number == engine.peers.links[index].peer }
+            let age = (engine.context.now.boot - engine.peers.links[index].openedAt).milliseconds
+            let waiting =
+                engine.peers.links[index].sendBuffer.used
+            reply.map(6)
+            reply.bulk("direction")
+            reply.bulk(engine.peers.links[index].dialed == nil ? "from" : "to")
+            reply.bulk("node")
+            reply.bulk(node?.id ?? "")
+            reply.bulk("create-time")
+            reply.integer(engine.context.now.wall - age)
+            reply.bulk("events")
+            reply.bulk(waiting > 0 ? "rw" : "r")
+            reply.bulk("send-buffer-allocated")
+            reply.integer(Int64(engine.peers.links[index].sendBuffer.capacity))
+            reply.bulk("send-buffer-used")
+            reply.integer(Int64(waiting))
+        }
+    }
+}
+
+extension LocalReplicas {
+    /// How much of a group's log a node has, as far as this one knows.
+    func offset(of node: NodeID, in group: GroupID, _ context: borrowing NodeContext) -> LogIndex {
+        guard self.contains(group) else { return 0 }
+        if node == context.id { return self[group].state.applied }
+        if node == self[group].core.leader { return self[group].core.commit }
+        return self[group].core.followers.first { $0.id == node }?.match ?? 0
+    }
+}

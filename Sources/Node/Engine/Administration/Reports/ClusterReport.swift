@@ -1,0 +1,219 @@
+internal import Cluster
+internal import Groups
+internal import Membership
+internal import NodeCore
+internal import PeerProtocol
+internal import Peers
+internal import RESP
+internal import Raft
+internal import Replication
+internal import Routing
+
+/// The reply to SKEIN.NODES: the nodes as this node sees them.
+enum ClusterReport {
+    struct Line {
+        var texts: [(name: String, value: String)]
+        var numbers: [(name: String, value: Int)]
+    }
+
+    /// How many groups the node is to hold, the system group included; in how many it has all that it needs for that;
+    /// and in how many it is at least a member.
+    private static func places(
+        of raft: NodeID, _ engine: borrowing Engine
+    ) -> (groups: Int, voting: Int, known: Int) {
+        var (groups, voting, known) = (0, 0, 0)
+        for group in engine.router.routes.ids {
+            if let placement = engine.membership.map?.placement(of: group.raw) {
+                if placement.target.contains(raft.raw) { groups += 1 }
+                guard placement.voters.contains(raft.raw) else { continue }
+                known += 1
+                if placement.target.contains(raft.raw) { voting += 1 }
+                continue
+            }
+            groups += 1
+            guard engine.groups.replicas.contains(group) else { continue }
+            let members = engine.groups.replicas[group].core.committedMembers
+            if members.contains(raft) { known += 1 }
+            if members.contains(raft), !members.isChanging { voting += 1 }
+        }
+        return (groups, voting, known)
+    }
+
+    static func nodeList(_ engine: borrowing Engine) -> [Line] {
+        var lines: [Line] = []
+        let (health, reached) = (
+            ClusterHealth(engine.groups.replicas, engine.context), engine.context.reachedNodes()
+        )
+        let conditions = engine.membership.conditions(
+            engine.groups.replicas, engine.peers, engine.context)
+        let recipients =
+            engine.membership.map.map { PlacementPlanner.recipients($0, conditions) } ?? []
+        for member in engine.membership.map?.members ?? [] {
+            let raft = NodeID(member.id)
+            let led = engine.router.routes.ids.filter {
+                engine.groups.replicas.leader(of: $0, engine.context) == raft
+                    && health.groups[$0]?.state.isAvailable == true
+            }
+            let (groups, voting, known) = places(of: raft, engine)
+            // Known only for groups that this node leads.
+            var lag: Int?
+            for group in engine.groups.replicas.ids {
+                if let match = engine.groups.replicas[group].core.followers.first(where: {
+                    $0.id == raft
+                })?
+                .match {
+                    let behind = Int(engine.groups.replicas[group].core.lastIndex) - Int(match)
+                    lag = max(lag ?? 0, behind)
+                }
+            }
+            let isComplete = voting == groups && !recipients.contains(member.id)
+            let isLoading =
+                raft == engine.membership.id
+                ? engine.groups.snapshots.isLoading
+                : reached.contains(raft) && engine.context.liveness.isLoading(raft)
+            let state =
+                if member.isLeaving { "leaving" } else if member.isDrained {
+                    holdsKeys(member, engine) ? "draining" : "drained"
+                } else if isLoading { "loading" } else {
+                    isComplete ? "member" : known > 0 ? "catching-up" : "joining"
+                }
+            lines.append(
+                Line(
+                    texts: [
+                        ("id", PublicID.id(of: member, engine.membership.map!)),
+                        ("name", member.name),
+                        ("host", member.host), ("state", state),
+                        (
+                            "link",
+                            member.id == engine.membership.id.raw
+                                ? "myself" : reached.contains(raft) ? "up" : "down"
+                        ), ("leads", led.map { "\($0.raw)" }.joined(separator: ",")),
+                        ("lag", lag.map(String.init) ?? ""),
+                        ("witness", member.isWitness ? "yes" : "no"),
+                    ],
+                    numbers: [
+                        ("number", Int(member.id)), ("port", engine.context.clientPort(of: member)),
+                        ("cluster-port", Int(member.peerPort)), ("groups", groups),
+                        ("voting", voting), ("leading", led.count),
+                        ("cluster-groups", engine.router.routes.ids.count),
+                    ]))
+        }
+        for meeting in engine.membership.meetings.all {
+            lines.append(
+                Line(
+                    texts: [
+                        ("id", "-"), ("name", "-"), ("host", meeting.host),
+                        ("state", meeting.isOver ? "refused" : "met"), ("link", "down"),
+                        ("obstacle", meeting.obstacle),
+                    ],
+                    numbers: [
+                        ("number", 0), ("port", Int(meeting.clientPort)),
+                        ("cluster-port", Int(meeting.peerPort)), ("groups", 0), ("voting", 0),
+                        ("leading", 0),
+                    ]))
+        }
+        return lines
+    }
+
+    private static func holdsKeys(
+        _ member: ClusterMap.Member, _ engine: borrowing Engine
+    ) -> Bool {
+        engine.membership.map?.groups.contains { $0.placement.names(member.id) } ?? false
+    }
+
+    /// The replicas that are on their way, those that will follow in this order, the leaderships that will move, and the
+    /// groups with keys that should not be split apart.
+    static func plan(_ engine: borrowing Engine) -> [Line] {
+        guard let map = engine.membership.map else { return [] }
+        let (conditions, most) = (
+            engine.membership.conditions(engine.groups.replicas, engine.peers, engine.context),
+            EngineLimits.plannedMovesMax
+        )
+        func names(_ nodes: [UInt16]) -> String { nodes.map { "\($0)" }.joined(separator: ",") }
+        var lines: [Line] = []
+        func add(_ what: String, _ group: UInt32, from: [UInt16], to: [UInt16], _ reason: String) {
+            let load = conditions.loads[group] ?? GroupLoad()
+            let isDown = to.contains {
+                $0 != engine.membership.id.raw && !engine.peers.isLinked(NodeID($0))
+            }
+            lines.append(
+                Line(
+                    texts: [
+                        ("what", what), ("from", names(from)), ("to", names(to)),
+                        ("reason", isDown ? "receiver-down" : reason),
+                    ],
+                    numbers: [("group", Int(group)), ("bytes", load.bytes), ("rate", load.rate)]))
+        }
+        for group in map.groups {
+            if let parent = group.parent { add("split", parent, from: [], to: [], "under-way") }
+            let placement = group.placement
+            guard placement.isMoving else { continue }
+            add(
+                "replica", group.id,
+                from: placement.voters.filter { !placement.target.contains($0) },
+                to: placement.target.filter { !placement.voters.contains($0) }, "under-way")
+        }
+        for step in PlacementPlanner.plan(map, conditions, atMost: most) {
+            add(
+                "replica", step.decision.group, from: step.leaving, to: step.arriving,
+                step.decision.reason.rawValue)
+        }
+        for step in LeaderPlan(map, conditions).transfers(atMost: most) {
+            add("leader", step.group, from: [step.source], to: [step.target], step.reason.rawValue)
+        }
+        for group in map.groups {
+            guard let notice = engine.context.cluster.loads[group.id]?.notice else { continue }
+            let reason = notice.kind == .keptTogether ? "keys-used-together" : "keys-split-apart"
+            add("notice", group.id, from: [], to: [], reason)
+            lines[lines.count - 1].texts += [
+                ("keys", notice.keys), ("remedy", Groups.affinityRemedy),
+            ]
+        }
+        return lines
+    }
+
+    /// The groups that hold keys, in the order of their slots.
+    static func groupList(_ engine: borrowing Engine) -> [Line] {
+        guard let map = engine.membership.map else { return [] }
+        let health = ClusterHealth(engine.groups.replicas, engine.context)
+        return map.groups.map { group in
+            let isMoving = group.placement.isMoving
+            let state =
+                group.parent != nil
+                ? "new" : map.isSplitting(group.id) ? "splitting" : isMoving ? "moving" : "settled"
+            let nodes = group.placement.voters
+            let load = engine.context.cluster.loads[group.id]?.load ?? GroupLoad()
+            let seen = health.groups[GroupID(group.id)]
+            let leader =
+                seen?.state.isAvailable == true
+                ? engine.groups.replicas.leader(of: GroupID(group.id), engine.context) : nil
+            return Line(
+                texts: [
+                    ("state", state), ("nodes", nodes.map { "\($0)" }.joined(separator: ",")),
+                    ("health", seen?.state.rawValue ?? "unknown"),
+                    ("down", (seen?.down ?? []).map { "\($0.raw)" }.joined(separator: ",")),
+                ],
+                numbers: [
+                    ("number", Int(group.id)), ("first-slot", Int(group.slots.first.raw)),
+                    ("last-slot", Int(group.slots.last.raw)),
+                    ("leader", Int(leader?.raw ?? 0)),
+                    ("bytes", load.bytes), ("rate", load.rate),
+                ])
+        }
+    }
+
+    static func write(_ lines: [Line], to reply: inout ReplyWriter) {
+        reply.array(lines.count)
+        for line in lines {
+            reply.map(line.texts.count + line.numbers.count)
+            for (name, value) in line.texts {
+                reply.bulk(name)
+                reply.bulk(value)
+            }
+            for (name, value) in line.numbers {
+                reply.bulk(name)
+                reply.integer(Int64(value))
+            }
+        }
+    }
+}

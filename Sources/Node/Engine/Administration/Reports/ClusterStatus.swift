@@ -1,0 +1,174 @@
+public import NodeCore
+
+/// What `skein status` says: whether the data is safe right now, judged from the reports of all nodes that replied.
+///
+/// 1. A node is up only if it says so itself, and a group serves only if its leader says so and reaches a majority. What a
+///    node remembers of others, such as the last leader that it heard of, never counts.
+/// 2. The map only says which nodes and groups to ask about. The newest one among the reports is used.
+/// 3. What cannot be confirmed is reported as unknown, and is never healthy.
+public struct ClusterStatus {
+    public struct Node {
+        public let member: NodeStatus.Member
+        /// `up`, `loading`, `stopping`, `disk-low`, `disk-full`; `outside` if it takes no part in the cluster; without a
+        /// reply `down`, or `unreachable` if other nodes hear it.
+        public let state: String
+        /// The peers that it reaches only through another member. Stopping that member would separate them.
+        public let relayed: [String]
+        /// How many groups with keys it votes in, and leads.
+        public fileprivate(set) var replicas = 0, leaders = 0
+
+        /// A drained node may be stopped for as long as the operator likes.
+        public var needsAttention: Bool {
+            (state != "up" || !relayed.isEmpty) && !member.flags.contains("drained")
+        }
+    }
+
+    public struct Group {
+        /// 0 for the system group.
+        public let number: Int
+        /// `first-last`; empty for the system group.
+        public let slots: String
+        public let verdict: HealthVerdict
+        /// The name of the leader, if that has confirmed it.
+        public let leader: String?
+        /// Voters that are up and current, and how many there should be.
+        public let inSync, wanted: Int
+        /// Empty if the group is healthy.
+        public let problems: [String]
+        /// Why the group is not split although it should be, or why its split is costly. It does not affect the verdict.
+        public fileprivate(set) var notice: String?
+        /// Whether a majority of current voters would remain without any one of them.
+        let toleratesFailure: Bool
+    }
+
+    public private(set) var nodes: [Node] = []
+    /// The system group first, then in the order of their slots.
+    public private(set) var groups: [Group] = []
+    public let replicationFactor: Int
+
+    /// Those of the nodes that take part in the cluster, by number.
+    private var reports: [Int: NodeStatus] = [:]
+
+    /// A replica that lacks no more committed entries than this is merely busy, and could take over.
+    private static let lagMax = Int(EngineLimits.transferLagMax)
+
+    /// Judges the replies of the nodes of one cluster; nil if none of them has a map.
+    public init?(_ replies: [NodeStatus]) {
+        guard let map = replies.max(by: { $0.mapVersion < $1.mapVersion }), !map.members.isEmpty
+        else { return nil }
+        replicationFactor = map.replicationFactor
+        for reply in replies where reply.reason.isEmpty { reports[reply.number] = reply }
+        let heard = Set(reports.values.flatMap { $0.members.filter(\.isHeard).map(\.number) })
+        nodes = map.members.map { member in
+            let own = replies.first { $0.number == member.number }
+            return Node(
+                member: member,
+                state: own?.state ?? (heard.contains(member.number) ? "unreachable" : "down"),
+                relayed: own?.relayed ?? [])
+        }
+        for group in map.groups {
+            var judged = judge(group, replicasPossible: map.replicasPossible)
+            judged.notice = replies.lazy.compactMap { $0.notices[group.number] }.first
+            groups.append(judged)
+        }
+    }
+
+    public var verdict: HealthVerdict {
+        max(
+            groups.map(\.verdict).max() ?? .healthy,
+            nodes.contains(where: \.needsAttention) ? .degraded : .healthy)
+    }
+
+    /// Whether any one node can be stopped now without making a group unavailable. Never with fewer than three replicas.
+    public var isSafeToStopNode: Bool {
+        verdict == .healthy && groups.allSatisfy(\.toleratesFailure)
+    }
+
+    private mutating func judge(_ group: NodeStatus.Group, replicasPossible: Int) -> Group {
+        let replicas = reports.compactMapValues { $0.replicas[group.number] }
+        let leader = Self.confirmedLeader(among: replicas)
+        let known =
+            leader.flatMap { replicas[$0] }
+            ?? replicas.values.filter { !$0.voters.isEmpty }.max { $0.commit < $1.commit }
+        let voters = known?.voters ?? group.voters
+        // During a change of members, the old voters need a majority, too.
+        let quorums = [voters, known?.outgoing ?? []].filter { !$0.isEmpty }
+        var (inSync, problems): ([Int], [String]) = ([], [])
+        for voter in Set(quorums.joined()).sorted() {
+            if let problem = problem(of: voter, replicas, leader: leader) {
+                problems.append("\(name(of: voter)) \(problem)")
+            } else {
+                inSync.append(voter)
+            }
+        }
+        let wanted = max(voters.count, group.number == 0 ? 0 : replicasPossible)
+        if voters.count < wanted { problems.insert("too few replicas", at: 0) }
+        var verdict: HealthVerdict = problems.isEmpty ? .healthy : .degraded
+        if leader == nil {
+            let cause: String
+            (verdict, cause) = judgeWithoutLeader(quorums, isNew: group.isNew)
+            problems.insert(cause, at: 0)
+        }
+        for at in nodes.indices where group.number > 0 {
+            if voters.contains(nodes[at].member.number) { nodes[at].replicas += 1 }
+            if leader == nodes[at].member.number { nodes[at].leaders += 1 }
+        }
+        return Group(
+            number: group.number, slots: group.slots, verdict: verdict,
+            leader: leader.map { name(of: $0) }, inSync: voters.count(where: inSync.contains),
+            wanted: wanted, problems: problems,
+            toleratesFailure: quorums.allSatisfy {
+                2 * ($0.count(where: inSync.contains) - 1) > $0.count
+            })
+    }
+
+    /// The node that leads in the highest term and reaches a majority. One that was just cut off does not know yet that it
+    /// leads no more.
+    private static func confirmedLeader(among replicas: [Int: NodeStatus.Replica]) -> Int? {
+        let term = replicas.values.filter { $0.leader > 0 }.map(\.term).max()
+        return replicas.first { node, replica in
+            replica.leads && replica.term == term
+                && [replica.voters, replica.outgoing].allSatisfy { quorum in
+                    let reached = quorum.count { $0 == node || replica.followers[$0] != nil }
+                    return quorum.isEmpty || 2 * reached > quorum.count
+                }
+        }?.key
+    }
+
+    private func judgeWithoutLeader(_ quorums: [[Int]], isNew: Bool) -> (HealthVerdict, String) {
+        for quorum in quorums {
+            let running = quorum.count { !["down", "outside"].contains(state(of: $0)) }
+            if 2 * running <= quorum.count { return (.unavailable, "no majority") }
+        }
+        if quorums.joined().contains(where: { state(of: $0) == "unreachable" }) {
+            return (.degraded, "leader unknown")
+        }
+        return isNew ? (.degraded, "being split off") : (.unavailable, "no leader")
+    }
+
+    /// Why a voter could not stand in for another one now; nil if it could.
+    private func problem(of node: Int, _ replicas: [Int: NodeStatus.Replica], leader: Int?)
+        -> String?
+    {
+        let state = state(of: node)
+        guard state == "up" else { return state }
+        guard let replica = replicas[node] else { return "has no replica yet" }
+        guard replica.state.isEmpty else { return replica.state }
+        var lag = replica.unapplied
+        if let leader, leader != node {
+            guard replica.leader == leader, let lacking = replicas[leader]?.followers[node] else {
+                return "not replicating"
+            }
+            lag += lacking
+        }
+        return lag > Self.lagMax ? "lagging by \(lag) entries" : nil
+    }
+
+    private func state(of node: Int) -> String {
+        nodes.first { $0.member.number == node }?.state ?? "down"
+    }
+
+    private func name(of node: Int) -> String {
+        nodes.first { $0.member.number == node }?.member.name ?? "node \(node)"
+    }
+}

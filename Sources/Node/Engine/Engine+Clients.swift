@@ -1,0 +1,81 @@
+public import Bytes
+internal import Clients
+internal import Groups
+public import NodeCore
+internal import Replication
+
+/// The host's interface for clients.
+extension Engine {
+    /// Accepts a client connection. Returns nil when there are `maxclients` already: the host then replies
+    /// `-ERR max number of clients reached` and closes the connection.
+    ///
+    /// - Parameter isInClusterMode: whether the client came to `redirect-port`.
+    public mutating func open(
+        address: String, local: String, descriptor: Int32, isInClusterMode: Bool = false,
+        now: ClockReading
+    ) -> SessionID? {
+        context.now = now
+        return clients.open(
+            address: address, local: local, descriptor: descriptor,
+            isInClusterMode: isInClusterMode, &context)
+    }
+
+    /// The client's socket is gone. Commands in flight may still take effect.
+    public mutating func close(_ session: SessionID) { clients.close(session, &router, &context) }
+
+    /// Free space at the end of the session's input for the host to read into. The host then calls `received`.
+    @unsafe
+    public mutating func inputTail(of session: SessionID, minimum: Int)
+        -> UnsafeMutableRawBufferPointer
+    {
+        unsafe clients.inputTail(of: session, minimum: minimum)
+    }
+
+    /// The host read `count` bytes into `inputTail`.
+    public mutating func received(_ count: Int, from session: SessionID, now: ClockReading) {
+        guard let index = clients.commitInput(count, from: session) else { return }
+        begin(now)
+        accept(count, index)
+    }
+
+    /// Copies in bytes that a client sent.
+    public mutating func receive(_ bytes: Span<UInt8>, from session: SessionID, now: ClockReading) {
+        guard let index = clients.appendInput(bytes, from: session) else { return }
+        begin(now)
+        accept(bytes.count, index)
+    }
+
+    private mutating func accept(_ count: Int, _ index: Int) {
+        context.diagnostics.count(.clientReads)
+        context.diagnostics.count(.clientBytesReceived, count)
+        groups.applyAllowance.tookUp(count)
+        run(index, mayRead: true)
+        clients.boundInput(index, &context)
+    }
+
+    /// The client closed its side of the connection. The engine executes what it sent and replies, then tells the host to close
+    /// the session.
+    public mutating func inputEnded(_ session: SessionID, now: ClockReading) {
+        begin(now)
+        clients.inputEnded(session, &router, &context)
+    }
+
+    /// Number of output bytes of the session. The host sends them with `writeOutput` or `takeOutput`.
+    public func output(of session: SessionID) -> Int { clients.output(of: session) }
+
+    /// Lends the session's output to `body`, which returns how many bytes it wrote.
+    public mutating func writeOutput(of session: SessionID, _ body: (Span<UInt8>) -> Int) {
+        clients.writeOutput(of: session, &context, body)
+    }
+
+    /// Moves the rest of the session's output out, for the host to queue.
+    public mutating func takeOutput(of session: SessionID) -> ByteBuffer {
+        clients.takeOutput(of: session, &context)
+    }
+
+    /// Reports how many bytes the host has queued for the session.
+    public mutating func outputQueued(_ bytes: Int, for session: SessionID, now: ClockReading) {
+        context.now = now
+        clients.outputQueued(bytes, for: session, &context)
+    }
+}

@@ -1,0 +1,199 @@
+internal import Clients
+internal import Cluster
+internal import Groups
+internal import Membership
+internal import NodeCore
+internal import PeerProtocol
+internal import Peers
+public import Raft
+internal import Replication
+internal import Routing
+public import Snapshot
+
+/// What tests and tools look at.
+extension Engine {
+    /// The cluster's version, as far as this node knows; nil without a cluster.
+    public var clusterVersion: UInt32? { membership.map?.clusterVersion }
+
+    /// The cluster's id as `master_replid` of INFO shows it; nil without a cluster.
+    public var replicationID: String? { membership.map.map(PublicID.replicationID) }
+
+    /// How often the nodes, and anything else, have changed in this node's map.
+    public var mapEpochs: (nodes: UInt64, rest: UInt64) {
+        (membership.map?.epoch ?? 0, membership.map?.revision ?? 0)
+    }
+
+    /// Whether this node has any replica.
+    public var hasReplicas: Bool { !groups.replicas.ids.isEmpty }
+
+    /// Whether it leads a group with keys.
+    public var leadsKeys: Bool {
+        groups.replicas.ids.data.contains { groups.replicas[$0].isLeader }
+    }
+
+    /// The groups with keys whose replicas here do not sleep.
+    public var awakeGroups: Int { groups.replicas.awake.data.count }
+
+    /// Bytes of all keys on this node, including garbage that is not freed yet.
+    public var keyBytes: Int { groups.keyBytes() }
+
+    /// Whether this node knows the cluster, and has exactly the replicas that the map gives to it.
+    public var hasItsGroups: Bool {
+        guard let map = membership.map, groups.replicas.contains(.system) else { return false }
+        return map.groups.allSatisfy {
+            map.isHeld($0, by: membership.id.raw) == groups.replicas.contains(GroupID($0.id))
+        }
+    }
+
+    /// Where the map says that each group is, and is to be.
+    public var placements: [String] {
+        (membership.map?.groups ?? []).map {
+            "g\($0.id) on \($0.placement.voters)"
+                + ($0.placement.isMoving ? " to \($0.placement.target)" : "")
+        }
+    }
+
+    /// Whether all replicas are where they belong, as far as this node knows.
+    public var isPlacementSettled: Bool {
+        guard let map = membership.map, hasItsGroups,
+            map.groups.allSatisfy({ !$0.placement.isMoving })
+        else { return false }
+        // Only the system group's leader knows all that.
+        let plans = groups.replicas.leader(of: .system, context).map { $0 == membership.id } ?? true
+        return (!plans || !membership.hasUrgentMove(map, groups.replicas, peers, context))
+            && groups.replicas.ids.data.allSatisfy {
+                let voters = map.placement(of: $0.raw)?.voters ?? map.staying.map(\.id)
+                return groups.replicas[$0].core.members.voters.map(\.raw) == voters
+            }
+    }
+
+    /// The newest version that each linked peer speaks, ordered by peer id.
+    public var peerVersions: [UInt32] {
+        peers.all.compactMap { peers.isLinked($0.id) ? $0.hello?.version : nil }
+    }
+
+    /// The status of one replica.
+    public struct ReplicaStatus: Equatable, Sendable {
+        public var group: GroupID
+        public var role: RaftRole
+        public var term: Term
+        public var leader: NodeID?
+        public var commit: LogIndex
+        public var applied: LogIndex
+        public var lastIndex: LogIndex
+        /// The first entry that the log still holds.
+        public var firstIndex: LogIndex
+        /// A snapshot is being loaded into its state.
+        public var isLoading: Bool
+        /// Its state is lost; it waits for a peer's snapshot.
+        public var lacksState: Bool
+        /// Indexes of the durable snapshots, newest first.
+        public var snapshots: [LogIndex]
+        /// The term of the entry at `applied`.
+        public var appliedTerm: Term
+        /// What a leader knows of its followers; empty on other nodes.
+        public var followers: [FollowerStatus]
+        /// The voters in force.
+        public var voters: [NodeID]
+        /// The old voters during a membership change, whose majority is needed, too; otherwise
+        /// empty.
+        public var outgoing: [NodeID]
+        public var learners: [NodeID]
+        /// A membership change is in progress, or its last entry is not committed yet.
+        public var isChanging: Bool
+        /// It leads and has committed an entry of its term.
+        public var hasCommittedInTerm: Bool
+        /// The slots whose keys its state has; nil in the system group, and before anything is applied.
+        public var slots: ClosedRange<UInt16>?
+    }
+
+    /// All replicas of this node, the system group first.
+    public var replicas: [ReplicaStatus] {
+        groups.replicas.ids.map { group in
+            ReplicaStatus(
+                group: group, role: groups.replicas[group].core.role,
+                term: groups.replicas[group].core.term, leader: groups.replicas[group].core.leader,
+                commit: groups.replicas[group].core.commit,
+                applied: groups.replicas[group].state.applied,
+                lastIndex: groups.replicas[group].core.lastIndex,
+                firstIndex: groups.replicas[group].core.log.firstIndex,
+                isLoading: groups.replicas[group].isLoading,
+                lacksState: groups.replicas[group].lacksState,
+                snapshots: groups.snapshots.groups[group].durable.map(\.id.index),
+                appliedTerm: groups.replicas[group].core.log.term(
+                    at: groups.replicas[group].state.applied)
+                    ?? 0,
+                followers: groups.replicas[group].core.followers,
+                voters: groups.replicas[group].core.members.voters,
+                outgoing: groups.replicas[group].core.members.outgoing,
+                learners: groups.replicas[group].core.members.learners,
+                isChanging: groups.replicas[group].core.members.isChanging
+                    || groups.replicas[group].core.members.since
+                        > groups.replicas[group].core.commit,
+                hasCommittedInTerm: groups.replicas[group].core.committedInTerm,
+                slots: groups.replicas[group].state.applied == 0
+                    ? nil : groups.replicas[group].state.slots.map { $0.first.raw...$0.last.raw })
+        }
+    }
+
+    /// The durable snapshots that are believed to be intact.
+    public var snapshotIDs: [SnapshotID] {
+        groups.replicas.ids.flatMap { groups.snapshots.groups[$0].durable.map(\.id) }
+    }
+
+    /// A digest of a group's whole state at its `applied` index; nil while the state is incomplete.
+    public func stateHash(_ group: GroupID) -> UInt64? {
+        groups.replicas.contains(group) ? groups.replicas[group].stateHash() : nil
+    }
+
+    /// How often reads were taken back because a lease had expired by the end of the turn: once per
+    /// session, and once per group for the reads of a peer.
+    public var leaseReadsTakenBack: Int { context.diagnostics.counts[.leaseReadsTakenBack] }
+
+    /// Commands that reached this node's replicas a second time and were not executed again.
+    public var repeatedCommands: Int {
+        groups.replicas.ids.reduce(0) {
+            $0 + groups.replicas[$1].repeatedCommands
+        }
+    }
+
+    /// Commands that this node's replicas skipped, because the previous one of their client was
+    /// missing.
+    public var skippedCommands: Int {
+        groups.replicas.ids.reduce(0) { $0 + groups.replicas[$1].skippedCommands }
+    }
+
+    /// Whether transactions over several groups have left locks or decisions in this node's replicas.
+    public var hasOpenTransactions: Bool {
+        groups.replicas.ids.contains { groups.replicas[$0].hasTransactions }
+    }
+
+    /// Whether this node's log may lack entries that it acknowledged. The node does not vote then.
+    public var mayLackEntries: Bool { context.cluster.mayLackEntries }
+
+    /// Whether the log was cut because of damage, and the peers have not yet restored what was
+    /// lost.
+    public var isUnderRepair: Bool { !groups.groupsUnderRepair.isEmpty }
+
+    /// The groups that are under repair.
+    public var groupsUnderRepair: [GroupID] { groups.groupsUnderRepair }
+
+    /// Why this node takes no part in the cluster; nil if it does.
+    public var muteReason: String? { context.cluster.muteReason }
+
+    /// Checks the invariants of all data structures, and stops the process if one is broken.
+    ///
+    /// - Parameters:
+    ///   - walksLogs: false skips the logs in memory.
+    ///   - walksKeys: false skips the keys, and the groups that sleep.
+    public func checkInvariants(walksLogs: Bool = true, walksKeys: Bool = true) {
+        groups.checkInvariants(walksLogs: walksLogs, walksKeys: walksKeys)
+        router.checkInvariants(includesQuiescent: walksKeys, groups.replicas)
+        membership.checkInvariants(groups.replicas, peers)
+        peers.checkInvariants()
+        clients.checkInvariants(router, context) { groups.snapshots.exports.isReading($0) }
+        context.capacity.checkInvariants()
+        context.diagnostics.checkInvariants()
+        self.shutdown.checkInvariants()
+    }
+}

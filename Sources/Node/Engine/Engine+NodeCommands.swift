@@ -1,0 +1,176 @@
+internal import Bytes
+internal import Clients
+internal import Commands
+internal import Groups
+internal import NodeCore
+internal import RESP
+
+/// Commands about the connection, the node or all groups, each of which goes to the part that owns it. They are rare, so they are
+/// copied, and may look at all of the engine.
+extension Engine {
+    /// Executes the request at which the session has stopped. Returns true if the session can continue at once.
+    mutating func executeNodeCommand(_ index: Int) -> Bool {
+        let command = clients.beginCommand(index)
+        var step: NodeCommandStep? =
+            switch command.spec.scope {
+            case .everyGroup(let kind):
+                clients.executeOnAllGroups(
+                    index, kind, command.request, command.spec, &router, groups.replicas, &context)
+            case .node(let kind): executeOnNode(index, kind, command.request, command.spec)
+            case .keyed, .container:
+                invariantFailed("\(command.spec.name) is no command of the node")
+            }
+        if case .runsLocally(let transaction) = step {
+            let whole = complete(transaction, index, groupReply: [])
+            step = reply(index) { $0.raw(whole.readable) }
+        }
+        guard let step else { return false }
+        return clients.endCommand(index, command, step, &context)
+    }
+
+    /// Returns nil if the command must be retried later.
+    private mutating func executeOnNode(
+        _ index: Int, _ command: NodeCommand, _ request: NodeRequest, _ spec: CommandSpec
+    ) -> NodeCommandStep? {
+        switch command {
+        case .ping: invariantFailed("PING is answered in place")
+        case .echo:
+            let message = request.arguments[1]
+            return reply(index) { $0.bulk(message.span) }
+        case .time:
+            let reading = context.now
+            return reply(index) { NodeReplies.time(reading, to: &$0) }
+        case .hello: return clients.hello(index, request, &context)
+        case .auth: return clients.logIn(index, request, &context)
+        case .select:
+            let error = clients.select(index, request)
+            return reply(index, error)
+        case .reset: return clients.reset(index, &context)
+        case .quit: return clients.quit(index, &context)
+        case .readonly: return clients.setFollowerReads(index, true, &context)
+        case .readwrite: return clients.setFollowerReads(index, false, &context)
+        case .multi: return clients.beginTransaction(index, &context)
+        case .exec: return clients.executeTransaction(index, &router, groups.replicas, &context)
+        case .discard: return clients.discardTransaction(index, &context)
+        case .unwatch: return clients.unwatch(index, &context)
+        case .once:
+            return clients.executeTransaction(
+                index, once: request.arguments[..<3], &router, groups.replicas, &context)
+        case .openSession: return clients.openOnceSession(index, request, spec, &router, &context)
+        case .sessionHelp:
+            return reply(index) {
+                NodeReplies.help(["SKEIN.SESSION <subcommand>:", "OPEN [WINDOW <n>]"], to: &$0)
+            }
+        case .client(let command): return clients.client(index, command, request, &router, &context)
+        case .command(let command):
+            let replies = CommandReplies(version: context.cluster.clusterVersion)
+            return reply(index) { replies.write(command, request, to: &$0) }
+        case .config(let command): return config(index, command, request)
+        case .memory(let command): return memory(index, command)
+        case .info:
+            let text = InfoReport.text(
+                sections: (1..<request.count).map { request.word($0) }, self,
+                inClusterMode: clients.sessions[index].isInClusterMode)
+            return reply(index) { $0.verbatim(Array(text.utf8).span) }
+        case .debug: return debug(index, request)
+        case .backgroundSave: return backgroundSave(index, request)
+        case .monitor: return clients.monitor(index, &context)
+        case .subscribe(let kind): return clients.subscribe(index, kind, request, spec, &context)
+        case .unsubscribe(let kind): return clients.unsubscribe(index, kind, request, spec, context)
+        case .publish(let kind):
+            return clients.publishQueued(index, kind, request, &context)
+        case .pubsub(let command): return clients.pubsub(index, command, request, &context)
+        case .lastSave:
+            let saved = groups.snapshots.lastSaved
+            return reply(index) { $0.integer(saved) }
+        case .nodes:
+            let nodes = ClusterReport.nodeList(self)
+            return reply(index) { ClusterReport.write(nodes, to: &$0) }
+        case .meet: return meet(index, request)
+        case .forget: return forget(index, request, at: 1)
+        case .transfer: return transfer(index, request)
+        case .groups:
+            let groups = ClusterReport.groupList(self)
+            return reply(index) { ClusterReport.write(groups, to: &$0) }
+        case .split: return split(index, request)
+        case .drain: return drain(index, request)
+        case .balance:
+            let plan = ClusterReport.plan(self)
+            return reply(index) { ClusterReport.write(plan, to: &$0) }
+        case .status:
+            let lines = StatusReport.lines(self)
+            return reply(index) { ClusterReport.write(lines, to: &$0) }
+        case .health:
+            let verdict = ClusterHealth(groups.replicas, context).verdict
+            return reply(index) { $0.bulk(verdict.rawValue) }
+        case .snapshot(let command): return snapshot(index, command, request, spec)
+        case .snapshotHelp:
+            return reply(index) {
+                NodeReplies.help(
+                    [
+                        "SKEIN.SNAPSHOT <subcommand>:", "SYNC <group>", "TAKE <group> [<index>]",
+                        "READ <group> <index> <term> <offset> <count>", "EXPECT <group> <name>",
+                        "MARK <name>", "MARKED <group> <name>",
+                    ], to: &$0)
+            }
+        case .role: return clients.role(index, groups.replicas, &context)
+        case .sentinel(let command):
+            return clients.sentinel(index, command, request, groups.replicas, &context)
+        case .scriptHelp: return reply(index) { NodeReplies.help(ScriptHelp.script, to: &$0) }
+        case .functionHelp: return reply(index) { NodeReplies.help(ScriptHelp.function, to: &$0) }
+        case .scriptDebug:
+            // There is no debugger, as if nobody were connected to it.
+            return reply(
+                index,
+                ["yes", "sync", "no"].contains(request.word(2))
+                    ? nil : "ERR Use SCRIPT DEBUG YES/SYNC/NO")
+        case .cluster(let command): return cluster(index, command, request)
+        // This node never sends anybody elsewhere for one command only.
+        case .asking:
+            return reply(index, clients.sessions[index].isInClusterMode ? nil : Self.noClusterMode)
+        }
+    }
+
+    /// Sends the reply that `body` writes.
+    mutating func reply(_ index: Int, _ body: (inout ReplyWriter) -> Void) -> NodeCommandStep? {
+        clients.reply(index, &context, body)
+    }
+
+    /// Replies with the error, or with `+OK` if there is none.
+    mutating func reply(_ index: Int, _ error: String?) -> NodeCommandStep? {
+        clients.reply(index, error, &context)
+    }
+
+    // MARK: Within transactions
+
+    /// Runs the node's own commands of the session's transaction, if the group has replied to the others.
+    mutating func finishTransaction(_ index: Int) {
+        guard let (transaction, groupReply) = clients.takeRepliedTransaction(index) else { return }
+        let whole = complete(transaction, index, groupReply: groupReply)
+        clients.finishTransaction(index, with: whole.readable)
+    }
+
+    /// Merges the replies of the node's own commands into the group's reply.
+    private mutating func complete(
+        _ transaction: TransactionQueue, _ index: Int, groupReply: [UInt8]
+    ) -> ByteBuffer {
+        let saved = clients.beginReply(to: transaction, index)
+        var elements = ReplyElements(of: groupReply.span)
+        for (position, tableID) in transaction.tableIDs.enumerated() {
+            let element = elements.next()
+            clients.publishMessages(of: transaction, upTo: position, &context)
+            if let request = transaction.ownCommands[position] {
+                let spec = CommandTable.all[Int(tableID)]
+                guard case .node(let command) = spec.scope,
+                    case .done(let kind)? = executeOnNode(index, command, request, spec)
+                else { invariantFailed("\(spec.name) waits within a transaction") }
+                context.diagnostics.commands.answeredWithin(tableID, kind)
+            } else if let element {
+                clients.appendElement(element, index)
+            } else {
+                invariantFailed("a transaction's reply lacks an element")
+            }
+        }
+        return clients.endReply(index, saved)
+    }
+}

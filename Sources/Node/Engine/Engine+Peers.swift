@@ -1,0 +1,196 @@
+public import Bytes
+internal import Clients
+internal import Cluster
+internal import Groups
+internal import Membership
+public import NodeCore
+internal import PeerProtocol
+internal import Peers
+public import Raft
+internal import Replication
+internal import Routing
+
+/// The host's interface for peers, and the dispatch of their frames to the parts.
+extension Engine {
+    /// A connection to or from a peer was opened.
+    public mutating func linkOpened(_ link: LinkID, dialed: NodeID?, now: ClockReading) {
+        context.now = now
+        membership.linkOpened(link, dialed: dialed, &peers, context)
+    }
+
+    /// A connection to a peer was closed, or could not be opened.
+    public mutating func linkClosed(_ link: LinkID, dialed: NodeID?, now: ClockReading) {
+        context.now = now
+        membership.linkClosed(link, dialed: dialed, &peers, &context)
+        followMembership()
+    }
+
+    /// Takes bytes that a peer sent. Closes the link if they violate the protocol.
+    public mutating func receive(_ bytes: Span<UInt8>, link: LinkID, now: ClockReading) {
+        begin(now)
+        groups.applyAllowance.tookUp(bytes.count)
+        if let index = peers.links.index(of: link), !peers.links[index].isClosing {
+            receiveFrames(bytes, over: index)
+        }
+        settle()
+    }
+
+    /// Number of output bytes of the link.
+    public func output(of link: LinkID) -> Int { peers.outputCount(of: link) }
+
+    /// Lends the link's output to `body`, which returns how many bytes it wrote.
+    public mutating func writeOutput(of link: LinkID, _ body: (Span<UInt8>) -> Int) {
+        peers.writeOutput(of: link, &context, body)
+    }
+
+    /// Moves the rest of the link's output out, for the host to queue.
+    public mutating func takeOutput(of link: LinkID) -> ByteBuffer {
+        peers.takeOutput(of: link, &context)
+    }
+
+    /// Reports how many bytes the host has queued for the link.
+    public mutating func outputQueued(_ bytes: Int, for link: LinkID) {
+        peers.outputQueued(bytes, for: link)
+    }
+
+    // MARK: Frames
+
+    private mutating func receiveFrames(_ bytes: Span<UInt8>, over index: Int) {
+        var input = peers.beginReceiving(bytes, over: index, &context)
+        let consumed = dispatchFrames(in: input.readable, over: index)
+        peers.endReceiving(input.take(), consumed: consumed, over: index)
+    }
+
+    /// Returns the number of bytes in complete frames.
+    private mutating func dispatchFrames(in input: Span<UInt8>, over index: Int) -> Int {
+        var offset = 0
+        do throws(FrameError) {
+            while !peers.links[index].isClosing,
+                let frame = try PeerFrame(in: input.extracting(offset..<input.count))
+            {
+                offset += frame.length
+                do throws(DecodeError) { try dispatch(frame, over: index) } catch {
+                    throw .body(error)
+                }
+            }
+        } catch {
+            context.log(
+                .warning, "peer-protocol-error link=\(peers.links[index].id.raw) error=\"\(error)\""
+            )
+            peers.links.closeAfterFlush(index)
+        }
+        return offset
+    }
+
+    private mutating func dispatch(_ frame: PeerFrame, over index: Int) throws(DecodeError) {
+        switch frame.kind {
+        case .hello:
+            try membership.receive(try Hello(decoding: frame.body), over: index, &peers, &context)
+        case .welcome: try membership.receiveWelcome(frame.body, link: index, &peers, &context)
+        case .farewell:
+            membership.receiveFarewell(
+                try Farewell(decoding: frame.body), link: index, &peers, &context)
+        case .refused:
+            peers.refused(by: index, reason: frame.body.text, &context)
+            peers.links.closeAfterFlush(index)
+        case .published, .listening:
+            guard let peer = try peers.sender(over: index, &context) else { return }
+            try clients.receive(frame.kind, frame.body, from: peer, &peers, context)
+        case .loads:
+            guard try peers.sender(over: index, &context) != nil else { return }
+            var (reader, reports) = (ByteReader(frame.body), [LoadReport]())
+            while reader.remaining > 0 { reports.append(try LoadReport(from: &reader)) }
+            membership.note(reports)
+        default:
+            guard let peer = try peers.sender(over: index, &context) else { return }
+            return try dispatch(aboutGroup: frame, from: peer, over: peers.links[index].id)
+        }
+        followMembership()
+    }
+
+    private mutating func dispatch(
+        aboutGroup frame: PeerFrame, from peer: NodeID, over link: LinkID
+    ) throws(DecodeError) {
+        var reader = ByteReader(frame.body)
+        guard let number = UInt32(exactly: try reader.readVarint()) else { throw .invalid("group") }
+        let group = GroupID(number)
+        if frame.kind == .leader { return try hearLeader(&reader, of: group) }
+        // This node does not know the group yet: genesis has not arrived here.
+        guard router.routes.contains(group), context.cluster.muteReason == nil else { return }
+        switch frame.kind {
+        case .reply:
+            try receiveReplies(
+                &reader, of: group, queue: .writes, stream: 0, from: peer, over: link)
+        case .waiterReply:
+            try receiveReplies(
+                &reader, of: group, queue: .waiters, stream: 0, from: peer, over: link)
+        case .readReply:
+            let stream = try reader.readVarint()
+            try receiveReplies(
+                &reader, of: group, queue: .reads, stream: stream, from: peer, over: link)
+        case .fragmentApplied:
+            let header = try FragmentHeader(from: &reader)
+            router.fragmentApplied(group, command: header.command, upTo: header.offset, context)
+        case .forwardRefused:
+            try router.receiveRefusal(&reader, group: group, groups.replicas, context)
+        case .busy: try router.receiveBusy(&reader, group: group, from: peer)
+        case .request:
+            let request = try OperatorRequest(from: &reader)
+            if case .split(let slot) = request {
+                groups.requestSplit(group, at: slot, &peers, &context)
+            } else {
+                membership.handle(request, of: group, &groups.replicas, &peers, &context)
+            }
+        default:
+            try groups.receive(frame.kind, frame.body, of: group, from: peer, &peers, &context)
+            handleGroupEvents()
+        }
+    }
+
+    /// A peer announces who leads a group.
+    private mutating func hearLeader(_ reader: inout ByteReader, of group: GroupID)
+        throws(DecodeError)
+    {
+        let term: Term = try reader.readVarint()
+        let announced = NodeID(try reader.read())
+        guard term > 0, term <= Limits.termMax, announced.raw > 0 else { throw .invalid("leader") }
+        context.cluster.hear(of: Leadership(node: announced, term: term), in: group)
+        membership.leaderChanged()
+        router.routes.wake(group)
+        if group == router.routes.ids.data.first, groups.replicas.leader(of: group, context) != nil
+        {
+            clients.announceMaster(groups.replicas, context)
+        }
+    }
+
+    // MARK: For the liveness thread
+    /// The address at which a peer listens.
+    public struct PeerAddress: Equatable, Sendable {
+        public var node: NodeID
+        public var name: String
+        public var host: String
+        public var port: Int
+    }
+
+    /// This node's id; 0 until a cluster has given it one.
+    public var nodeID: NodeID { membership.id }
+
+    /// The current peers. They may change whenever `Outbox.arePeersNew` is set.
+    public var peerAddresses: [PeerAddress] {
+        peers.all.filter { !$0.isReplaced }.map {
+            PeerAddress(node: $0.id, name: $0.name, host: $0.host, port: $0.port)
+        }
+    }
+
+    /// All nodes of the cluster, including those that are leaving; empty before genesis.
+    public var memberIDs: [NodeID] { membership.map?.members.map { NodeID($0.id) } ?? [] }
+
+    /// Equal on all nodes of the cluster; nil before genesis.
+    public var clusterToken: UInt64? { membership.map?.clusterID.high }
+
+    /// The `initial-cluster` with which the cluster was founded; nil before that, and once nodes have joined or left.
+    public var foundingList: String? {
+        guard let map = membership.map, map.epoch == 0 else { return nil }
+        return map.members.map { "\($0.name)=\($0.host):\($0.peerPort)" }.joined(separator: ",")
+    }
+}

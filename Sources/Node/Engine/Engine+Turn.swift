@@ -1,0 +1,340 @@
+public import Bytes
+internal import Clients
+internal import Commands
+internal import Configuration
+internal import Groups
+internal import Membership
+internal import NodeCore
+internal import PeerProtocol
+internal import Peers
+internal import Raft
+internal import Replication
+internal import Routing
+internal import Scripting
+internal import Store
+
+/// The order in which the parts run: after each event, and at the end of a turn.
+extension Engine {
+    /// Ends the turn: its events become one log batch, one write per peer and one write per session.
+    ///
+    /// - Parameter now: read after the last event of the turn was processed. The leases that the turn's reads relied on must
+    ///   still hold at this time.
+    public mutating func endTurn(now: ClockReading) {
+        context.now = now
+        let leasesHold = groups.confirmLeases(&peers, &context)
+        clients.endLeaseReads(leasesHold: leasesHold, &context)
+        clients.confirmSubscriptions(&context)
+        runReady(mayRead: false)
+        if router.hasCoordinatorWork { clients.runCoordinator(&router, groups.replicas, &context) }
+        maintainCluster()
+        endTurnOfGroups()
+        clients.noteRequeued(&router)
+        // The lease check is over: replies from here on must not rely on a lease.
+        settle(mayRead: false)
+        // Not before the lease check, which the reads of this turn need.
+        removeGroups()
+        flush()
+    }
+
+    /// The host has carried out the turn's work and starts waiting for events.
+    ///
+    /// - Parameter used: processor time of the loop's thread since the previous call.
+    public mutating func turnEnded(at now: Instant, used: Interval) {
+        context.diagnostics.turnEnded(at: now, used: used)
+        for group in groups.replicas.awake where groups.replicas[group].timesReplies {
+            groups.replicas[group].sent(now: now)
+        }
+    }
+
+    // MARK: After each event
+
+    /// Applies committed entries, delivers replies, and lets sessions continue.
+    mutating func settle(mayRead: Bool = true) {
+        handleGroupEvents()
+        let active = groups.replicas.awake
+        // Groups may have quiesced since.
+        let first = groups.applyAllowance.first < active.count ? groups.applyAllowance.first : 0
+        for offset in 0..<active.count {
+            let at = first + offset
+            let group = active[at < active.count ? at : at - active.count]
+            // Most events concern few groups. The end of a turn touches all that are active.
+            guard groups.replicas.isTouched(group) else { continue }
+            settle(group: group)
+            groups.replicas.markSettled(group)
+        }
+        if groups.mustArrange { arrangeGroups() }
+        membership.considerAdoption(groups.replicas, &peers, &context)
+        followMembership()
+        context.isLoading = groups.snapshots.isLoading
+        clients.followSplits(&router, &context)
+        runReady(mayRead: mayRead)
+    }
+
+    private mutating func settle(group: GroupID) {
+        clients.beforeApplying(group, &groups.replicas, context)
+        let hasApplied = groups.settle(group, &peers, &context)
+        handleGroupEvents()
+        clients.afterApplying(group, groups.replicas, &context)
+        if hasApplied {
+            membership.noteLogTime(groups.replicas[group].state.context.keyspace.logTime, context)
+            if groups.replicas[group].isLeader, groups.replicas[group].hasTransactions {
+                router.watchTransactions(context)
+            }
+        }
+        if groups.replicas[group].hasAnswers { distributeReplies(of: group) }
+    }
+
+    /// Continues the sessions that are ready, for example because they got a reply.
+    private mutating func runReady(mayRead: Bool) {
+        context.hasMoreWork = false
+        // Sessions that used up their share, or whose next command is a read at the end of the turn, continue in the next one.
+        for _ in 0..<2 where clients.hasReady {
+            var ready: [SessionID] = []
+            swap(&ready, &spareReady)
+            clients.swapReady(with: &ready)
+            for at in ready.indices {
+                guard let index = clients.resume(ready[at], &router, groups.replicas, &context)
+                else { continue }
+                finishTransaction(index)
+                run(index, mayRead: mayRead)
+            }
+            ready.removeAll(keepingCapacity: true)
+            swap(&ready, &spareReady)
+        }
+        if clients.hasReady { context.hasMoreWork = true }
+    }
+
+    /// Executes a session's input until it has to wait.
+    mutating func run(_ index: Int, mayRead: Bool) {
+        while clients.execute(index, mayRead: mayRead, &router, &groups.replicas, &context),
+            executeNodeCommand(index)
+        {}
+        clients.endRun(index, router, &context)
+    }
+
+    // MARK: Between the parts
+
+    /// Publishes what `Membership` knows, and carries out its orders.
+    mutating func followMembership() {
+        guard membership.hasNews(peers) else { return }
+        membership.publish(&peers, &context)
+        for order in membership.takeOrders() {
+            switch order {
+            case .record(let record): membership.recorded(in: groups.write(record))
+            case .startSystemGroup(let isFounder):
+                groups.startSystemGroup(isFounder ? .founding : .joining, &peers, &context)
+                handleGroupEvents()
+            case .arrangeGroups(let former):
+                arrangeGroups()
+                if let former, let map = membership.map { router.noteSplits(since: former, map) }
+            case .addPeer(let peer): groups.linkDown(peer)
+            case .linkUp(let peer):
+                clients.linkUp(peer, &peers, context)
+                groups.linkUp(peer, &peers, context)
+                router.linkChanged(peer, context)
+            case .linkDown(let peer):
+                clients.linkDown(peer)
+                groups.linkDown(peer)
+                router.linkChanged(peer, context)
+            case .removePeer(let peer):
+                clients.linkDown(peer)
+                groups.forget(peer: peer)
+                router.linkChanged(peer, context)
+            case .mute:
+                for group in groups.replicas.ids {
+                    groups.replicas[group].mute(now: context.now.boot)
+                }
+            case .resumeVoting(let isCaughtUp): groups.resumeVoting(isCaughtUp: isCaughtUp, context)
+            }
+        }
+    }
+
+    /// Passes on what has happened in `Groups`.
+    mutating func handleGroupEvents() {
+        guard !groups.events.isEmpty else { return }
+        for event in groups.takeEvents() {
+            switch event {
+            case .replicaAdded(let group): router.addRoute(to: group, context)
+            case .leaderChanged(let group):
+                membership.leaderChanged()
+                if group != .system, groups.replicas[group].core.leader != nil,
+                    groups.replicas.leader(of: group, context) != nil
+                {
+                    clients.announceMaster(groups.replicas, context)
+                }
+            case .refused(let group): router.refusedHere(group, groups.replicas, context)
+            case .snapshotLoaded(let group): router.snapshotLoaded(group, context)
+            case .exportRead(let session): clients.wake(session)
+            case .request(let request):
+                membership.submit(request: request, &groups.replicas, &peers, &context)
+            }
+        }
+    }
+
+    /// Makes the routes and the replicas match the map, if there is one.
+    mutating func arrangeGroups() {
+        guard let map = membership.map else { return }
+        router.arrange(by: map, context)
+        groups.arrange(by: map, &peers, &context)
+        handleGroupEvents()
+    }
+
+    // MARK: The end of a turn
+
+    /// Keeps the cluster as the map demands: its clock, its nodes, and the members, splits and places of its groups.
+    private mutating func maintainCluster() {
+        membership.endTurn(&groups.replicas, peers, &context)
+        if context.cluster.mayLackEntries {
+            membership.considerTrust(
+                awaitsSplits: groups.awaitsSplits(context), groups.replicas, &peers, &context)
+        }
+        followMembership()
+        groups.considerRepaired(&context)
+        if groups.beginsMeasuring(context) {
+            let reports = groups.measureLoads(&peers, &context)
+            membership.note(reports)
+            followMembership()
+            groups.suggestSplit(peers, &context)
+            membership.considerPlanning(groups.replicas, &context)
+        }
+        if context.cluster.isStarted, context.reconcileAt <= context.now.boot { reconcile() }
+        followMembership()
+    }
+
+    private mutating func reconcile() {
+        context.reconcile(at: .distantFuture)
+        guard let map = membership.map, !context.cluster.isExpelled,
+            groups.replicas.contains(.system), !context.isShuttingDown
+        else { return }
+        // The system group takes one change at a time, so this order is their priority.
+        var isPending = membership.admitNodes(map, &groups.replicas, &peers, &context)
+        if groups.reconcile(with: map, peers, &context) { isPending = true }
+        handleGroupEvents()
+        if membership.decideChanges(map, &groups.replicas, &peers, &context) { isPending = true }
+        if isPending {
+            context.reconcile(at: context.now.boot + EngineLimits.reconcileInterval)
+        } else if let absence = membership.nextAbsence(map, groups.replicas, peers, context) {
+            context.reconcile(at: absence)
+        }
+    }
+
+    /// Routes the turn's commands, and has each active group propose, write and send.
+    private mutating func endTurnOfGroups() {
+        let keyBytes = groups.keyBytes()
+        divideMemory(keyBytes: keyBytes)
+        let backpressure = groups.writeBackpressure(context)
+        groups.beginEndOfTurn()
+        for group in router.routes.awake {
+            if groups.replicas.contains(group) {
+                groups.replicas.wake(group)
+            } else {
+                router.route(group, backpressure, &groups.replicas, &peers, &context)
+                if groups.mayQuiesce { quiesceIfIdle(group) }
+            }
+        }
+        for group in groups.replicas.awake {
+            router.route(group, backpressure, &groups.replicas, &peers, &context)
+            if !groups.replicas[group].isLeader {
+                router.requestReadIndex(group, &groups.replicas, &peers, context)
+            } else if groups.replicas[group].hasTransactions {
+                router.watchTransactions(context)
+            }
+            groups.endTurn(of: group, backpressure, &peers, &context) {
+                let subscriptions = clients.subscriptions
+                return { subscriptions.countReceivers(of: $0, $1) }
+            }
+            handleGroupEvents()
+            if groups.mayQuiesce { quiesceIfIdle(group) }
+        }
+        groups.endTurn(keyBytes: keyBytes, &peers, &context)
+        if peers.watch(&context) {
+            membership.peersWatched(&groups.replicas, &peers, &context)
+            groups.considerPromises(now: context.now.boot, context)
+        }
+        if context.isShuttingDown, membership.state != .empty { considerExit() }
+    }
+
+    private mutating func quiesceIfIdle(_ group: GroupID) {
+        guard group != .system, router.routes[group].maySleep else { return }
+        if groups.replicas.contains(group), !groups.quiesce(group, peers, context) { return }
+        router.routes.putToSleep(group)
+    }
+
+    /// Divides the memory among keys, snapshots, scripts and clients. Once per turn is enough: most commands add no more than
+    /// their arguments, and `AllocationBudget` bounds the others.
+    private mutating func divideMemory(keyBytes: Int) {
+        let (garbage, images, pending) = groups.transientBytes
+        let processBytes = context.diagnostics.host.memoryBytes
+        var memory = MemoryLimits(
+            keyBytes: keyBytes - garbage - images, pendingBytes: pending,
+            on: .init(processBytes: processBytes, maxMemory: context.configuration.maxMemory))
+        for at in peers.indices { memory.add(peers.memory(of: at)) }
+        memory.divide(among: groups.replicas.ids.count - 1)
+        context.capacity.memory = memory
+        context.capacity.refuseGrowth(
+            context.capacity.hasBeenShort(now: context.now.boot)
+                ? .disk : memory.isExceeded ? .memory : nil)
+        if let bytes = memory.scriptBytes(besides: images) { context.scriptMemory.bytesMax = bytes }
+        context.clientMemory.renew(
+            bytesMax: min(
+                context.configuration.maxMemoryClients.bytes(of: processBytes),
+                memory.clientBytes(besides: images + context.scriptMemory.usedBytes)),
+            peerAnswerBytes: peers.longReplyBytes + router.partialReplyBytes)
+    }
+
+    /// Lets go of groups that the cluster no longer has, and of replicas that other nodes hold now.
+    private mutating func removeGroups() {
+        for group in router.takeRetiredGroups() {
+            clients.groupRetired(group, &router, &groups.replicas, &context)
+            groups.removeGroup(group, &peers, &context)
+            router.routes.remove(group)
+        }
+        for group in groups.takeReplicasToDrop(context) {
+            groups.dropReplica(group, &peers, &context)
+            clients.replicaDropped(group, &router, &context)
+        }
+    }
+
+    /// Records a clean stop once this node leads nothing any more, or has waited long enough for that.
+    private mutating func considerExit() {
+        let leads = groups.replicas.ids.contains { groups.replicas[$0].isLeader }
+        guard !leads || peers.isEmpty || self.shutdown.isLate(now: context.now.boot) else { return }
+        if !self.shutdown.isRecorded {
+            self.shutdown.recorded(in: groups.write(membership.stopRecord(context)))
+        }
+        // A loss of entries that are acknowledged after this record would go unnoticed, so they are synced.
+        groups.requireSync()
+        self.shutdown.synced(upTo: groups.wal.durableBatch, now: context.now.boot)
+    }
+
+    /// Fills the outbox, and decides when the next turn is due.
+    private mutating func flush() {
+        clients.flush(into: &outbox, &peers, &context)
+        groups.flush(into: &outbox, &context)
+        peers.flush(into: &outbox, context)
+        membership.flush(into: &outbox, context)
+        context.diagnostics.takeLines(into: &outbox.lines)
+        if let fatal = context.diagnostics.fatal {
+            outbox.exit = .fatal(fatal)
+        } else if context.isShuttingDown, self.shutdown.mayExit || membership.state == .empty {
+            outbox.exit = .shutdown
+        }
+        let backpressure = groups.writeBackpressure(context)
+        if clients.hasWork(peers) || groups.hasWork || router.hasCoordinatorWork
+            || router.hasUnrouted(backpressure, groups.replicas, peers, context)
+        {
+            context.hasMoreWork = true
+        }
+        var deadline = min(
+            clients.nextDeadline(context),
+            router.nextDeadline(backpressure, groups.replicas, context))
+        deadline = min(
+            deadline,
+            min(
+                groups.nextDeadline(context),
+                membership.nextDeadline(groups.replicas, peers, context)))
+        deadline = min(
+            deadline, min(peers.nextDeadline(context), self.shutdown.deadline ?? .distantFuture))
+        nextDeadline = context.cluster.isStarted ? min(deadline, context.reconcileAt) : deadline
+    }
+}

@@ -1,0 +1,209 @@
+public import Bytes
+internal import Clients
+internal import Cluster
+public import Configuration
+internal import Groups
+internal import Membership
+public import NodeCore
+internal import PeerProtocol
+internal import Peers
+public import Raft
+internal import Replication
+internal import Routing
+public import Snapshot
+public import WAL
+
+/// The deterministic part of a node. Client bytes, peer bytes, log completions and clock readings
+/// go in; an `Outbox` comes out once per turn. The engine opens no socket, reads no clock and calls
+/// nobody back, so the server and the simulator run the same code.
+///
+/// One turn: the host reports events (`receive`, `logDurable`, `tick` ...) and calls `endTurn`.
+/// Then it drains `outbox` and writes the output of sessions and links.
+///
+/// The engine owns five parts and the order in which they run. They are targets of their own, and call each other only
+/// downwards; what goes in any other direction passes through here as a value.
+///
+///     Clients --> Routing --> Peers <-- Groups
+///                               ^
+///                           Membership
+public struct Engine: ~Copyable {
+    var context: NodeContext
+    var peers = Peers()
+    var groups: Groups
+    var membership: Membership
+    var router = Router()
+    var clients: Clients
+    /// Filled by `endTurn`.
+    public var outbox = Outbox()
+    /// The latest time at which the host must call `tick`.
+    public internal(set) var nextDeadline: Instant
+    var shutdown = Shutdown()
+    /// Lists that are empty between calls, and keep their memory.
+    var spareReady: [SessionID] = []
+    var spareAnswers = Answers()
+    private let addressOnly = AddressOnly()
+
+    /// Continues from a recovered log, or starts on an empty directory.
+    ///
+    /// - Parameter machine: identifies the machine's current boot. If it differs after a restart,
+    ///   unsynced writes may be lost.
+    /// - Parameter snapshots: the complete snapshots in the directory.
+    /// - Parameter limits: smaller than the defaults in simulations.
+    /// - Parameter versions: the versions that the node claims to speak; nil means those of this
+    ///   program.
+    /// - Throws: `StartError` when the directory does not fit this node, its configuration or this
+    ///   program's versions.
+    public init(
+        configuration: Configuration, recovered: consuming RecoveredLog,
+        snapshots: [SnapshotSummary] = [], seed: UInt64, machine: UInt64 = 0, now: ClockReading,
+        liveness: PairLiveness, limits: NodeLimits = NodeLimits(),
+        versions: ClosedRange<UInt32>? = nil
+    ) throws(StartError) {
+        let versions = versions ?? Hello.versions
+        let beginning = try NodeBeginning(
+            configuration, versions: versions, recovered.nodeRecords)
+        var context = NodeContext(
+            configuration: configuration, limits: limits, versions: versions, liveness: liveness,
+            seed: seed, now: now)
+        let (wasCut, lacksWritten) = (recovered.wasCut, recovered.lacksWritten)
+        let membership = Membership(
+            beginning, machine: machine, lacksWritten: lacksWritten, &context)
+        clients = Clients(
+            order: SipHash(key0: membership.identity.process, key1: membership.identity.boot))
+        groups = Groups(recovered, beginning.history, snapshots: snapshots, context)
+        self.membership = membership
+        self.context = context
+        nextDeadline = now.boot
+        start(beginning.history, wasCut: wasCut, lacksWritten: lacksWritten)
+    }
+
+    private mutating func start(_ history: NodeHistory, wasCut: Bool, lacksWritten: Bool) {
+        membership.start(history, lacksWritten: lacksWritten, &peers, &context)
+        followMembership()
+        groups.start(history, wasCut: wasCut, &context)
+        guard !context.cluster.isExpelled else { return }
+        if membership.state != .empty { groups.startSystemGroup(.restart, &peers, &context) }
+        handleGroupEvents()
+        arrangeGroups()
+        context.isLoading = groups.snapshots.isLoading
+        context.liveness.isLoading = context.isLoading
+        context.log(
+            .notice,
+            "start node=\(context.configuration.nodeName) boot=\(context.origin.boot) membership=\(membership.state)"
+        )
+    }
+
+    /// The host should start the next turn without waiting for events, and call `tick` in it.
+    public var hasMoreWork: Bool { context.hasMoreWork }
+
+    /// The configuration, including changes by CONFIG SET.
+    public var configuration: Configuration { context.configuration }
+
+    /// Takes the clock reading of a new event, which may be the first of its turn.
+    mutating func begin(_ reading: ClockReading) {
+        context.now = reading
+        if reading.boot - EngineLimits.standstill > nextDeadline {
+            clients.resumedAt = reading.boot
+        }
+        context.diagnostics.begin(at: reading.boot)
+    }
+
+    // MARK: Events
+
+    /// The log is written up to batch `written`, as durably as `appendfsync` asks, and certainly on disk up to batch `synced`.
+    /// With `always` both are equal.
+    public mutating func logDurable(written: UInt64, synced: UInt64, now: ClockReading) {
+        invariant(synced <= written, "synced before it was written")
+        begin(now)
+        membership.logDurable(upTo: written, &peers, &context)
+        followMembership()
+        groups.logDurable(written: written, synced: synced, context)
+        settle()
+    }
+
+    /// Delivers older log bytes that the engine asked for; nil when they could not be read.
+    public mutating func logRead(_ id: LogReadID, bytes: Span<UInt8>?, now: ClockReading) {
+        begin(now)
+        if let again = groups.logRead(id, bytes: bytes, &context) { outbox.logReads.append(again) }
+        settle()
+    }
+
+    /// The log's disk is short of space, or has space again. While it is short, this node refuses as leader commands that add
+    /// data. A leader whose log is stuck still transfers leadership if it can.
+    public mutating func logSpaceChanged(to space: LogSpace, now: ClockReading) {
+        context.now = now
+        if context.capacity.changed(to: space, now: now.boot) {
+            membership.considerSpace(&groups.replicas, peers, &context)
+            membership.sendHelloAgain(&peers, context)
+            // A new snapshot may free space.
+            groups.snapshots.checkSoon()
+        }
+        settle()
+    }
+
+    /// Reports the result of one of the outbox's snapshot commands.
+    public mutating func snapshotMoved(_ event: SnapshotEvent, now: ClockReading) {
+        begin(now)
+        groups.snapshotMoved(event, &peers, &context)
+        settle()
+    }
+
+    /// Updates the facts that only the host knows. The host calls this about once a second.
+    public mutating func update(_ facts: HostFacts, now: ClockReading) {
+        context.now = now
+        context.diagnostics.update(facts, now: now.boot)
+        membership.noteProcessMemory(facts.memoryBytes, &peers, &context)
+        clients.boundSilentOutput(&context)
+        clients.closeIdle(context)
+    }
+
+    /// Runs the timers that are due. The host calls this when `nextDeadline` has passed.
+    public mutating func tick(now: ClockReading) {
+        begin(now)
+        peers.closePendingConnections(context)
+        router.endOrphans(groups.replicas, &context)
+        groups.tick(peers, context)
+        clients.tick(&router, &groups.replicas, &peers, &context)
+        settle()
+    }
+
+    /// Asks the node to stop. It transfers its leaderships first, which takes at most a second.
+    public mutating func shutdown(now: ClockReading) {
+        guard !context.isShuttingDown else { return }
+        context.now = now
+        context.isShuttingDown = true
+        self.shutdown.begin(now: now.boot)
+        context.log(.notice, "shutdown")
+        for group in groups.replicas.ids where groups.replicas[group].isLeader {
+            groups.replicas[group].transferLeadership(context.moment)
+        }
+    }
+
+    // MARK: The directory
+
+    /// The number of the next start on this directory, counted from 1. Liveness messages and the
+    /// origins of commands carry it.
+    public static func nextBoot(after recovered: borrowing RecoveredLog) throws(StartError)
+        -> UInt64
+    {
+        try NodeHistory(recovered.nodeRecords).boots + 1
+    }
+
+    /// The number of members in the cluster according to a node's own records; 0 if they do not
+    /// say.
+    public static func memberCount(in records: [[UInt8]]) -> Int {
+        guard let history = try? NodeHistory(records) else { return 0 }
+        if let bytes = history.map, let map = try? ClusterMap(decoding: bytes.span) {
+            return map.staying.count
+        }
+        return history.admitted?.count ?? 0
+    }
+
+    /// Whether a node's own records hold a cluster map with other nodes, including those that are leaving.
+    public static func hasPeers(in records: [[UInt8]]) -> Bool {
+        guard let bytes = (try? NodeHistory(records))?.map,
+            let map = try? ClusterMap(decoding: bytes.span)
+        else { return false }
+        return map.members.count > 1
+    }
+}

@@ -1,0 +1,428 @@
+public import Bytes
+internal import Commands
+public import NodeCore
+public import PeerProtocol
+public import Peers
+internal import RESP
+public import Raft
+internal import Replication
+
+/// Frames from peers for this node's replicas, among them what other nodes forward to a leader: commands, reads and fragments.
+extension Groups {
+    /// Takes a frame about a group. Frames for a replica that is not here are dropped, except that forwarded commands are
+    /// refused.
+    ///
+    /// - Parameter body: begins with the group's number.
+    /// - Throws: `DecodeError` if the peer violates the protocol.
+    public mutating func receive(
+        _ kind: PeerFrameKind, _ body: Span<UInt8>, of group: GroupID, from peer: NodeID,
+        _ peers: inout Peers, _ context: inout NodeContext
+    ) throws(DecodeError) {
+        var whole = ByteReader(body)
+        guard replicas.contains(group) else {
+            guard kind == .forward || kind == .forwardRead else { return }
+            let header = try ForwardHeader(from: &whole)
+            return sendForwardRefused(
+                to: peer, group: group, term: header.term, stream: header.stream, &peers, context)
+        }
+        var reader = ByteReader(body)
+        _ = try reader.readVarint()
+        switch kind {
+        case .raft: try receiveRaft(&reader, group: group, from: peer, context)
+        case .forward: try receiveForward(body, from: peer, &peers, context)
+        case .forwardRead: try receiveReads(body, from: peer, &peers, &context)
+        case .fragment: try receiveFragment(&reader, group: group, from: peer, peers, context)
+        case .waiterNews: try receiveNews(&reader, group: group, from: peer, peers, context)
+        case .readIndex: try receiveIndexRequest(&reader, group: group, from: peer, &peers, context)
+        case .readIndexReply: try receiveIndex(&reader, group: group)
+        case .snapshotPiece: try receiveSnapshotPiece(&whole, from: peer, &peers, &context)
+        case .snapshotProgress: try receiveSnapshotProgress(&whole, from: peer, &peers, &context)
+        case .snapshotTurn:
+            try receiveSnapshotTurn(&reader, group: group, from: peer, &peers, context)
+        case .auditDigest: try receiveAuditDigest(&whole, from: peer, &peers, &context)
+        case .diverged:
+            let frame = try DivergedFrame(from: &reader)
+            if replicas[group].core.leader == peer {
+                diverged(group, at: frame.index, &peers, &context)
+            }
+        case .heldEntriesWanted: tellHeldEntries(of: group, to: peer, &peers, context)
+        case .heldEntries:
+            receive(try HeldEntriesFrame(from: &reader), of: group, from: peer, &context)
+        case .hello, .refused, .welcome, .farewell, .published, .listening, .leader, .loads,
+            .request, .reply, .readReply,
+            .waiterReply, .fragmentApplied, .forwardRefused, .busy:
+            invariantFailed("\(kind) is no frame for a replica")
+        }
+    }
+
+    private mutating func receiveRaft(
+        _ reader: inout ByteReader, group: GroupID, from peer: NodeID,
+        _ context: borrowing NodeContext
+    ) throws(DecodeError) {
+        let message = try RaftMessage.decode(&reader)
+        let rest = reader.remaining
+        let records = try reader.readBytes(rest)
+        try replicas[group].receive(message, records: records, from: peer, context.moment)
+    }
+
+    // MARK: Commands
+
+    private mutating func receiveForward(
+        _ body: Span<UInt8>, from peer: NodeID, _ peers: inout Peers,
+        _ context: borrowing NodeContext
+    ) throws(DecodeError) {
+        var reader = ByteReader(body)
+        let header = try ForwardHeader(from: &reader)
+        let group = GroupID(header.group)
+        guard replicas[group].leads(in: header.term) else {
+            sendForwardRefused(
+                to: peer, group: group, term: header.term, stream: header.stream, &peers, context)
+            return
+        }
+        var version: UInt32 = 1
+        var hasScripts = false
+        let run = try checkedRun(
+            &reader, from: peer, isRead: false, needing: &version, hasScripts: &hasScripts, peers)
+        let boot = peers.origin(of: peer)?.boot ?? 0
+        switch replicas[group].judge(header, from: peer, boot: boot, isRead: false) {
+        case .ignore: return
+        case .gap:
+            sendForwardRefused(
+                to: peer, group: group, term: header.term, stream: header.stream, &peers, context)
+            return
+        case .take: beginStream(header, .reply, to: peer, &peers)
+        }
+        if version > context.cluster.clusterVersion || outrunsSnapshot(group, context)
+            || !addProposal(group, run: run, hasScripts: hasScripts, &peers, context)
+        {
+            replicas[group].spoilStream(of: peer, isRead: false)
+            sendForwardRefused(
+                to: peer, group: group, term: header.term, stream: header.stream, &peers, context)
+        }
+    }
+
+    /// With a new stream, the origin asks again for everything that it has no complete answer to.
+    /// Large answers that still wait to be sent would arrive twice.
+    private func beginStream(
+        _ header: ForwardHeader, _ kind: PeerFrameKind, to peer: NodeID, _ peers: inout Peers
+    ) {
+        if header.position == 0 { peers.dropLongReplies(kind, of: GroupID(header.group), to: peer) }
+    }
+
+    /// Reads the rest of a forward frame as a run of the peer's own commands and checks all of it:
+    /// what is copied into an entry must be readable on every replica forever.
+    ///
+    /// - Parameters:
+    ///   - version: raised to the cluster version since which all commands exist.
+    ///   - hasScripts: set if one of them runs a script.
+    @_lifetime(copy reader)
+    private func checkedRun(
+        _ reader: inout ByteReader, from peer: NodeID, isRead: Bool, needing version: inout UInt32,
+        hasScripts: inout Bool, _ peers: borrowing Peers
+    ) throws(DecodeError) -> Span<UInt8> {
+        let rest = reader.remaining
+        guard rest <= EngineLimits.batchBytesMax + RunHeader.encodedBytesMax else {
+            throw .invalid("run size")
+        }
+        let run = try reader.readBytes(rest)
+        var check = ByteReader(run)
+        let header = try RunHeader(from: &check)
+        guard header.origin == peers.origin(of: peer) else { throw .invalid("origin") }
+        for offset in 0..<header.count {
+            let command = try LoggedCommand(from: &check)
+            guard command.after < header.first + UInt64(offset) else { throw .invalid("after") }
+            version = max(version, try checkCommand(command, isRead: isRead))
+            if command.flags.contains(.scripted) { hasScripts = true }
+        }
+        guard check.remaining == 0 else { throw .invalid("run length") }
+        return run
+    }
+
+    /// Returns the cluster version since which the command exists.
+    private func checkCommand(
+        _ command: borrowing LoggedCommand, isRead: Bool
+    ) throws(DecodeError) -> UInt32 {
+        guard command.flags.isDisjoint(with: .decisions),
+            isRead || command.flags.contains(.scripted) || !command.flags.contains(.watches)
+        else { throw .invalid("command flags") }
+        if !isRead, command.flags.contains(.large) {
+            _ = try LargeReference(decoding: command.arguments)
+            return 1
+        }
+        var decoder = ArgumentDecoder()
+        let length = try decoder.decode(command.arguments)
+        let request = decoder.request(over: command.arguments)
+        guard length == command.arguments.count else { throw .invalid("command") }
+        guard isRead else {
+            guard let version = command.kind.version(for: request),
+                command.kind.runsScript(request) == command.flags.contains(.scripted)
+            else { throw .invalid("command") }
+            return version
+        }
+        // A write that came as a read would change only the leader's state.
+        guard command.kind == .command, case .found(let spec) = CommandTable.resolve(request),
+            case .some = spec.handler, !spec.isWrite
+        else { throw .invalid("command") }
+        return spec.since
+    }
+
+    private mutating func receiveReads(
+        _ body: Span<UInt8>, from peer: NodeID, _ peers: inout Peers, _ context: inout NodeContext
+    ) throws(DecodeError) {
+        var reader = ByteReader(body)
+        let header = try ForwardHeader(from: &reader)
+        let group = GroupID(header.group)
+        guard replicas[group].leads(in: header.term),
+            replicas[group].backlogBytes < EngineLimits.readBacklogBytesMax
+        else {
+            sendForwardRefused(
+                to: peer, group: group, term: header.term, stream: header.stream, &peers, context)
+            return
+        }
+        var version: UInt32 = 1
+        var hasScripts = false
+        let run = try checkedRun(
+            &reader, from: peer, isRead: true, needing: &version, hasScripts: &hasScripts, peers)
+        let boot = peers.origin(of: peer)?.boot ?? 0
+        switch replicas[group].judge(header, from: peer, boot: boot, isRead: true) {
+        case .ignore: return
+        case .gap:
+            sendForwardRefused(
+                to: peer, group: group, term: header.term, stream: header.stream, &peers, context)
+            return
+        case .take: beginStream(header, .readReply, to: peer, &peers)
+        }
+        guard version <= context.cluster.clusterVersion else {
+            replicas[group].spoilStream(of: peer, isRead: true)
+            sendForwardRefused(
+                to: peer, group: group, term: header.term, stream: header.stream, &peers, context)
+            return
+        }
+        if !replicas[group].hasBacklog,
+            replicas[group].canReadByLease(now: context.now.boot, liveness: context.liveness),
+            try readForPeer(run, of: header.stream, group: group, &context)
+        {
+            return
+        }
+        replicas[group].add(reads: run, .reads, stream: header.stream, now: context.now.boot)
+    }
+
+    /// Executes a peer's reads under the lease; the replies are provisional until the end of the
+    /// turn. False when one met a key that has expired by the clock, but not by the log's time:
+    /// then all of them go to the backlog.
+    private mutating func readForPeer(
+        _ run: Span<UInt8>, of stream: UInt64, group: GroupID, _ context: inout NodeContext
+    ) throws(DecodeError) -> Bool {
+        guard let time = replicas[group].logTime(at: context.moment)?.time else { return false }
+        var reader = ByteReader(run)
+        let header = try RunHeader(from: &reader)
+        var decoder = ArgumentDecoder()
+        swap(&decoder, &self.decoder)
+        defer { swap(&decoder, &self.decoder) }
+        let replies = provisional.count
+        for offset in 0..<header.count {
+            let command = try LoggedCommand(from: &reader)
+            if context.clientMemory.isFullOfPeerAnswers {
+                // Once one read is in the backlog, the following ones go there, too, to keep their
+                // order.
+                replicas[group].add(
+                    read: command, header.first + UInt64(offset), from: header.origin, .reads,
+                    stream: stream, now: context.now.boot)
+                continue
+            }
+            var status = ReplyStatus.complete
+            if !command.flags.contains(.abandoned) {
+                _ = try decoder.decode(command.arguments)
+                let request = decoder.request(over: command.arguments)
+                guard case .found(let spec) = CommandTable.resolve(request) else {
+                    throw .invalid("command")
+                }
+                let outcome = replicas[group].read(
+                    request, spec, flags: command.flags, database: Int(command.database),
+                    slotsEnd: command.slotsEnd, clock: time, limit: context.answerRoom,
+                    into: &provisional.bytes)
+                guard outcome != .mustWait else {
+                    provisional.keepFirst(replies)
+                    return false
+                }
+                if outcome == .tooLong {
+                    provisional.dropNew()
+                    status = .tooLong
+                }
+                context.clientMemory.addPeerAnswer(provisional.newBytes)
+            }
+            provisional.add(
+                group: group, sequence: header.first + UInt64(offset),
+                order: ReadOrder(command, header.first + UInt64(offset), stream: stream),
+                status: status, to: header.origin)
+        }
+        context.diagnostics.commands.stepForOthers(provisional.count - replies)
+
+        return true
+    }
+
+    private mutating func receiveFragment(
+        _ reader: inout ByteReader, group: GroupID, from peer: NodeID, _ peers: borrowing Peers,
+        _ context: borrowing NodeContext
+    ) throws(DecodeError) {
+        let fragment = try FragmentFrame(from: &reader)
+        // A refused fragment needs no reply: the origin sees no progress and sends it again.
+        guard replicas[group].leads(in: fragment.term), let sender = peers.origin(of: peer),
+            fragment.piece.count <= EngineLimits.fragmentBytesMax
+        else { return }
+        _ = replicas[group].addFragment(
+            of: fragment.header.command, from: sender,
+            offset: fragment.header.offset, fragment.piece, context.moment)
+    }
+
+    /// Takes a peer's news. If this node does not lead, the peer will learn who does, and tell that one.
+    private mutating func receiveNews(
+        _ reader: inout ByteReader, group: GroupID, from peer: NodeID, _ peers: borrowing Peers,
+        _ context: borrowing NodeContext
+    ) throws(DecodeError) {
+        guard replicas[group].leads(in: try reader.readVarint()),
+            let sender = peers.origin(of: peer)
+        else {
+            return
+        }
+        let rest = reader.remaining
+        try replicas[group].receive(
+            news: try reader.readBytes(rest), from: sender,
+            refusing: context.growthRefusal(in: group), now: context.now.boot)
+    }
+
+    /// Adds a run to the group's next entry. False when the leader cannot accept it now.
+    private mutating func addProposal(
+        _ group: GroupID, run: Span<UInt8>, hasScripts: Bool, _ peers: inout Peers,
+        _ context: borrowing NodeContext
+    ) -> Bool {
+        let isTaken = replicas[group].add(
+            run: run, queuedAt: nil, refusing: context.growthRefusal(in: group),
+            entryBytes: context.limits.batchBytes,
+            hasScripts: hasScripts, context.moment)
+        if replicas[group].takeRefusal() { tellRefusal(group, &peers, context) }
+        return isTaken
+    }
+
+    // MARK: Refusals
+
+    /// Tells all origins to send again what they sent in this turn.
+    mutating func tellRefusal(
+        _ group: GroupID, _ peers: inout Peers, _ context: borrowing NodeContext
+    ) {
+        events.append(.refused(group))
+        for peer in peers.all {
+            sendForwardRefused(
+                to: peer.id, group: group, term: replicas[group].core.term,
+                stream: replicas[group].currentStream(of: peer.id, isRead: false), &peers, context)
+        }
+    }
+
+    private func sendForwardRefused(
+        to peer: NodeID, group: GroupID, term: Term, stream: UInt64, _ peers: inout Peers,
+        _ context: borrowing NodeContext
+    ) {
+        if !replicas.contains(group) || !replicas[group].isLeader {
+            tellLeader(of: group, to: peer, &peers, context)
+        }
+        peers.send(.forwardRefused, of: group, to: peer, in: .client) {
+            ForwardRefusedFrame(term: term, stream: stream).encode(into: &$0)
+        }
+    }
+
+    /// Tells a peer which leader this node knows of.
+    func tellLeader(
+        of group: GroupID, to peer: NodeID, _ peers: inout Peers, _ context: borrowing NodeContext
+    ) {
+        guard let known = replicas.leadership(of: group, context) else { return }
+        peers.send(.leader, of: group, to: peer) {
+            $0.append(varint: known.term)
+            $0.append(littleEndian: known.node.raw)
+        }
+    }
+
+    // MARK: Leases
+
+    /// Whether all leases that the turn's reads relied on still hold. Sends the provisional replies to peers, or drops them and
+    /// tells their origins to ask again.
+    public mutating func confirmLeases(_ peers: inout Peers, _ context: inout NodeContext) -> Bool {
+        var holds = true
+        let moment = context.moment
+        for group in replicas.awake where !replicas[group].confirmLease(moment) { holds = false }
+        guard !provisional.isEmpty else { return holds }
+        var bytes = ByteBuffer()
+        let replies = provisional.take(&bytes)
+        if holds { send(replies, &bytes, &peers) } else { takeBack(replies, &peers, &context) }
+        return holds
+    }
+
+    private func send(
+        _ replies: [ProvisionalReplies.Reply], _ bytes: inout ByteBuffer, _ peers: inout Peers
+    ) {
+        var start = 0
+        for reply in replies {
+            if reply.count >= EngineLimits.movedAnswerBytes {
+                var long = bytes.takeOut(start..<start + reply.count)
+                peers.reply(
+                    .readReply, of: reply.group, sequence: reply.sequence, order: reply.order,
+                    moving: &long,
+                    to: reply.origin)
+                start = 0
+                continue
+            }
+            peers.reply(
+                .readReply, of: reply.group, sequence: reply.sequence, order: reply.order,
+                status: reply.status,
+                bytes.readable.extracting(start..<start + reply.count), to: reply.origin)
+            start += reply.count
+        }
+        invariant(start == bytes.count, "provisional replies have more bytes than were counted")
+    }
+
+    private func takeBack(
+        _ replies: [ProvisionalReplies.Reply], _ peers: inout Peers, _ context: inout NodeContext
+    ) {
+        var refused: [(peer: NodeID, group: GroupID)] = []
+        for reply in replies
+        where !refused.contains(where: { $0 == (NodeID(reply.origin.node), reply.group) }) {
+            refused.append((NodeID(reply.origin.node), reply.group))
+        }
+        for (peer, group) in refused where replicas.contains(group) {
+            context.diagnostics.count(.leaseReadsTakenBack)
+            sendForwardRefused(
+                to: peer, group: group, term: replicas[group].core.term,
+                stream: replicas[group].currentStream(of: peer, isRead: true), &peers, context)
+        }
+    }
+
+    // MARK: Follower reads
+
+    mutating func receiveIndexRequest(
+        _ reader: inout ByteReader, group: GroupID, from peer: NodeID, _ peers: inout Peers,
+        _ context: borrowing NodeContext
+    ) throws(DecodeError) {
+        let request = try ReadIndexFrame(from: &reader)
+        guard replicas[group].leads(in: request.term) else {
+            sendForwardRefused(
+                to: peer, group: group, term: request.term, stream: request.stream, &peers, context)
+            return
+        }
+        replicas[group].add(request, from: peer)
+    }
+
+    mutating func sendIndexAnswers(_ group: GroupID, _ peers: inout Peers) {
+        guard replicas[group].hasIndexAnswers else { return }
+        for answer in replicas[group].takeIndexAnswers() {
+            peers.send(.readIndexReply, of: group, to: answer.peer, in: .client) {
+                answer.frame.encode(into: &$0)
+            }
+        }
+    }
+
+    mutating func receiveIndex(_ reader: inout ByteReader, group: GroupID) throws(DecodeError) {
+        let answer = try ReadIndexReplyFrame(from: &reader)
+        guard replicas[group].receive(answer) else {
+            throw .invalid("a read index reply without a request")
+        }
+    }
+}

@@ -1,0 +1,273 @@
+internal import Bytes
+public import Cluster
+internal import Commands
+internal import Configuration
+public import NodeCore
+internal import PeerProtocol
+public import Peers
+public import Raft
+public import Replication
+internal import Store
+
+/// How a node comes by its replica of the system group.
+public enum SystemGroupStart { case restart, founding, joining }
+
+/// Replicas come and go with the cluster map while the node runs.
+extension Groups {
+    /// Creates the replica of the system group: from the WAL, or for a node that has just founded or joined a cluster.
+    public mutating func startSystemGroup(
+        _ beginning: SystemGroupStart, _ peers: inout Peers, _ context: inout NodeContext
+    ) {
+        switch beginning {
+        case .restart:
+            addReplica(.system, slots: nil, restored: recovered.take(.system), &peers, &context)
+        case .founding: addReplica(.system, slots: nil, restored: .fresh(), &peers, &context)
+        case .joining:
+            addReplica(.system, slots: nil, restored: recovered.blank(), &peers, &context)
+        }
+    }
+
+    /// Whether `arrange` must run although the map is the same: a replica may have made way for that of a new group.
+    public var mustArrange: Bool { splits.mustArrange }
+
+    /// Adds the replicas that the map gives to this node, and notes which ones are to leave.
+    public mutating func arrange(
+        by map: ClusterMap, _ peers: inout Peers, _ context: inout NodeContext
+    ) {
+        splits.mustArrange = false
+        for group in map.groups {
+            let number = GroupID(group.id)
+            // The map may be older than the group's log in this directory. Whether that is still needed, the replica knows.
+            let isHere =
+                map.isHeld(group, by: context.id.raw) || recovered.holdsEntries(of: number)
+                || snapshots.hasListed(number)
+            if isHere, !replicas.contains(number), !awaitsSplit(group) {
+                addReplica(
+                    number, slots: group.slotsAtBirth, restored: recovered.take(number), &peers,
+                    &context)
+            }
+        }
+        let (witnesses, own) = (context.cluster.witnesses, context.id.raw)
+        leaving = replicas.ids.data.filter {
+            map.placement(of: $0.raw)?.target.contains(own) == false
+        }
+        for group in leaving { replicas.wake(group) }
+        for group in replicas.ids.data {
+            if replicas[group].core.witnesses != witnesses {
+                replicas[group].setWitnesses(witnesses)
+            }
+            let isMoving = leaving.contains(group) || isArriving(in: group, context)
+            if replicas[group].isMoving != isMoving { replicas[group].isMoving = isMoving }
+        }
+    }
+
+    /// Compares the groups that this node leads with the map, and takes the next step for each: changes its members, splits it,
+    /// or reports its voters. Returns whether there is more to do.
+    public mutating func reconcile(
+        with map: ClusterMap, _ peers: borrowing Peers, _ context: inout NodeContext
+    ) -> Bool {
+        var isPending = false
+        for group in replicas.ids where changeMembers(group, map, peers, &context) {
+            isPending = true
+        }
+        if considerSplits(map, peers, &context) { isPending = true }
+        if reportVoters(map, context) { isPending = true }
+        return isPending
+    }
+
+    public mutating func addReplica(
+        _ group: GroupID, slots: SlotRange?, restored: consuming RestoredGroup,
+        _ peers: inout Peers, _ context: inout NodeContext
+    ) {
+        let found = snapshot(for: group, &restored, &context)
+        let firstIndex = restored.firstIndex
+        let founders = context.map?.placement(of: group.raw)?.founders.map { NodeID($0) }
+        let core = core(
+            of: group, founders: founders ?? context.cluster.founders, restored: restored, &context)
+        let seed = context.map?.hashSeed ?? SipHash(key0: 0, key1: 0)
+        let keyspace = Keyspace(
+            ranges: slots.map { [$0] } ?? [], hash: seed, limits: EncodingLimits(),
+            isOrdered: context.configuration.orderedIndex)
+        add(
+            core,
+            ReplicatedState(
+                group: group, slots: slots, sessionKey: seed,
+                context: CommandContext(keyspace: keyspace)), &context)
+        snapshots.add(group, found.stored, isInherited: found.isInherited)
+        if let usable = found.usable {
+            beginLoading(usable, into: group, isAtStart: true, &peers, &context)
+        } else if recovered.takeReturn(to: group)
+            || firstIndex > 1 && isArriving(in: group, context)
+        {
+            replicas[group].requireSnapshot(now: context.now.boot)
+            context.log(.notice, "replica-returns group=\(group)")
+        } else if firstIndex > 1 {
+            lackState(group, "no snapshot of it was found", peers, &context)
+        }
+    }
+
+    /// Whether the node is to get a replica of a group in which it does not vote. After a restart, only this tells a replica
+    /// that was dropped, whose log begins behind its removal, from one whose snapshots are lost.
+    private func isArriving(in group: GroupID, _ context: borrowing NodeContext) -> Bool {
+        context.map?.placement(of: group.raw)?.voters.contains(context.id.raw) == false
+    }
+
+    /// The consensus of a replica, as its log left it.
+    public func core(
+        of group: GroupID, founders: [NodeID], restored: consuming RestoredGroup,
+        _ context: inout NodeContext
+    ) -> RaftCore {
+        var raft = RaftConfiguration(id: context.id, members: founders)
+        raft.electionTimeout = context.configuration.electionTimeout
+        raft.retransmitTimeout = context.configuration.electionTimeout
+        raft.readLease = context.configuration.readLease
+        context.limits.apply(to: &raft)
+        raft.restartSilence = restartSilence
+        // The system group's entries are always synced (`NodeLog.write`).
+        raft.mayLoseEntries = context.configuration.syncMode != 0 && group != .system
+        return RaftCore(
+            raft, restored: restored, seed: context.random.next(), now: context.now.boot)
+    }
+
+    /// Adds a replica everywhere but to `snapshots`.
+    public mutating func add(
+        _ core: consuming RaftCore, _ state: consuming ReplicatedState, _ context: inout NodeContext
+    ) {
+        let group = state.group
+        state.isWitness = context.configuration.witness && group != .system
+        state.skipList = context.cluster.skipList.filter { $0.group == group.raw }
+        replicas.add(
+            group,
+            Replica(
+                core: core, state: state, seed: context.random.next(),
+                scriptMemory: context.scriptMemory))
+        if context.cluster.mayLackEntries { replicas[group].silence(now: context.now.boot) }
+        if doubtsLog(of: group, context) { replicas[group].distrustLog(now: context.now.boot) }
+        events.append(.replicaAdded(group))
+        memberChanges.add(group, MemberChange())
+        if group != .system { replicas[group].setWitnesses(context.cluster.witnesses) }
+    }
+
+    /// Lets go of a group that the cluster no longer has.
+    public mutating func removeGroup(
+        _ group: GroupID, _ peers: inout Peers, _ context: inout NodeContext
+    ) {
+        invariant(group != .system, "a cluster without the system group")
+        if replicas.contains(group) {
+            removeReplica(
+                group, after: replicas[group].core.lastIndex,
+                term: replicas[group].core.log.lastTerm, &peers, &context)
+        }
+
+    }
+
+    /// Takes out the replicas that this node may drop: the group's leader has reported that its members, which are
+    /// committed, do not include this node. The report may be older than what the replica itself knows: somebody with an
+    /// older map may have made it a member again.
+    public mutating func takeReplicasToDrop(_ context: borrowing NodeContext) -> [GroupID] {
+        guard !leaving.isEmpty, let map = context.map else { return [] }
+        let gone = leaving.filter { group in
+            guard let placement = map.placement(of: group.raw), !placement.names(context.id.raw)
+            else {
+                return false
+            }
+            // Its log may be all that this node has on disk of a group that was split off it.
+            return placement.since > 0 && !splits.needLog(of: group)
+                && !replicas[group].core.isLeader
+                && replicas[group].core.isNoMember(asOf: placement.since, term: placement.term)
+        }
+        var dropped: [GroupID] = []
+        for group in gone where !replaysSplits(of: group, map, context) { dropped.append(group) }
+        leaving.removeAll { dropped.contains($0) }
+        return dropped
+    }
+
+    /// Drops this node's replica of a group that others hold now.
+    public mutating func dropReplica(
+        _ group: GroupID, _ peers: inout Peers, _ context: inout NodeContext
+    ) {
+        guard let placement = context.map?.placement(of: group.raw) else {
+            invariantFailed("a replica that nobody said to drop")
+        }
+        invariant(
+            replicas[group].core.isNoMember(asOf: placement.since, term: placement.term),
+            "a replica is dropped that may still be needed")
+        if let leader = replicas.leadership(of: group, context) {
+            context.cluster.hear(of: leader, in: group)
+        }
+        removeReplica(group, after: placement.since, term: placement.term, &peers, &context)
+        // Groups may have been split off it elsewhere.
+        splits.mustArrange = true
+    }
+
+    /// Removes a replica with its log, its snapshots and what is in flight.
+    ///
+    /// The node may get the group again. It must not have forgotten then in which terms it voted, and it must accept
+    /// no state from before its removal: otherwise it could help a node to lead that knows nothing of that removal. So
+    /// its term and vote stay in the log, which begins behind the removal from now on.
+    ///
+    /// - Parameters:
+    ///   - index: a committed entry as of which this node is no member.
+    ///   - term: of that entry.
+    private mutating func removeReplica(
+        _ group: GroupID, after index: LogIndex, term: Term, _ peers: inout Peers,
+        _ context: inout NodeContext
+    ) {
+        abandonSnapshot(of: group, reason: "the group is gone", &peers, &context)
+        abandonLoad(of: group)
+        let (last, vote) = (replicas[group].core.term, replicas[group].core.vote)
+        let departure = Departure(
+            term: max(last, term), vote: last < term ? nil : vote, index: index, indexTerm: term)
+        recovered.leave(group, departure)
+        wal.release(group, departure)
+        context.log(
+            .notice, "replica-removed group=\(group) applied=\(replicas[group].state.applied)")
+        // Freeing its keys at once would stop the loop for as long as that takes.
+        var removed = replicas.remove(group)
+        replicas[.system].discardKeys(of: &removed)
+        memberChanges.remove(group)
+        snapshots.remove(group)
+        splits.isGone(group)
+    }
+
+    /// - Parameters:
+    ///   - walksLogs: false skips the logs in memory.
+    ///   - walksKeys: false skips the keys, and the groups that are quiescent.
+    public func checkInvariants(walksLogs: Bool, walksKeys: Bool) {
+        for group in walksKeys ? replicas.ids : replicas.awake {
+            replicas[group].checkInvariants(walksLog: walksLogs, walksKeys: walksKeys)
+        }
+        replicas.checkInvariants(sameAs: replicas.ids)
+        memberChanges.checkInvariants(sameAs: replicas.ids)
+        snapshots.groups.checkInvariants(sameAs: replicas.ids)
+        for group in replicas.ids { checkReplica(group) }
+        splits.checkInvariants(replicas.ids)
+        wal.checkInvariants()
+        snapshots.checkInvariants()
+        recovered.checkInvariants()
+        freedMemory.checkInvariants()
+        provisional.checkInvariants()
+        invariant(provisional.isEmpty, "a provisional reply that nobody confirms")
+        invariant(events.isEmpty, "an event that nobody has handled")
+        invariant(meters[.system] == nil, "the system group has no keys to measure")
+        invariant(
+            Set(groupsUnderRepair).count == groupsUnderRepair.count, "a group is under repair twice"
+        )
+    }
+
+    /// Checks what a replica has in common with the snapshots.
+    private func checkReplica(_ group: GroupID) {
+        invariant(replicas[group].group == group, "\(group) has the replica of another group")
+        invariant(
+            replicas[group].isLoading == (snapshots.groups[group].loading != nil),
+            "\(group) waits for a snapshot that nobody loads")
+        let isImaged =
+            snapshots.groups[group].frozen != nil
+            || snapshots.taking.map { $0.group == group && !$0.isFinished } ?? false
+        invariant(
+            replicas[group].state.context.keyspace.isImaging
+                == (isImaged && !replicas[group].isWitness),
+            "\(group) keeps old values for no snapshot")
+
+    }
+}

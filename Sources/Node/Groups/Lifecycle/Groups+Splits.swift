@@ -1,0 +1,299 @@
+internal import Bytes
+public import Cluster
+internal import Configuration
+public import NodeCore
+internal import PeerProtocol
+public import Peers
+public import Raft
+public import Replication
+
+/// Splits groups: see `Splitting.swift` in `Cluster` for the steps.
+///
+/// Once the map shows a split, the upper slots are unavailable until the old group has no locks. A lock can last as long as
+/// another group's outage. So the leader first closes its group to new cross-group transactions, and asks the system group
+/// only when all locks are released. If either takes too long, it reopens the group.
+///
+///     open --closing--> closed --no locks--> drained --map--> split entry --> open
+///                         '------- timeout -----'--> reopening entry --> open
+///
+/// A new group has no snapshot at first. If the node restarts, the old group's log makes the new one's state again. So that
+/// log must reach back to the split until the new group has a snapshot here, which it gets at once.
+extension Groups {
+    /// Voters may lag behind by so many entries when a group is split. Until they are there, the new group's commands wait.
+    private static let lagMax: LogIndex = 1000
+
+    /// A request to the system group may get lost, and is repeated no more often than this.
+    private static let submitInterval = Interval.milliseconds(20)
+
+    /// The longest pause between two attempts at an automatic split.
+    private static let backoffMax = Interval.seconds(600)
+
+    // MARK: The old group's leader
+
+    /// Somebody wants a group split. Its leader does that as soon as no replica lags, moves or writes a snapshot, and no
+    /// lock is stuck.
+    public mutating func requestSplit(
+        _ group: GroupID, at slot: HashSlot, _ peers: inout Peers, _ context: inout NodeContext
+    ) {
+        guard replicas.contains(group), replicas[group].isLeader else {
+            if let leader = replicas.leader(of: group, context) {
+                peers.send(.request, of: group, to: leader) {
+                    OperatorRequest.split(at: slot).encode(into: &$0)
+                }
+            }
+            return
+        }
+        splits.requests[group] = Splits.Request(slot: slot, isAutomatic: false)
+        splits.endBackoff(group)
+        context.reconcile(at: context.now.boot)
+    }
+
+    /// How long a closed group waits for its locks to be released, and then again for the map. Cross-group transactions
+    /// retry meanwhile, so both together stay below their own timeout.
+    private func drainTimeout(_ context: borrowing NodeContext) -> Interval {
+        max(
+            Interval(nanoseconds: context.configuration.requestTimeout.nanoseconds / 4),
+            context.configuration.electionTimeout)
+    }
+
+    /// Whether the entries that the group's leader has just applied call for `considerSplits`.
+    func isSplitStepDue(_ group: GroupID) -> Bool {
+        replicas[group].isClosedForSplit
+            && (replicas[group].isDrained || splits.closedSince[group] == nil)
+    }
+
+    /// Takes the next step for each group that this node leads. Returns whether there is more to do.
+    mutating func considerSplits(
+        _ map: ClusterMap, _ peers: borrowing Peers, _ context: inout NodeContext
+    ) -> Bool {
+        var isPending = false
+        dropObsoleteRequests(map, now: context.now.boot, context)
+        for group in replicas.ids.data
+        where replicas[group].isLeader
+            && (replicas[group].isClosedForSplit || splits.requests[group] != nil)
+        {
+            isPending = true
+            if replicas[group].isClosedForSplit {
+                proceed(withClosed: group, map, &context)
+            } else {
+                beginSplit(group, map, peers, context)
+            }
+        }
+        for child in map.groups {
+            guard let parent = child.parent.map({ GroupID($0) }), replicas.contains(parent),
+                replicas[parent].isLeader
+            else { continue }
+            isPending = true
+            guard replicas[parent].core.committedInTerm, hasFinalMembers(parent, map),
+                replicas[parent].state.slots?.contains(child.slots.first) == true
+            else { continue }
+            let isLogged = replicas[parent].proposeSplit(
+                into: GroupID(child.id), at: child.slots.first, context.moment)
+            if isLogged {
+                context.log(
+                    .notice,
+                    "group-split group=\(parent) at=\(child.slots.first.raw) into=\(child.id)")
+            }
+        }
+        return isPending
+    }
+
+    /// Forgets what concerns groups that this node no longer leads, and requests that the map has accepted or cannot accept.
+    private mutating func dropObsoleteRequests(
+        _ map: ClusterMap, now: Instant, _ context: borrowing NodeContext
+    ) {
+        for (group, request) in splits.requests {
+            guard
+                !replicas.contains(group) || !replicas[group].isLeader
+                    || map.refusal(ofSplitting: group.raw, at: request.slot) != nil
+                    || request.isAutomatic && !maySplitAutomatically(map, context)
+            else { continue }
+            splits.requests[group] = nil
+            splits.endBackoff(group)
+            // There is nothing to wait for.
+            splits.closedSince[group] = now - drainTimeout(context) - drainTimeout(context)
+        }
+        for group in splits.closedSince.keys
+        where !replicas.contains(group) || !replicas[group].isLeader
+            || !replicas[group].isClosedForSplit
+        {
+            splits.closedSince[group] = nil
+        }
+    }
+
+    private mutating func beginSplit(
+        _ group: GroupID, _ map: ClusterMap, _ peers: borrowing Peers,
+        _ context: borrowing NodeContext
+    ) {
+        guard let request = splits.requests[group] else { return }
+        guard isReadyToSplit(group, map, peers, context) else {
+            if request.isAutomatic { splits.requests[group] = nil }
+            return
+        }
+        replicas[group].proposeClosing(at: request.slot, context.moment)
+    }
+
+    /// Asks for the split of a closed group, or reopens it. A new leader has no request, and only waits whether that of
+    /// its predecessor arrives.
+    private mutating func proceed(
+        withClosed group: GroupID, _ map: ClusterMap, _ context: inout NodeContext
+    ) {
+        let since = splits.closedSince[group] ?? context.now.boot
+        splits.closedSince[group] = since
+        guard !map.isSplitting(group.raw) else { return }
+        let isDrained = replicas[group].isDrained
+        if context.now.boot < since + drainTimeout(context) {
+            if isDrained { submitSplit(group, context) }
+            return
+        }
+        // The last request needs time to arrive.
+        if isDrained, context.now.boot < since + drainTimeout(context) + drainTimeout(context) {
+            return
+        }
+        if let request = splits.requests[group], !splits.isBackingOff(group, now: context.now.boot)
+        {
+            // The system group's leader may have other directives, and refuse automatic splits for good.
+            let pause = drainTimeout(context) + drainTimeout(context)
+            let longest = request.isAutomatic ? max(pause, Self.backoffMax) : pause
+            splits.backOff(group, within: pause...longest, now: context.now.boot)
+            if request.isAutomatic { splits.requests[group] = nil }
+            context.log(
+                .warning,
+                "split-postponed group=\(group) reason=\(isDrained ? "map-unchanged" : "keys-locked")"
+            )
+        }
+        replicas[group].proposeReopening(context.moment)
+    }
+
+    private mutating func submitSplit(_ group: GroupID, _ context: borrowing NodeContext) {
+        guard let request = splits.requests[group],
+            request.submittedAt + Self.submitInterval <= context.now.boot
+        else { return }
+        splits.requests[group]?.submittedAt = context.now.boot
+        let message: OperatorRequest =
+            request.isAutomatic
+            ? .suggestSplit(group: group.raw, at: request.slot)
+            : .changeNodes(.split(group: group.raw, at: request.slot))
+        events.append(.request(message))
+    }
+
+    /// Whether a split would be quick now.
+    func isReadyToSplit(
+        _ group: GroupID, _ map: ClusterMap, _ peers: borrowing Peers,
+        _ context: borrowing NodeContext
+    ) -> Bool {
+        guard replicas[group].core.committedInTerm, hasFinalMembers(group, map),
+            snapshots.groups[group].holder == nil, !splits.needLog(of: group),
+            replicas.leader(of: .system, context) != nil,
+            !splits.isBackingOff(group, now: context.now.boot),
+            !replicas[group].hasLocks(olderThan: drainTimeout(context), context.moment)
+        else { return false }
+        let commit = replicas[group].core.commit
+        return replicas[group].core.followers.allSatisfy {
+            !peers.isLinked($0.id) || $0.state == .replicate && $0.match + Self.lagMax >= commit
+        }
+    }
+
+    /// Whether the group's members are those of the map, who will be the new group's first ones.
+    private func hasFinalMembers(_ group: GroupID, _ map: ClusterMap) -> Bool {
+        let members = replicas[group].core.members
+        return !members.isChanging && members.learners.isEmpty
+            && members == replicas[group].core.committedMembers
+            && map.placement(of: group.raw)?.voters == members.voters.map(\.raw)
+    }
+
+    // MARK: Every replica
+
+    /// Makes a replica of a group that was split off, or drops its keys if it has a life of its own here: a replay of the old
+    /// group's log comes by the split again.
+    public mutating func settle(
+        _ offspring: Offspring, of parent: GroupID, _ peers: inout Peers,
+        _ context: inout NodeContext
+    ) {
+        abandonSnapshot(of: parent, reason: "the group was split", &peers, &context)
+        // Its snapshot still has the keys that left, and every start and every new replica would load them. The next one
+        // is written when the new group no longer needs the log.
+        if snapshots.groups[parent].newestIndex > 0, !replicas[parent].isWitness {
+            snapshots.want(parent)
+        }
+        let (child, index) = (offspring.group, offspring.index)
+        guard let term = replicas[parent].core.log.term(at: index) else {
+            invariantFailed("the entry that split \(parent) is gone")
+        }
+        // The map may be older than the split.
+        let known = context.map?.group(child.raw)
+        let isHeld = known.map { context.map?.isHeld($0, by: context.id.raw) ?? true } ?? true
+        var isUnknown = false
+        guard isHeld, !replicas.contains(child), !snapshots.hasListed(child),
+            var restored = recovered.takeBirth(
+                of: child, after: index, term: term, isUnknown: &isUnknown)
+        else {
+            replicas[parent].discard(offspring)
+            splits.mustArrange = true
+            return
+        }
+        if isUnknown {
+            wal.begin(child, after: index, term: term)
+            // An earlier process may have promised something before its record was durable.
+            restored.directoryWasEmpty =
+                context.now.boot - context.diagnostics.startedAt > restartSilence
+            // The truncated WAL may have held this group.
+            if !groupsUnderRepair.isEmpty {
+                if !groupsUnderRepair.contains(child) { groupsUnderRepair.append(child) }
+                wal.write(NodeRecord.distrusted(groupsUnderRepair.map(\.raw)))
+            }
+        }
+        let founders =
+            context.map?.placement(of: child.raw)?.founders.map { NodeID($0) }
+            ?? replicas[parent].core.members(asOf: index)?.voters ?? context.cluster.founders
+        let core = core(of: child, founders: founders, restored: restored, &context)
+        add(core, offspring.take(), &context)
+        snapshots.add(child, [], isInherited: false)
+        snapshots.want(child)
+        splits.begin(child, from: parent)
+        if replicas[parent].isLeader { replicas[child].campaignSoon(now: context.now.boot) }
+        context.log(.notice, "group-born group=\(child) from=\(parent) after=\(index)")
+    }
+
+    /// Whether a replica here will still split off the group, when it has applied its log that far. Until then there is none of
+    /// the new group, which could vote without knowing its data.
+    func awaitsSplit(_ group: ClusterMap.Group) -> Bool {
+        guard !snapshots.hasListed(GroupID(group.id)) else { return false }
+        return replicas.ids.data.contains {
+            $0.raw < group.id
+                && replicas[$0].state.slots?.contains(group.slots.first) == true
+        }
+    }
+
+    /// Lets a replica that is to be dropped first split off the groups that stay here: after a restart, its log may be their
+    /// only copy on this node. Returns whether it has entries left to apply for that.
+    mutating func replaysSplits(
+        of group: GroupID, _ map: ClusterMap, _ context: borrowing NodeContext
+    ) -> Bool {
+        guard let placement = map.placement(of: group.raw), !replicas[group].lacksState,
+            let slots = replicas[group].state.slots,
+            map.groups.contains(where: {
+                $0.id > group.raw && slots.contains($0.slots.first)
+                    && map.isHeld($0, by: context.id.raw)
+                    && !replicas.contains(GroupID($0.id))
+            })
+        else { return false }
+        replicas[group].replay(upTo: placement.since, term: placement.term)
+        return replicas[group].state.applied < replicas[group].core.commit
+    }
+
+    /// Whether a replica here has still to split off another one, which may have voted and acknowledged entries before a
+    /// restart.
+    public func awaitsSplits(_ context: borrowing NodeContext) -> Bool {
+        guard let map = context.map, replicas.contains(.system),
+            replicas[.system].state.applied == replicas[.system].core.commit
+        else {
+            return true
+        }
+        return map.groups.contains {
+            !replicas.contains(GroupID($0.id))
+                && (map.isHeld($0, by: context.id.raw)
+                    || recovered.holdsEntries(of: GroupID($0.id)))
+        }
+    }
+}

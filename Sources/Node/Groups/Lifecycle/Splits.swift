@@ -1,0 +1,59 @@
+internal import Bytes
+internal import Cluster
+internal import NodeCore
+internal import Raft
+
+/// What a node keeps in mind of groups that are being split.
+struct Splits {
+    /// A split that is not in the map yet.
+    struct Request {
+        let slot: HashSlot
+        /// It is dropped when it cannot begin, because the group's figures may have changed by the next attempt.
+        let isAutomatic: Bool
+        /// When the system group was last asked for it.
+        var submittedAt = Instant(nanoseconds: .min)
+    }
+
+    /// For groups that this node leads.
+    var requests: [GroupID: Request] = [:]
+    /// Groups that this node leads and that are closed for a split, and since when it knows that.
+    var closedSince: [GroupID: Instant] = [:]
+    /// Groups whose last attempts were cancelled: the pause after the newest one, and its end.
+    private var backoffs: [GroupID: (pause: Interval, until: Instant)] = [:]
+    /// New groups without a durable snapshot here, and the group whose log makes their state again after a crash.
+    private(set) var unsaved: [GroupID: GroupID] = [:]
+    /// A replica may have made room for one of a new group.
+    var mustArrange = false
+
+    /// An attempt has timed out. The next one waits twice as long as the last one did, within `limits`.
+    mutating func backOff(_ group: GroupID, within limits: ClosedRange<Interval>, now: Instant) {
+        let doubled = Interval(nanoseconds: 2 * (backoffs[group]?.pause.nanoseconds ?? 0))
+        let pause = min(max(doubled, limits.lowerBound), limits.upperBound)
+        backoffs[group] = (pause, now + pause)
+    }
+
+    func isBackingOff(_ group: GroupID, now: Instant) -> Bool {
+        backoffs[group].map { now < $0.until } ?? false
+    }
+
+    mutating func endBackoff(_ group: GroupID) { backoffs[group] = nil }
+
+    mutating func begin(_ child: GroupID, from parent: GroupID) { unsaved[child] = parent }
+
+    mutating func isSaved(_ child: GroupID) { unsaved[child] = nil }
+
+    /// The node has no replica of the group any more.
+    mutating func isGone(_ group: GroupID) { unsaved[group] = nil }
+
+    /// Whether the group's log is needed up to a split, so that no snapshot may take its place.
+    func needLog(of group: GroupID) -> Bool {
+        !unsaved.isEmpty && unsaved.values.contains(group)
+    }
+
+    func checkInvariants(_ replicas: GroupIDs) {
+        for (child, parent) in unsaved {
+            invariant(replicas.contains(child), "\(child) is to be saved, and is not here")
+            invariant(child > parent, "\(child) was split off a newer group")
+        }
+    }
+}

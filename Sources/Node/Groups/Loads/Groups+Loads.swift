@@ -1,0 +1,189 @@
+internal import Bytes
+internal import Cluster
+internal import Commands
+internal import Configuration
+public import NodeCore
+public import PeerProtocol
+public import Peers
+internal import Raft
+internal import Replication
+
+/// Each leader measures its groups once a second. It tells all nodes when it begins to lead, and whenever a figure has
+/// changed notably, so an idle group causes no traffic. Only `KeyAffinity` is logged.
+extension Groups {
+    /// Whether it is time for `measureLoads`.
+    public mutating func beginsMeasuring(_ context: borrowing NodeContext) -> Bool {
+        guard context.now.boot >= measureAt else { return false }
+        measureAt = context.now.boot + .seconds(1)
+        return replicas.contains(.system)
+    }
+
+    /// Reads the meters of the groups that this node leads, and sends the peers the reports that are news. Returns these.
+    public mutating func measureLoads(_ peers: inout Peers, _ context: inout NodeContext)
+        -> [LoadReport]
+    {
+        for group in meters.keys where !replicas.contains(group) || !replicas[group].isLeader {
+            meters[group] = nil
+        }
+        var news: [LoadReport] = []
+        for group in replicas.ids.data where replicas[group].isLeader {
+            if let report = measure(group, &context) { news.append(report) }
+        }
+        for peer in peers.all { tell(news, to: peer.id, &peers) }
+        return news
+    }
+
+    /// Reads a group's meter. Returns a report if there is something to tell.
+    private mutating func measure(_ group: GroupID, _ context: inout NodeContext) -> LoadReport? {
+        let term = replicas[group].core.term
+        // A leader that still applies old entries does not know the size yet.
+        guard let slots = replicas[group].state.slots,
+            replicas[group].core.log.term(at: replicas[group].state.applied) == term
+        else { return nil }
+        var meter: LoadMeter
+        if let old = meters.removeValue(forKey: group), old.term == term, old.slots == slots {
+            meter = old
+        } else {
+            meter = LoadMeter(
+                replicas[group].state.context.keyspace, slots: slots, term: term,
+                rate: context.cluster.loads[group.raw]?.load.rate ?? 0,
+                affinity: replicas[group].state.affinity, now: context.now.boot)
+        }
+        let load = meter.read(replicas[group].state.context.keyspace, now: context.now.boot)
+        defer { meters[group] = meter }
+        updateAffinity(of: group, &meter, context)
+        var report = LoadReport(group: group.raw, term: term, lastSlot: slots.last, load: load)
+        report.notice = notice(of: meter, context)
+        if let told = meter.told, !load.differs(from: told.load, slight: context.limits.slightLoad),
+            report.notice?.kind == told.notice?.kind
+        {
+            return nil
+        }
+        if let notice = report.notice, notice.kind == .keptTogether,
+            meter.told?.notice?.kind != notice.kind
+        {
+            context.log(
+                .warning, "split-refused group=\(group) \(Self.explanation(keys: notice.keys))")
+        }
+        meter.told = report
+        return report
+    }
+
+    private mutating func updateAffinity(
+        of group: GroupID, _ meter: inout LoadMeter, _ context: borrowing NodeContext
+    ) {
+        // Both calls that change the replica would wake an idle group.
+        if replicas[group].hasAffinityWindow {
+            meter.affinity.add(replicas[group].takeAffinityWindow())
+        }
+        guard context.configuration.autoSplit, context.capacity.onDisk == .ample,
+            replicas[group].needsEntry(for: meter.affinity)
+        else { return }
+        let moment = context.moment
+        replicas[group].propose(meter.affinity, moment)
+    }
+
+    /// Tells a peer that was just linked the figures of all groups that this node leads.
+    func tellLoads(to peer: NodeID, _ peers: inout Peers, _ context: borrowing NodeContext) {
+        tell(meters.keys.sorted().compactMap { context.cluster.loads[$0.raw] }, to: peer, &peers)
+    }
+
+    private func tell(_ reports: [LoadReport], to peer: NodeID, _ peers: inout Peers) {
+        for first in stride(from: 0, to: reports.count, by: LoadReport.perFrameMax) {
+            peers.send(.loads, to: peer) {
+                for report in reports[first...].prefix(LoadReport.perFrameMax) {
+                    report.encode(into: &$0)
+                }
+            }
+        }
+    }
+}
+
+/// Splits that nobody has asked for (`SplitPolicy`). A group's leader suggests one, since it alone knows where the middle
+/// is. The system group's leader logs it unless there are enough groups, which it alone knows for sure.
+extension Groups {
+    func maySplitAutomatically(_ map: ClusterMap, _ context: borrowing NodeContext) -> Bool {
+        context.configuration.autoSplit && map.groups.count < context.configuration.splitMaxGroups
+    }
+
+    /// Called once a second, when the meters have been read. A suggestion that comes to nothing is made again.
+    public mutating func suggestSplit(_ peers: borrowing Peers, _ context: inout NodeContext) {
+        guard let map = context.map, maySplitAutomatically(map, context), !context.isShuttingDown,
+            context.capacity.onDisk == .ample,
+            // Each new group needs a snapshot at once, and a node writes one at a time.
+            splits.unsaved.isEmpty
+        else { return }
+        let total = context.cluster.totalLoad
+        // The widest first, so that the groups are of like size when their number reaches its limit.
+        let meters = meters.sorted {
+            ($1.value.slots.count, $0.key) < ($0.value.slots.count, $1.key)
+        }
+        for (group, meter) in meters {
+            guard let decision = decideSplit(of: meter, total: total, in: map, context),
+                decision.outcome != .refused
+            else { continue }
+            let slot = decision.slot
+            guard
+                map.refusal(ofSplitting: group.raw, at: slot) == nil, splits.requests[group] == nil,
+                !replicas[group].isClosedForSplit, isReadyToSplit(group, map, peers, context),
+                // A member that is away would have to catch up with a chain of splits.
+                replicas[group].core.members.voters.allSatisfy({
+                    $0 == context.id || peers.isLinked($0)
+                })
+            else { continue }
+            if !meter.isSplitSuggested {
+                self.meters[group]?.isSplitSuggested = true
+                let line =
+                    "split-suggested group=\(group) at=\(slot.raw) reason=\(decision.reason.rawValue)"
+                if decision.outcome == .forced {
+                    let keys = meter.affinity.example(at: Int(slot.raw) / HashSlot.perBlock)
+                    context.log(.warning, "\(line) \(Self.explanation(keys: keys))")
+                } else {
+                    context.log(.notice, line)
+                }
+            }
+            splits.requests[group] = Splits.Request(slot: slot, isAutomatic: true)
+            context.reconcile(at: context.now.boot)
+            return
+        }
+    }
+
+    private func decideSplit(
+        of meter: LoadMeter, total: GroupLoad?, in map: ClusterMap, _ context: borrowing NodeContext
+    )
+        -> SplitPolicy.Decision?
+    {
+        let policy = SplitPolicy(
+            bytes: context.configuration.splitSize,
+            shareBytes: context.configuration.splitShareSize,
+            rate: context.configuration.splitLoad, groupsMax: context.configuration.splitMaxGroups)
+        return policy.decide(
+            meter.slots, blocks: meter.blocks, total: total, in: map,
+            avoiding: meter.affinity.protected)
+    }
+
+    /// What an operator can do about keys that are used together.
+    public static let affinityRemedy = "give keys that are used together a common hash tag"
+
+    static func explanation(keys: String) -> String {
+        "keys=\"\(keys)\" remedy=\"\(affinityRemedy)\""
+    }
+
+    /// What operators should know about a group's keys that are used together.
+    public func notice(of meter: LoadMeter, _ context: borrowing NodeContext) -> LoadReport.Notice?
+    {
+        guard let map = context.map, !meter.affinity.protected.isEmpty else { return nil }
+        if context.configuration.autoSplit,
+            let decision = decideSplit(
+                of: meter, total: context.cluster.totalLoad, in: map, context),
+            decision.outcome == .refused
+        {
+            let boundary = Int(decision.slot.raw) / HashSlot.perBlock
+            return LoadReport.Notice(.keptTogether, keys: meter.affinity.example(at: boundary))
+        }
+        // The figures from before a split fade with the group's later commands.
+        let end = meter.slots.blocks.upperBound
+        guard meter.affinity.protected.contains(end) else { return nil }
+        return LoadReport.Notice(.splitApart, keys: meter.affinity.example(at: end))
+    }
+}

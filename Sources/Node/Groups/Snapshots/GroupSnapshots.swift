@@ -1,0 +1,200 @@
+public import Bytes
+public import Raft
+internal import Replication
+public import Snapshot
+
+/// A snapshot's file in the data directory.
+public struct StoredSnapshot {
+    public let id: SnapshotID
+    public let fileBytes: Int
+
+    init(_ summary: SnapshotSummary) { (id, fileBytes) = (summary.id, summary.fileBytes) }
+}
+
+/// What `SnapshotBoard` knows of one group. Only the board changes it.
+public struct GroupSnapshots {
+    /// The durable snapshots, newest first.
+    public internal(set) var durable: [StoredSnapshot] = []
+    /// Durable snapshots that the system failed to read. This process does not use them. The next
+    /// one finds their files and tries again.
+    var unread: [SnapshotID] = []
+    /// The last log index that the newest durable snapshot covers; 0 if there is none.
+    public var newestIndex: LogIndex { durable.first?.id.index ?? 0 }
+    /// The newest durable snapshot is inherited from the cluster that `skein recover` made this one
+    /// from. It is not sent to peers: they never belonged to that cluster, and would take the file
+    /// for a foreign one at their next start.
+    var isInherited = false
+    /// Where the log was cut, until the cut is handed to the disk. A durable snapshot covered the
+    /// log up to here when it was cut, though it may have been given up since.
+    var cutIndex: LogIndex = 0
+    /// A snapshot is wanted as soon as it is this replica's turn.
+    public internal(set) var isWanted = false
+    /// See `SnapshotBoard.wantSoon`.
+    var awaitedUntil = Instant(nanoseconds: .min)
+    /// The state at a backup's mark, while it waits for its turn to be written.
+    var frozen: SnapshotTaking?
+    /// The snapshot at that mark, and the size of its file once that is durable. Nil if there will be none.
+    public internal(set) var marked: (id: SnapshotID, fileBytes: Int?)?
+    /// After a failure, no attempt is made before this moment.
+    public internal(set) var retryAt = Instant(nanoseconds: .min)
+    /// When this replica last asked the leader for its turn; nil if it has not asked.
+    var askedAt: Instant?
+    /// The leader has granted this replica its turn.
+    var isGranted = false
+    /// On the leader: the replica whose turn it is, and since when.
+    var holder: (node: NodeID, since: Instant)?
+    /// On a follower: the snapshot being received.
+    var receiving: Receiving?
+    /// On the leader: the transfers to followers.
+    var sending: [Sending] = []
+    /// The snapshot that is becoming the replica's state.
+    var loading: SnapshotLoad?
+    /// On a witness: it does not ask before this moment whether it may cut its log.
+    var askToCutAt = Instant(nanoseconds: .min)
+    /// On a witness: the last term in which it led a node that needed a snapshot.
+    var refusedIn: Term = 0
+
+    /// Whether a snapshot is wanted, or one is on its way.
+    var isInUse: Bool {
+        isWanted || holder != nil || receiving != nil || !sending.isEmpty || loading != nil
+    }
+
+    struct Receiving {
+        let id: SnapshotID
+        let from: NodeID
+        var leaderTerm: Term
+        let fileBytes: Int
+        /// The bytes handed to the host so far, without gaps.
+        var have = 0
+        /// The number of pieces that the host has not reported on yet.
+        var underWay = 0
+    }
+
+    struct Sending {
+        let peer: NodeID
+        let leaderTerm: Term
+        let id: SnapshotID
+        let fileBytes: Int
+        /// File offsets: how far the host was asked to read, and how far the follower has the file.
+        var asked = 0
+        var acknowledged = 0
+        /// The follower has said where to begin. Until then only the first piece is read.
+        var hasAnswered = false
+        /// When the follower last sent progress.
+        var heardAt: Instant
+        /// For a witness: the file was made in memory, and is sent already.
+        var isOutline = false
+    }
+
+    public func holds(_ id: SnapshotID) -> Bool { durable.contains { $0.id == id } }
+    func isSending(_ id: SnapshotID) -> Bool { sending.contains { $0.id == id } }
+
+    public func checkInvariants(of group: GroupID) {
+        for at in durable.indices {
+            let id = durable[at].id
+            invariant(id.group == group, "\(group) has a snapshot of \(id.group)")
+            invariant(at == 0 || durable[at - 1].id > id, "snapshots of \(group) are out of order")
+            invariant(!unread.contains(id), "snapshot \(id) is readable and unreadable")
+        }
+        invariant(isWanted || frozen == nil, "\(group) keeps a state that is never written")
+        invariant(isWanted || !isGranted, "\(group) has a turn to write an unwanted snapshot")
+        invariant(isWanted || askedAt == nil, "\(group) asks for a turn that it does not need")
+        invariant(loading.map { $0.id.group == group } ?? true, "\(group) loads another's state")
+        if let receiving {
+            invariant(receiving.id.group == group, "\(group) receives another's state")
+            invariant(
+                0...receiving.fileBytes ~= receiving.have && receiving.underWay >= 0,
+                "more of snapshot \(receiving.id) has arrived than there is")
+        }
+        for transfer in sending {
+            invariant(transfer.id.group == group, "\(group) sends another's state")
+            invariant(
+                sending.count { $0.peer == transfer.peer } == 1,
+                "\(transfer.peer) is sent two snapshots of \(group)")
+            invariant(
+                0 <= transfer.acknowledged && transfer.acknowledged <= transfer.asked
+                    && transfer.asked <= transfer.fileBytes,
+                "\(transfer.peer) has more of snapshot \(transfer.id) than was read")
+        }
+    }
+}
+
+/// The snapshot being written. A class, because it lives for many turns and must not be copied.
+public final class SnapshotTaking {
+    let header: SnapshotHeader
+    public let startedAt: Instant
+    var image: StateImage
+    /// Output of the image that is not part of a chunk yet.
+    var stream = ByteBuffer()
+    /// The image is complete and the host was told to finish the file.
+    private(set) var isFinished = false
+    /// The number of chunks given to the host, and how many of them it has written.
+    private(set) var given = 0
+    public private(set) var written = 0
+    /// The group's `loggedBytes` when the last slice was written.
+    private var loggedBefore = 0
+
+    init(_ header: SnapshotHeader, image: consuming StateImage, now: Instant) {
+        self.header = header
+        self.image = image
+        startedAt = now
+    }
+
+    public var id: SnapshotID { header.id }
+    public var group: GroupID { id.group }
+
+    /// Whether the host can take more chunks.
+    var hasRoom: Bool { !isFinished && given - written < SnapshotLimits.chunksAheadMax }
+
+    /// How much the group has logged since the last slice.
+    func growth(to loggedBytes: Int) -> Int {
+        defer { loggedBefore = loggedBytes }
+        return max(0, loggedBytes - loggedBefore)
+    }
+
+    /// Takes the next chunk for the host.
+    func takeChunk(_ count: Int) -> SharedBytes {
+        invariant(!isFinished, "a chunk after the last one")
+        invariant(1...SnapshotLimits.chunkBytes ~= count, "a chunk of \(count) bytes")
+        let chunk = ByteBuffer(copying: stream.readable.extracting(0..<count))
+        stream.consume(count)
+        given += 1
+        return SharedBytes(chunk)
+    }
+
+    func finish() {
+        invariant(stream.isEmpty, "a snapshot is finished without its end")
+        invariant(given > 0, "a snapshot of nothing is finished")
+        isFinished = true
+    }
+
+    func wrote(_ chunks: Int) { written = max(written, chunks) }
+}
+
+/// A snapshot that is being loaded into its replica.
+final class SnapshotLoad {
+    private static let tellInterval = Interval.seconds(1)
+
+    let id: SnapshotID
+    /// The node is starting: clients get -LOADING until it is done.
+    let isAtStart: Bool
+    let startedAt: Instant
+    private(set) var loadedBytes = 0
+    private var toldAt: Instant
+
+    init(_ stored: StoredSnapshot, isAtStart: Bool, now: Instant) {
+        id = stored.id
+        self.isAtStart = isAtStart
+        startedAt = now
+        toldAt = now
+    }
+
+    func loaded(_ bytes: Int) { loadedBytes += bytes }
+
+    /// Whether to log the progress now.
+    func mustTell(now: Instant) -> Bool {
+        guard now - toldAt >= Self.tellInterval else { return false }
+        toldAt = now
+        return true
+    }
+}

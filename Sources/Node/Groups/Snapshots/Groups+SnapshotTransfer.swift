@@ -1,0 +1,396 @@
+internal import Bytes
+internal import Cluster
+internal import Commands
+internal import Configuration
+internal import NodeCore
+internal import PeerProtocol
+internal import Peers
+internal import Raft
+internal import Replication
+internal import Snapshot
+internal import Store
+
+/// Sends snapshots from a leader to followers that need entries which its log no longer has.
+///
+///     leader                                        follower
+///       snapshotPiece, offset 0            ->         starts, or continues what it already has
+///                                          <-         snapshotProgress wants(offset)
+///       pieces, up to a window             ->         passes them to the host, in order
+///                                          <-         wants(what the host has written)
+///       the last piece                     ->         the host verifies and syncs the file;
+///                                                     the core installs it; the state is loaded
+///                                          <-         installed
+///
+/// Pieces have the link's lowest priority, so they delay neither consensus nor clients. If the link
+/// breaks, the transfer ends. When it starts again, the follower says how much it has.
+extension Groups {
+    /// How long to wait before a follower is sent a snapshot again that it had no room for.
+    static let snapshotRetryTime = Interval.seconds(10)
+
+    /// A transfer is given up when the follower has been silent for this long.
+    private static let silenceTime = Interval.seconds(30)
+
+    // MARK: At the leader
+
+    /// Starts to send the newest snapshot to a follower.
+    mutating func beginSending(
+        _ group: GroupID, to peer: NodeID, _ peers: inout Peers, _ context: inout NodeContext
+    ) {
+        snapshots.stopSending(group, to: peer)
+        if let at = peers.index(of: peer), peers[at].snapshotRetryAt > context.now.boot {
+            // The follower's disk was too full for the last snapshot.
+            replicas[group].snapshotFailed(at: peer)
+            return
+        }
+        if replicas[group].core.witnesses.contains(peer) {
+            return sendOutline(of: group, to: peer, &peers, &context)
+        }
+        if replicas[group].isWitness { return refuseSnapshot(of: group, to: peer, &context) }
+        let floor = replicas[group].core.snapshotFloor(of: peer)
+        guard let stored = snapshots.groups[group].durable.first, stored.id.index >= floor,
+            !snapshots.groups[group].isInherited
+        else {
+            // The newest snapshot ends before `floor`, or is inherited. A new one is worth writing
+            // only if it reaches `floor`: a shorter one would be useless too, and written again and
+            // again.
+            if replicas[group].state.applied >= floor { snapshots.want(group) }
+            replicas[group].snapshotFailed(at: peer)
+            return
+        }
+        if awaitsSnapshot(of: group, for: peer, lacking: 1, peers, context) {
+            return replicas[group].snapshotFailed(at: peer)
+        }
+        context.log(.notice, "snapshot-send id=\(stored.id) peer=\(context.name(of: peer))")
+        snapshots.send(
+            stored, to: peer, leaderTerm: replicas[group].core.term,
+            pieceBytes: context.limits.snapshotPieceBytes, now: context.now.boot)
+    }
+
+    /// Sends a piece that the host has read to all followers that are waiting for it.
+    mutating func snapshotRead(
+        _ id: SnapshotID, offset: Int, _ bytes: SharedBytes?, _ peers: inout Peers,
+        _ context: borrowing NodeContext
+    ) {
+        guard let group = group(of: id) else { return }
+        guard let bytes else {
+            for sending in snapshots.groups[group].sending where sending.id == id {
+                replicas[group].snapshotFailed(at: sending.peer)
+            }
+            snapshots.stopSending(id)
+            return
+        }
+        // Longer pieces are read for clients (`SnapshotExports`) and do not fit in a frame.
+        guard bytes.count <= context.limits.snapshotPieceBytes else { return }
+        for sending in snapshots.groups[group].sending where sending.id == id {
+            guard offset < sending.asked,
+                offset >= sending.acknowledged, !sending.isOutline
+            else { continue }
+            let header = SnapshotFrameHeader(
+                group: group.raw, leaderTerm: sending.leaderTerm, index: id.index,
+                term: id.term)
+            peers.send(.snapshotPiece, to: sending.peer, in: .bulk) {
+                SnapshotPieceFrame.encode(
+                    header, fileBytes: sending.fileBytes, offset: offset, piece: bytes.span,
+                    into: &$0)
+            }
+        }
+    }
+
+    mutating func receiveSnapshotProgress(
+        _ reader: inout ByteReader, from peer: NodeID, _ peers: inout Peers,
+        _ context: inout NodeContext
+    ) throws(DecodeError) {
+        let progress = try SnapshotProgressFrame(from: &reader)
+        let group = GroupID(progress.header.group)
+        guard replicas.contains(group),
+            let at = snapshots.groups[group].sending.firstIndex(where: { $0.peer == peer }),
+            snapshots.groups[group].sending[at].id == id(of: progress.header),
+            snapshots.groups[group].sending[at].leaderTerm == progress.header.leaderTerm
+        else { return }
+        snapshots.heard(group, at, now: context.now.boot)
+        switch progress.status {
+        case .wants, .rewinds:
+            // There is no file to read more from.
+            if snapshots.groups[group].sending[at].isOutline { return }
+            guard let offset = Int(exactly: progress.offset),
+                offset <= snapshots.groups[group].sending[at].fileBytes
+            else { throw .invalid("snapshot offset") }
+            snapshots.acknowledged(
+                group, at, upTo: offset, isRewind: progress.status == .rewinds, context.limits)
+        case .installed:
+            let id = snapshots.groups[group].sending[at].id
+            snapshots.sent(group, to: peer)
+            context.log(.notice, "snapshot-sent id=\(id) peer=\(context.name(of: peer))")
+            replicas[group].snapshotInstalled(
+                at: peer, index: progress.offset, now: context.now.boot)
+        case .failed:
+            snapshots.stopSending(group, to: peer)
+            replicas[group].snapshotFailed(at: peer)
+            if let at = peers.index(of: peer) {
+                peers.failedToStore(at, retryAt: context.now.boot + Self.snapshotRetryTime)
+            }
+        }
+    }
+
+    /// Gives up transfers whose follower is silent, and those that an earlier leadership started.
+    mutating func checkTransfers(
+        _ group: GroupID, _ peers: borrowing Peers, _ context: borrowing NodeContext
+    ) {
+        let term = replicas[group].core.term
+        let leads = replicas[group].core.isLeader
+        if !leads { snapshots.endGrant(group) }
+        if let holder = snapshots.groups[group].holder, holder.node != context.id,
+            !peers.isLinked(holder.node)
+        {
+            snapshots.endGrant(group)
+        }
+        for sending in snapshots.groups[group].sending {
+            let isMine = leads && sending.leaderTerm == term
+            let patience = sending.isOutline ? Self.outlineSilenceTime : Self.silenceTime
+            guard !isMine || sending.heardAt + patience <= context.now.boot else { continue }
+            snapshots.stopSending(group, to: sending.peer)
+            if isMine { replicas[group].snapshotFailed(at: sending.peer) }
+        }
+    }
+
+    /// Ends transfers to a peer whose link is gone. They start again when it is back.
+    mutating func stopSending(to peer: NodeID) {
+        for group in snapshots.groups.ids { snapshots.stopSending(group, to: peer) }
+    }
+
+    // MARK: At the follower
+
+    mutating func receiveSnapshotPiece(
+        _ reader: inout ByteReader, from peer: NodeID, _ peers: inout Peers,
+        _ context: inout NodeContext
+    ) throws(DecodeError) {
+        let piece = try SnapshotPieceFrame(from: &reader)
+        let group = GroupID(piece.header.group)
+        // While the replica asks for votes it knows no leader. The term is enough: only its leader sends
+        // snapshots, and it would take a refused piece for a slow one.
+        guard replicas.contains(group), let id = self.id(of: piece.header),
+            replicas[group].core.leader ?? peer == peer,
+            replicas[group].core.term == piece.header.leaderTerm
+        else { return }
+        guard !splits.needLog(of: group) || replicas[group].lacksState else {
+            return tell(
+                .failed, id, leaderTerm: piece.header.leaderTerm, group: group, to: peer, &peers)
+        }
+        if !replicas[group].lacksState, replicas[group].core.commit >= id.index {
+            tellInstalled(id, leaderTerm: piece.header.leaderTerm, group: group, to: peer, &peers)
+            return
+        }
+        // The snapshot is already durable here and being loaded.
+        if snapshots.groups[group].holds(id) { return }
+        let isNew = snapshots.receive(
+            id, fileBytes: piece.fileBytes, from: peer, leaderTerm: piece.header.leaderTerm)
+        if isNew { context.log(.notice, "snapshot-receive id=\(id) bytes=\(piece.fileBytes)") }
+        let have = snapshots.groups[group].receiving?.have ?? 0
+        guard piece.offset == have else {
+            // Offset 0 means that the leader starts anew: tell it where to continue. Other pieces
+            // were sent before that, or after a piece that the host dropped.
+            guard piece.offset == 0 else { return }
+            tell(
+                .wants, id, leaderTerm: piece.header.leaderTerm, group: group, to: peer,
+                offset: have, &peers)
+            return
+        }
+        snapshots.take(piece.bytes, of: id, at: piece.offset)
+    }
+
+    /// Reports to the leader how much the host has written.
+    mutating func snapshotReceived(_ id: SnapshotID, upTo offset: Int, _ peers: inout Peers) {
+        guard let group = group(of: id), let receiving = snapshots.groups[group].receiving,
+            receiving.id == id
+        else { return }
+        let isBehind = snapshots.received(id, upTo: offset)
+        tell(
+            isBehind ? .rewinds : .wants, id, leaderTerm: receiving.leaderTerm, group: group,
+            to: receiving.from,
+            offset: offset, &peers)
+    }
+
+    mutating func receivingFailed(
+        _ id: SnapshotID, _ reason: String, _ peers: inout Peers, _ context: inout NodeContext
+    ) {
+        guard let group = group(of: id), let receiving = snapshots.groups[group].receiving,
+            receiving.id == id
+        else { return }
+        snapshots.endReceiving(group)
+        context.log(.warning, "snapshot-receive-failed id=\(id) reason=\"\(reason)\"")
+        tell(
+            .failed, id, leaderTerm: receiving.leaderTerm, group: group, to: receiving.from, &peers)
+    }
+
+    /// Installs a snapshot from the leader, which is now complete and durable, as this replica's
+    /// state.
+    mutating func snapshotArrived(
+        _ summary: SnapshotSummary, _ peers: inout Peers, _ context: inout NodeContext
+    ) {
+        let id = summary.id
+        guard let group = group(of: id), let receiving = snapshots.groups[group].receiving,
+            receiving.id == id
+        else { return }
+        snapshots.endReceiving(group)
+        snapshots.keep(summary)
+        splits.isSaved(group)
+        let isNew = replicas[group].install(
+            index: id.index, term: id.term, members: members(in: summary.header, &context),
+            context.moment)
+        if isNew {
+            snapshots.installed()
+            // Unreadable snapshots are of the previous state, which may have had another history.
+            snapshots.dropUnread(group)
+            beginLoading(StoredSnapshot(summary), into: group, isAtStart: false, &peers, &context)
+        }
+        tellInstalled(
+            id, leaderTerm: receiving.leaderTerm, group: group, to: receiving.from, &peers)
+    }
+
+    /// Tells the leader that the snapshot is installed, even if it was not needed. The leader
+    /// continues after the last entry committed here.
+    private func tellInstalled(
+        _ id: SnapshotID, leaderTerm: Term, group: GroupID, to peer: NodeID, _ peers: inout Peers
+    ) {
+        tell(
+            .installed, id, leaderTerm: leaderTerm, group: group, to: peer,
+            offset: Int(replicas[group].core.commit), &peers)
+    }
+
+    /// Handles a snapshot file that turned out to be damaged while it was received or read.
+    mutating func snapshotDamaged(
+        _ id: SnapshotID, _ reason: String, _ peers: inout Peers, _ context: inout NodeContext
+    ) {
+        guard let group = group(of: id) else { return }
+        if snapshots.groups[group].receiving?.id == id {
+            receivingFailed(id, reason, &peers, &context)
+            return
+        }
+        context.log(.warning, "snapshot-damaged id=\(id) reason=\"\(reason)\"")
+        snapshots.discard(id)
+        snapshots.want(group)
+    }
+
+    // MARK: Helpers
+
+    private func group(of id: SnapshotID) -> GroupID? {
+        replicas.contains(id.group) ? id.group : nil
+    }
+
+    private func id(of header: SnapshotFrameHeader) -> SnapshotID? {
+        let group = GroupID(header.group)
+        guard replicas.contains(group) else { return nil }
+        return SnapshotID(group: group, index: header.index, term: header.term)
+    }
+
+    private func tell(
+        _ status: SnapshotProgressFrame.Status, _ id: SnapshotID, leaderTerm: Term, group: GroupID,
+        to peer: NodeID, offset: Int = 0, _ peers: inout Peers
+    ) {
+        let header = SnapshotFrameHeader(
+            group: group.raw, leaderTerm: leaderTerm, index: id.index, term: id.term)
+        peers.send(.snapshotProgress, to: peer) {
+            SnapshotProgressFrame(header, status, offset: UInt64(offset)).encode(into: &$0)
+        }
+    }
+}
+
+/// Chooses between the log and a snapshot for a follower that is new or far behind.
+///
+/// All groups share the log, so reading one group's old entries means reading those of all others, too. A node that gets
+/// forty groups would have the whole log read forty times. So a leader sends a snapshot if that is much smaller than the
+/// log that it saves, and writes a new one if necessary.
+extension Groups {
+    /// Bytes of log that cost about as much to read as a byte of keys costs to write, send and load.
+    private static let logBytesPerKeyByte = 8
+
+    /// Whether the follower gets a snapshot instead of these entries, now or when it is written.
+    mutating func replaces(
+        _ fetch: LogFetch, of group: GroupID, for peer: NodeID, _ peers: borrowing Peers,
+        _ context: borrowing NodeContext
+    ) -> Bool {
+        if awaitsSnapshot(of: group, for: peer, lacking: fetch.from, peers, context) { return true }
+        let newest = snapshots.groups[group].newestIndex
+        guard
+            isSnapshotCheaper(than: fetch.from, upTo: newest, of: group, for: peer, peers, context)
+        else { return false }
+        replicas[group].preferSnapshot(for: peer, upTo: newest)
+        return true
+    }
+
+    /// Asks for a new snapshot if that pays for a follower that lacks the entries from `first` on. Returns whether to wait
+    /// for it.
+    mutating func awaitsSnapshot(
+        of group: GroupID, for peer: NodeID, lacking first: LogIndex, _ peers: borrowing Peers,
+        _ context: borrowing NodeContext
+    ) -> Bool {
+        let uncovered = max(first, snapshots.groups[group].newestIndex + 1)
+        guard context.capacity.onDisk == .ample, replicas[group].core.committedInTerm,
+            isSnapshotCheaper(
+                than: uncovered, upTo: replicas[group].state.applied, of: group, for: peer, peers,
+                context)
+        else { return false }
+        return snapshots.wantSoon(group, now: context.now.boot)
+    }
+
+    private func isSnapshotCheaper(
+        than first: LogIndex, upTo last: LogIndex, of group: GroupID, for peer: NodeID,
+        _ peers: borrowing Peers, _ context: borrowing NodeContext
+    ) -> Bool {
+        guard replicas.ids.data.count > 1, !snapshots.groups[group].isInherited,
+            // What a witness has in its log may be the only other copy.
+            !replicas[group].isWitness, !replicas[group].core.witnesses.contains(peer),
+            let at = peers.index(of: peer), peers[at].space == .ample,
+            peers[at].prefersLogUntil <= context.now.boot
+        else { return false }
+        let logBytes = wal.distance(
+            from: first, to: min(last, replicas[group].core.log.firstInMemory - 1), of: group)
+        guard logBytes > context.configuration.walMaxSize / 64 else { return false }
+        var keyBytes = 0
+        for block in 0..<HashSlot.count / HashSlot.perBlock {
+            keyBytes += replicas[group].state.context.keyspace.bytes(inBlock: block)
+        }
+        return logBytes > Self.logBytesPerKeyByte * keyBytes
+    }
+}
+
+/// Snapshots to and from witnesses. One that has fallen behind the leader's log gets a file with only the outline of the
+/// state, made in memory and sent as a single piece. So it needs no room for the keys, not even for a moment.
+extension Groups {
+    /// The piece or its answer counts as lost after this time.
+    static let outlineSilenceTime = Interval.seconds(3)
+
+    mutating func sendOutline(
+        of group: GroupID, to peer: NodeID, _ peers: inout Peers, _ context: inout NodeContext
+    ) {
+        invariant(context.map?.isWitness(peer.raw) == true, "an outline for a node with keys")
+        guard replicas[group].hasState,
+            replicas[group].state.applied >= max(1, replicas[group].core.snapshotFloor(of: peer)),
+            let header = snapshotHeader(of: group, context)
+        else { return replicas[group].snapshotFailed(at: peer) }
+        let outline = replicas[group].state.outline()
+        var file = ByteBuffer()
+        var writer = SnapshotFileWriter(header, into: &file)
+        writer.append(outline.readable, to: &file)
+        let stored = StoredSnapshot(writer.finish(into: &file))
+        let frame = SnapshotFrameHeader(
+            group: group.raw, leaderTerm: replicas[group].core.term, index: stored.id.index,
+            term: stored.id.term)
+        context.log(.notice, "outline-send id=\(stored.id) peer=\(context.name(of: peer))")
+        snapshots.sendOutline(stored, to: peer, leaderTerm: frame.leaderTerm, now: context.now.boot)
+        peers.send(.snapshotPiece, to: peer) {
+            SnapshotPieceFrame.encode(
+                frame, fileBytes: stored.fileBytes, offset: 0, piece: file.readable, into: &$0)
+        }
+    }
+
+    /// A node with keys needs more than this witness's log has. The group waits for another one.
+    mutating func refuseSnapshot(of group: GroupID, to peer: NodeID, _ context: inout NodeContext) {
+        replicas[group].snapshotFailed(at: peer)
+        guard snapshots.isFirstRefusal(group, in: replicas[group].core.term) else { return }
+        context.log(
+            .warning,
+            "witness-cannot-help group=\(group) peer=\(context.name(of: peer)) effect=\"it waits for a snapshot from a node with keys\""
+        )
+    }
+}

@@ -1,0 +1,500 @@
+internal import Bytes
+internal import Cluster
+internal import Commands
+internal import Configuration
+public import NodeCore
+public import PeerProtocol
+public import Peers
+public import Raft
+internal import Replication
+public import Snapshot
+internal import Store
+internal import WAL
+
+/// Writes snapshots of this node's replicas, and cuts the log that the snapshots replace.
+///
+/// A group's snapshot is due when its log has grown by a third of `wal-max-size` since the last
+/// one, or when the whole log is near its limit and the group holds its oldest part. A node writes
+/// one snapshot at a time, and so does each group: its leader decides which replica's turn it is.
+/// Otherwise two of three replicas might be busy at once, and commands would have to wait for one
+/// of them.
+///
+/// The log is cut to the snapshot *before* the newest. If the newest turns out to be damaged, the
+/// older one and the log still restore the state. If the log has outgrown its limit, it is cut to
+/// the newest instead, and older snapshots that no longer connect to the log are removed. So disk
+/// use is bounded by the size of the data and the log of two snapshots' time.
+extension Groups {
+    /// Takes the result of one of the outbox's snapshot commands.
+    public mutating func snapshotMoved(
+        _ event: SnapshotEvent, _ peers: inout Peers, _ context: inout NodeContext
+    ) {
+        switch event {
+        case .written(let id, let chunks): snapshots.written(id, chunks: chunks)
+        case .durable(let summary): snapshotDurable(summary, &peers, &context)
+        case .failed(let id, let reason): snapshotFailed(id, reason, &peers, &context)
+        case .received(let id, let offset): snapshotReceived(id, upTo: offset, &peers)
+        case .damaged(let id, let reason): snapshotDamaged(id, reason, &peers, &context)
+        case .loaded(let id, let bytes, let isLast):
+            snapshotLoaded(id, bytes, isLast: isLast, &peers, &context)
+        case .loadFailed(let id, let reason): loadFailed(id, reason, &peers, &context)
+        case .unreadable(let id, let reason, let isLoad):
+            snapshotUnreadable(id, reason, isLoad: isLoad, &peers, &context)
+        case .read(let id, let offset, let bytes, _):
+            snapshotRead(id, offset: offset, bytes, &peers, context)
+            events += snapshots.exports.answered(id, offset: offset, bytes).map { .exportRead($0) }
+        case .abandoned: break
+        case .removed(let id, let error):
+            if let error {
+                context.log(.warning, "snapshot-not-removed id=\(id) error=\"\(error)\"")
+            }
+        }
+    }
+
+    /// How often a replica asks its leader for its turn.
+    private static let askInterval = Interval.seconds(1)
+
+    /// A replica that has held the turn for this long is considered stuck.
+    private static let turnTime = Interval.seconds(600)
+
+    private static let retryTime = Interval.seconds(30)
+
+    /// Runs at the end of each event loop turn: starts snapshots that are due and continues the
+    /// current one.
+    mutating func proceedSnapshots(_ peers: inout Peers, _ context: inout NodeContext) {
+        if snapshots.beginCheck(now: context.now.boot) {
+            wal.findOldestHolder()
+            for group in isLogPressed(context) ? replicas.ids : replicas.awake {
+                considerSnapshot(group, &peers, &context)
+                considerCompaction(group, peers, &context)
+                if replicas[group].isWitness { askToCut(group, &peers, context) }
+                checkTransfers(group, peers, context)
+            }
+            snapshots.endExports(
+                now: context.now.boot, isDiskTight: context.capacity.onDisk != .ample)
+        }
+        writeSnapshot(context)
+    }
+
+    /// Whether the log is near its limit or that of the disk. Then idle groups may have to make room, too.
+    func isLogPressed(_ context: borrowing NodeContext) -> Bool {
+        wal.heldBytes > context.configuration.walMaxSize / 4 * 3
+            || context.capacity.onDisk != .ample
+    }
+
+    /// Whether `proceedSnapshots` must look at the group even while the log has room.
+    func hasSnapshotWork(_ group: GroupID, _ context: borrowing NodeContext) -> Bool {
+        let older = snapshots.groups[group].durable.dropFirst().first?.id.index ?? 0
+        return snapshots.groups[group].isInUse || snapshots.taking?.group == group
+            || isDue(group, context)
+            || older >= replicas[group].core.log.firstIndex
+    }
+
+    /// Handles BGSAVE: requests a snapshot of every group, each as soon as it is its turn. Returns
+    /// false if snapshots are already being written or wanted.
+    public mutating func saveAll() -> Bool {
+        guard !snapshots.isBusy else { return false }
+        snapshots.wantAll()
+        return true
+    }
+
+    // MARK: Beginning
+
+    private func isDue(_ group: GroupID, _ context: borrowing NodeContext) -> Bool {
+        let newest = snapshots.groups[group].newestIndex
+        guard replicas[group].state.applied > newest else { return false }
+        if replicas[group].loggedBytes >= context.configuration.walMaxSize / 3 { return true }
+        if waitsToCut(group) { return false }
+        if context.capacity.onDisk != .ample, wal.oldestHolder == group,
+            newest == 0 || wal.firstIndex(of: group) > newest
+        {
+            // The disk is nearly full, and the log cannot be cut further without a new snapshot.
+            // One is worth writing if it frees at least two segments.
+            let segment = WALLimits.segmentBytes(forLogOf: context.configuration.walMaxSize)
+            return wal.bytesHeld(by: group) >= 2 * segment
+        }
+        return wal.heldBytes > context.configuration.walMaxSize / 4 * 3
+            && wal.oldestHolder == group
+    }
+
+    private mutating func considerSnapshot(
+        _ group: GroupID, _ peers: inout Peers, _ context: inout NodeContext
+    ) {
+        if !snapshots.groups[group].isWanted, isDue(group, context) { snapshots.want(group) }
+        guard snapshots.groups[group].isWanted, snapshots.taking == nil,
+            context.now.boot >= snapshots.groups[group].retryAt, context.map != nil,
+            context.cluster.muteReason == nil,
+            replicas[group].hasState, !context.isShuttingDown, !splits.needLog(of: group)
+        else { return }
+        let newest = snapshots.groups[group].newestIndex
+        guard replicas[group].state.applied > newest else {
+            // Nothing was applied since the last snapshot. An inherited one stays wanted, so that
+            // it is replaced as soon as something is.
+            if !snapshots.groups[group].isInherited { endTurn(of: group, &peers, context) }
+            return
+        }
+        guard !replicas[group].isRunningScript, hasTurn(group, &peers, context) else { return }
+        beginSnapshot(group, &context)
+    }
+
+    /// Whether this replica may write a snapshot now. Asks the leader if necessary.
+    private mutating func hasTurn(
+        _ group: GroupID, _ peers: inout Peers, _ context: borrowing NodeContext
+    ) -> Bool {
+        if peers.isEmpty || snapshots.groups[group].isGranted { return true }
+        // An outline keeps nobody busy.
+        if replicas[group].isWitness { return true }
+        guard let leader = replicas[group].core.leader else { return false }
+        if leader == context.id {
+            guard snapshots.groups[group].holder == nil else { return false }
+            snapshots.grant(group, to: context.id, now: context.now.boot)
+            return true
+        }
+        if snapshots.mustAskForTurn(group, every: Self.askInterval, now: context.now.boot) {
+            sendSnapshotTurn(.ask, group: group, to: leader, &peers)
+        }
+        return false
+    }
+
+    /// The header for a snapshot of the replica's state as it is now.
+    func snapshotHeader(of group: GroupID, _ context: borrowing NodeContext) -> SnapshotHeader? {
+        let index = replicas[group].state.applied
+        guard let term = replicas[group].core.log.term(at: index), let map = context.map,
+            let members = replicas[group].core.members(asOf: index)
+        else { return nil }
+        let id = SnapshotID(group: group, index: index, term: term)
+        return SnapshotHeader(
+            id: id, clusterHigh: map.clusterID.high, clusterLow: map.clusterID.low,
+            members: members.since == 0 ? [] : members.encoded)
+    }
+
+    private mutating func beginSnapshot(_ group: GroupID, _ context: inout NodeContext) {
+        guard let next = snapshots.groups[group].frozen ?? beginImage(of: group, context) else {
+            return
+        }
+        snapshots.begin(next)
+        context.log(.notice, "snapshot-begin id=\(next.id)")
+    }
+
+    private mutating func beginImage(of group: GroupID, _ context: borrowing NodeContext)
+        -> SnapshotTaking?
+    {
+        guard let header = snapshotHeader(of: group, context) else { return nil }
+        return SnapshotTaking(header, image: replicas[group].beginImage(), now: context.now.boot)
+    }
+
+    /// The replica has just applied a backup's mark. Its state of this moment becomes its next snapshot.
+    mutating func freeze(_ group: GroupID, _ peers: inout Peers, _ context: inout NodeContext) {
+        abandonSnapshot(of: group, reason: "a backup needs a newer one", &peers, &context)
+        if let next = beginImage(of: group, context) { snapshots.freeze(next) }
+    }
+
+    /// Turns a slice of the image into chunks for the host. The slice grows with what the group has
+    /// logged since the last one: otherwise the log could grow faster than the snapshot, without
+    /// bound.
+    private mutating func writeSnapshot(_ context: borrowing NodeContext) {
+        guard let taking = snapshots.taking else { return }
+        let group = taking.group
+        let grown = taking.growth(to: replicas[group].loggedBytes)
+        var budget = min(
+            max(context.limits.snapshotBytesPerTurn, EngineLimits.snapshotBytesPerLogged * grown),
+            EngineLimits.snapshotBytesPerTurnMax)
+        while budget > 0, taking.hasRoom {
+            let before = taking.stream.count
+            let slice = min(budget, SnapshotLimits.chunkBytes)
+            let isOver = replicas[group].continueImage(
+                &taking.image, into: &taking.stream, budget: slice)
+            budget -= max(taking.stream.count - before, 1024)
+            snapshots.giveChunks(isOver: isOver)
+        }
+    }
+
+    /// Whether the group's writes must wait for its snapshot: since the snapshot began, the log has
+    /// grown by more than `wal-max-size` plus half of the bytes written so far.
+    ///
+    /// The log reaches back to the start of the previous snapshot. This limit keeps it shorter than
+    /// the data plus twice `wal-max-size`, however slowly snapshots are written.
+    func outrunsSnapshot(_ group: GroupID, _ context: borrowing NodeContext) -> Bool {
+        guard let taking = snapshots.taking, taking.group == group else { return false }
+        let written = taking.given * SnapshotLimits.chunkBytes
+        return replicas[group].loggedBytes > context.configuration.walMaxSize + written / 2
+    }
+
+    // MARK: Ending
+
+    /// Ends this replica's turn to write a snapshot, or its wish for one.
+    private mutating func endTurn(
+        of group: GroupID, _ peers: inout Peers, _ context: borrowing NodeContext
+    ) {
+        guard snapshots.endTurn(of: group, at: context.id) else { return }
+        if let leader = replicas[group].core.leader, leader != context.id {
+            sendSnapshotTurn(.done, group: group, to: leader, &peers)
+        }
+    }
+
+    /// Abandons the group's snapshot if one is being written, and frees what the keyspace kept for
+    /// it.
+    mutating func abandonSnapshot(
+        of group: GroupID, reason: String, _ peers: inout Peers, _ context: inout NodeContext
+    ) {
+        snapshots.forgetMark(of: group)
+        if snapshots.thaw(group) { replicas[group].abandonImage() }
+        guard let taking = snapshots.taking, taking.group == group else { return }
+        replicas[group].abandonImage()
+        snapshots.abandonTaking()
+        context.log(.notice, "snapshot-abandoned id=\(taking.id) reason=\"\(reason)\"")
+        endTurn(of: group, &peers, context)
+    }
+
+    /// Handles a snapshot that is now durable. It is this replica's own, or one from a leader, or
+    /// one that was given up when the host already had all of it. The last kind does not match any
+    /// state of this replica, so it is removed before the next start can find it.
+    mutating func snapshotDurable(
+        _ summary: SnapshotSummary, _ peers: inout Peers, _ context: inout NodeContext
+    ) {
+        let id = summary.id
+        let group = id.group
+        guard replicas.contains(group) else { return }
+        if snapshots.taking?.id == id {
+            snapshotTaken(summary, &peers, &context)
+        } else if snapshots.groups[group].receiving?.id == id {
+            snapshotArrived(summary, &peers, &context)
+        } else if !snapshots.groups[group].holds(id) {
+            context.log(.notice, "snapshot-dropped id=\(id) reason=\"it was given up\"")
+            snapshots.discardGivenUp(id)
+        }
+    }
+
+    /// Handles a snapshot of this replica's own that is now durable.
+    mutating func snapshotTaken(
+        _ summary: SnapshotSummary, _ peers: inout Peers, _ context: inout NodeContext
+    ) {
+        guard let taking = snapshots.taking, taking.id == summary.id else { return }
+        snapshots.taken(summary, now: context.now)
+        context.log(
+            .notice,
+            "snapshot-durable id=\(summary.id) bytes=\(summary.rawBytes) file=\(summary.fileBytes) ms=\(snapshots.lastDuration.milliseconds) checksum=\(summary.rawChecksum)"
+        )
+        snapshots.keep(summary)
+        splits.isSaved(taking.group)
+        endTurn(of: taking.group, &peers, context)
+        considerCompaction(taking.group, peers, &context)
+    }
+
+    mutating func snapshotFailed(
+        _ id: SnapshotID, _ reason: String, _ peers: inout Peers, _ context: inout NodeContext
+    ) {
+        guard let taking = snapshots.taking, taking.id == id else {
+            receivingFailed(id, reason, &peers, &context)
+            return
+        }
+        let group = taking.group
+        replicas[group].abandonImage()
+        snapshots.takingFailed(retryAt: context.now.boot + Self.retryTime)
+        context.log(.warning, "snapshot-failed id=\(id) reason=\"\(reason)\"")
+        endTurn(of: group, &peers, context)
+    }
+
+    // MARK: The log
+
+    /// Cuts the group's log as far as snapshots cover it and no connected follower needs it.
+    mutating func considerCompaction(
+        _ group: GroupID, _ peers: borrowing Peers, _ context: inout NodeContext
+    ) {
+        // It must ask first: see `askToCut`.
+        if replicas[group].isWitness { return }
+        let durable = snapshots.groups[group].durable
+        guard let newest = durable.first?.id, replicas[group].hasState else { return }
+        wal.findOldestHolder()
+        var target = durable.count > 1 ? durable[1].id.index : 0
+        // A log beyond its limit is cut to the newest snapshot. If that is damaged, the peers have
+        // the state.
+        let isLong = wal.heldBytes > context.configuration.walMaxSize
+        let isIdle =
+            wal.heldBytes > context.configuration.walMaxSize / 4 * 3
+            && wal.oldestHolder == group
+            && replicas[group].state.applied == newest.index
+        // The same applies when the disk is nearly full.
+        let isTight = context.capacity.onDisk != .ample
+        if isLong || isIdle || isTight { target = newest.index }
+        if replicas[group].isLeader {
+            for follower in replicas[group].core.followers
+            where peers.isLinked(follower.id) {
+                if let sending = snapshots.groups[group].sending.first(where: {
+                    $0.peer == follower.id
+                }) {
+                    // Keep the log after the snapshot that is being sent. Otherwise the follower
+                    // would need another snapshot after this one, and so on. The larger the file,
+                    // the longer it takes to send, and the longer the log may become meanwhile.
+                    if wal.heldBytes < 2 * context.configuration.walMaxSize + sending.fileBytes {
+                        target = min(target, sending.id.index)
+                    }
+                } else if !isLong, !isTight, follower.state == .replicate {
+                    target = min(target, follower.match)
+                }
+            }
+        }
+        if isTight { dropUseless(group, &context) }
+        guard target >= replicas[group].core.log.firstIndex,
+            target <= replicas[group].state.applied,
+            target > 0
+        else { return }
+        cutLog(of: group, after: target, &context)
+    }
+
+    mutating func cutLog(of group: GroupID, after target: LogIndex, _ context: inout NodeContext) {
+        replicas[group].compact(upTo: target)
+        snapshots.logCut(group, after: target)
+        context.log(
+            .notice,
+            "log-cut group=\(group) after=\(target) held=\(wal.heldBytes)")
+        snapshots.dropOld(of: group, before: replicas[group].core.log.firstIndex)
+    }
+
+    /// Removes older snapshots that no longer connect to the log on disk: no state can be restored
+    /// from them.
+    private mutating func dropUseless(_ group: GroupID, _ context: inout NodeContext) {
+        let first = wal.firstIndex(of: group)
+        for old in snapshots.groups[group].durable.dropFirst()
+        where old.id.index + 1 < first
+            && !snapshots.groups[group].isSending(old.id)
+        {
+            context.log(.notice, "snapshot-dropped id=\(old.id) reason=\"the disk is full\"")
+            snapshots.discard(old.id)
+        }
+        // Unreadable ones are not needed: this process has read or written the newest.
+        snapshots.dropUnread(group)
+    }
+
+    /// The follower that lags most in the group that holds the log's oldest part. Nil if none lags,
+    /// or if this node does not lead that group.
+    public var slowestFollower: NodeID? {
+        guard let holder = wal.oldestHolder,
+            let group = replicas.ids.first(where: { $0 == holder })
+        else { return nil }
+        let followers = replicas[group].core.followers
+        guard let last = followers.min(by: { $0.match < $1.match }),
+            last.match < replicas[group].core.commit
+        else { return nil }
+        return last.id
+    }
+
+    // MARK: Whose turn it is
+
+    private func sendSnapshotTurn(
+        _ turn: SnapshotTurn, group: GroupID, to peer: NodeID, _ peers: inout Peers
+    ) {
+        peers.send(.snapshotTurn, of: group, to: peer) { turn.encode(into: &$0) }
+    }
+
+    mutating func receiveSnapshotTurn(
+        _ reader: inout ByteReader, group: GroupID, from peer: NodeID, _ peers: inout Peers,
+        _ context: borrowing NodeContext
+    ) throws(DecodeError) {
+        switch try SnapshotTurn(from: &reader) {
+        case .ask:
+            guard replicas[group].isLeader else { return }
+            if let holder = snapshots.groups[group].holder, holder.node != peer,
+                holder.since + Self.turnTime > context.now.boot,
+                holder.node == context.id || peers.isLinked(holder.node)
+            {
+                return
+            }
+            snapshots.grant(group, to: peer, now: context.now.boot)
+            sendSnapshotTurn(.grant, group: group, to: peer, &peers)
+        case .grant:
+            // The grant is late: the snapshot is no longer wanted, or there is another leader.
+            guard snapshots.groups[group].isWanted, replicas[group].core.leader == peer else {
+                sendSnapshotTurn(.done, group: group, to: peer, &peers)
+                return
+            }
+            snapshots.granted(group)
+        case .done:
+            snapshots.endGrant(group, of: peer)
+        }
+    }
+
+    /// Limits what snapshots in progress may keep, and abandons those that have kept more.
+    mutating func limitImages(_ peers: inout Peers, _ context: inout NodeContext) {
+        let imaging = snapshots.groups.awake.count { replicas[$0].state.context.keyspace.isImaging }
+        guard imaging > 0 else { return }
+        for group in snapshots.groups.awake where replicas[group].state.context.keyspace.isImaging {
+            if replicas[group].limitImage(toBytes: context.capacity.memory.imageBytes / imaging) {
+                continue
+            }
+            abandonSnapshot(
+                of: group,
+                reason: "there is no memory for the values that have changed since it began",
+                &peers, &context)
+        }
+    }
+}
+
+/// When a witness cuts its log. Its snapshots have no keys, so what it cuts it can give to nobody. It asks the leader first:
+///
+/// 1. It cuts what every member with keys has on disk.
+/// 2. If one of them takes no entries, and the log has outgrown `wal-max-size` or the disk, it cuts what the leader has on
+///    disk, and warns. That member can then catch up only from another one with keys.
+/// 3. Without a leader that has keys it cuts nothing. Its log may be the last copy then, and does not grow.
+extension Groups {
+    /// Long enough for a member that is only slow to take some entries between two answers.
+    private static let cutRequestInterval = Interval.milliseconds(500)
+
+    /// How far the witness would like to cut; nil if that frees nothing.
+    private func wantedCut(of group: GroupID, _ context: borrowing NodeContext) -> LogIndex? {
+        // As on other nodes, the older snapshot stays usable while there is room.
+        guard
+            let index = snapshots.groups[group].durable.dropFirst(isLogPressed(context) ? 0 : 1)
+                .first?.id
+                .index,
+            index >= replicas[group].core.log.firstIndex, index <= replicas[group].state.applied
+        else { return nil }
+        return index
+    }
+
+    /// Whether another snapshot would be in vain, because this witness still waits to cut its log to the last one.
+    func waitsToCut(_ group: GroupID) -> Bool {
+        replicas[group].isWitness
+            && snapshots.groups[group].newestIndex >= replicas[group].core.log.firstIndex
+    }
+
+    mutating func askToCut(_ group: GroupID, _ peers: inout Peers, _ context: borrowing NodeContext)
+    {
+        guard wantedCut(of: group, context) != nil,
+            let leader = replicas.leader(of: group, context),
+            snapshots.mustAskToCut(group, every: Self.cutRequestInterval, now: context.now.boot)
+        else { return }
+        peers.send(.heldEntriesWanted, of: group, to: leader) { _ in }
+    }
+
+    func tellHeldEntries(
+        of group: GroupID, to peer: NodeID, _ peers: inout Peers, _ context: borrowing NodeContext
+    ) {
+        // A new leader has not heard yet how far its followers are.
+        guard replicas[group].isLeader, let since = replicas[group].core.leadsSince,
+            context.now.boot - since > context.configuration.electionTimeout
+        else { return }
+        let held = replicas[group].heldEntries
+        peers.send(.heldEntries, of: group, to: peer) { held.encode(into: &$0) }
+    }
+
+    public mutating func receive(
+        _ held: HeldEntriesFrame, of group: GroupID, from peer: NodeID, _ context: inout NodeContext
+    ) {
+        guard replicas[group].isWitness, replicas[group].core.leader == peer,
+            let wanted = wantedCut(of: group, context)
+        else { return }
+        let first = replicas[group].core.log.firstIndex
+        if held.byAll >= first {
+            return cutLog(of: group, after: min(wanted, held.byAll), &context)
+        }
+        let isFull =
+            wal.bytesHeld(by: group) > context.configuration.walMaxSize
+            || context.capacity.onDisk != .ample
+        guard isFull, held.byLeader >= first else { return }
+        context.log(
+            .warning,
+            "witness-log-full group=\(group) effect=\"a node that is behind can catch up only from a node with keys\""
+        )
+        cutLog(of: group, after: min(wanted, held.byLeader), &context)
+    }
+}

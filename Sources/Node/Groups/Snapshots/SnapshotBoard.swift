@@ -1,0 +1,481 @@
+public import Bytes
+public import NodeCore
+public import Raft
+public import Snapshot
+
+/// All snapshot work on a node, and what it asks of the host's snapshot thread. A node writes one
+/// snapshot at a time, however many groups it has.
+public struct SnapshotBoard: ~Copyable {
+    public private(set) var groups = GroupTable<GroupSnapshots>()
+    /// The snapshots that the directory held at the start, newest first.
+    private(set) var listed: [SnapshotSummary]
+    /// The snapshot being written.
+    public private(set) var taking: SnapshotTaking?
+    public var exports = SnapshotExports()
+    /// Commands for the host's snapshot thread, in order.
+    private var commands: [SnapshotCommand] = []
+    /// Replicas that are still loading their snapshot after the start.
+    private var loadsAtStart = 0
+    /// When to check the groups again.
+    private(set) var checkAt = Instant(nanoseconds: .min)
+    /// When the last snapshot became durable, in seconds since 1970. Reported by INFO and LASTSAVE.
+    public private(set) var lastSaved: Int64
+    public private(set) var hasFailed = false
+    public private(set) var lastDuration = Interval(nanoseconds: 0)
+    /// The numbers of snapshots written, received and sent since the start.
+    public private(set) var writtenCount = 0
+    public private(set) var receivedCount = 0
+    public private(set) var sentCount = 0
+
+    /// How often the groups are checked.
+    private static let checkInterval = Interval.milliseconds(100)
+    /// How long followers wait for a snapshot that only saves work, and how long they do not afterwards.
+    private static let awaitTime = Interval.seconds(10)
+    private static let awaitPause = Interval.seconds(30)
+
+    public init(listed: [SnapshotSummary], now: ClockReading) {
+        self.listed = listed
+        // As in Redis, a start counts as a save.
+        lastSaved = now.wall / 1000
+    }
+
+    /// Whether a snapshot is being written or is wanted.
+    public var isBusy: Bool { taking != nil || groups.ids.contains { groups[$0].isWanted } }
+
+    /// Whether the current snapshot needs another event loop turn.
+    public var hasWork: Bool { taking?.hasRoom ?? false }
+
+    /// Whether replicas still load their snapshot after the start. Clients get -LOADING until then.
+    public var isLoading: Bool { loadsAtStart > 0 }
+
+    // MARK: Groups
+
+    /// - Parameter stored: the group's snapshots in the directory, newest first.
+    public mutating func add(_ group: GroupID, _ stored: [StoredSnapshot], isInherited: Bool) {
+        var found = GroupSnapshots()
+        found.durable = stored
+        found.isInherited = isInherited
+        found.isWanted = isInherited
+        groups.add(group, found)
+    }
+
+    /// Removes a group with all its files.
+    public mutating func remove(_ group: GroupID) {
+        invariant(taking?.group != group, "a group goes while its snapshot is written")
+        invariant(groups[group].loading == nil, "a group goes while its state is loaded")
+        for stored in groups[group].durable { ask(.remove(stored.id)) }
+        for id in groups[group].unread { ask(.remove(id)) }
+        if let receiving = groups[group].receiving { ask(.abandon(receiving.id)) }
+        groups.remove(group)
+        listed.removeAll { $0.id.group == group }
+    }
+
+    /// Whether the directory held snapshots of the group at the start, which are still there.
+    func hasListed(_ group: GroupID) -> Bool { listed.contains { $0.id.group == group } }
+
+    // MARK: The host
+
+    public mutating func ask(_ command: SnapshotCommand) { commands.append(command) }
+
+    mutating func takeCommands(into outbox: inout Outbox) {
+        outbox.snapshotCommands.append(contentsOf: commands)
+        commands.removeAll(keepingCapacity: true)
+    }
+
+    // MARK: Whose turn it is
+
+    /// Whether the groups are to be checked now.
+    mutating func beginCheck(now: Instant) -> Bool {
+        guard now >= checkAt else { return false }
+        checkAt = now + Self.checkInterval
+        return true
+    }
+
+    public mutating func putToSleep(_ group: GroupID) { groups.putToSleep(group) }
+
+    /// Something has changed that the groups' snapshots depend on.
+    public mutating func checkSoon() { checkAt = Instant(nanoseconds: .min) }
+
+    public mutating func want(_ group: GroupID) { groups[group].isWanted = true }
+
+    /// Wants a snapshot for a follower that could also do without. Returns false if it should not wait any longer.
+    mutating func wantSoon(_ group: GroupID, now: Instant) -> Bool {
+        if now > groups[group].awaitedUntil + Self.awaitPause {
+            groups[group].awaitedUntil = now + Self.awaitTime
+        }
+        guard now < groups[group].awaitedUntil, now >= groups[group].retryAt else { return false }
+        want(group)
+        return true
+    }
+
+    /// Wants a snapshot of every group, also of those that have just failed.
+    mutating func wantAll() {
+        for group in groups.ids {
+            groups[group].isWanted = true
+            groups[group].retryAt = Instant(nanoseconds: .min)
+        }
+        checkSoon()
+    }
+
+    /// Whether it is time to ask the leader for the turn, again if it does not answer.
+    mutating func mustAskForTurn(_ group: GroupID, every interval: Interval, now: Instant) -> Bool {
+        if let askedAt = groups[group].askedAt, askedAt + interval > now { return false }
+        groups[group].askedAt = now
+        return true
+    }
+
+    /// The leader says that it is this replica's turn.
+    mutating func granted(_ group: GroupID) {
+        invariant(groups[group].isWanted, "a turn for an unwanted snapshot")
+        groups[group].isGranted = true
+        checkSoon()
+    }
+
+    /// As leader, gives a replica the turn.
+    mutating func grant(_ group: GroupID, to node: NodeID, now: Instant) {
+        groups[group].holder = (node, now)
+    }
+
+    /// As leader, takes the turn back: from one replica, or from whichever has it.
+    mutating func endGrant(_ group: GroupID, of node: NodeID? = nil) {
+        guard let holder = groups[group].holder, node == nil || holder.node == node else { return }
+        groups[group].holder = nil
+    }
+
+    /// A snapshot was written, or is not wanted any more. Returns whether the leader had granted the
+    /// turn for it.
+    public mutating func endTurn(of group: GroupID, at node: NodeID) -> Bool {
+        invariant(taking?.group != group, "the turn ends before the snapshot")
+        groups[group].isWanted = false
+        groups[group].askedAt = nil
+        endGrant(group, of: node)
+        defer { groups[group].isGranted = false }
+        return groups[group].isGranted
+    }
+
+    // MARK: Writing
+
+    public mutating func begin(_ next: SnapshotTaking) {
+        invariant(taking == nil, "two snapshots are written at a time")
+        invariant(groups[next.group].isWanted, "an unwanted snapshot is begun")
+        groups[next.group].frozen = nil
+        taking = next
+        ask(.begin(next.header))
+    }
+
+    /// Keeps an image at a backup's mark, which becomes the group's next snapshot.
+    mutating func freeze(_ next: SnapshotTaking) {
+        groups[next.group].frozen = next
+        groups[next.group].marked = (next.id, nil)
+        groups[next.group].retryAt = Instant(nanoseconds: .min)
+        want(next.group)
+    }
+
+    public mutating func forgetMark(of group: GroupID) { groups[group].marked = nil }
+
+    /// Drops the image that waits to be written; false if there is none.
+    mutating func thaw(_ group: GroupID) -> Bool { groups[group].frozen.take() != nil }
+
+    /// Gives the host the chunks that are complete; at the end also the rest.
+    mutating func giveChunks(isOver: Bool) {
+        guard let taking else { invariantFailed("chunks of no snapshot") }
+        while taking.stream.count >= SnapshotLimits.chunkBytes {
+            ask(.chunk(taking.id, taking.takeChunk(SnapshotLimits.chunkBytes)))
+        }
+        guard isOver else { return }
+        if !taking.stream.isEmpty {
+            ask(.chunk(taking.id, taking.takeChunk(taking.stream.count)))
+        }
+        taking.finish()
+        ask(.finish(taking.id))
+    }
+
+    mutating func abandonTaking() {
+        guard let taking else { invariantFailed("no snapshot to abandon") }
+        self.taking = nil
+        ask(.abandon(taking.id))
+    }
+
+    mutating func takingFailed(retryAt: Instant) {
+        guard let taking else { invariantFailed("no snapshot has failed") }
+        groups[taking.group].retryAt = retryAt
+        forgetMark(of: taking.group)
+        self.taking = nil
+        hasFailed = true
+    }
+
+    /// The snapshot that was being written is durable.
+    mutating func taken(_ summary: SnapshotSummary, now: ClockReading) {
+        guard let taking, taking.id == summary.id else {
+            invariantFailed("another snapshot is durable than the one that was written")
+        }
+        self.taking = nil
+        hasFailed = false
+        lastSaved = now.wall / 1000
+        lastDuration = now.boot - taking.startedAt
+        writtenCount += 1
+        // Another group may wait for its turn.
+        checkSoon()
+        guard groups[taking.group].marked?.id == summary.id else { return }
+        groups[taking.group].marked?.fileBytes = summary.fileBytes
+        exports.reserve(summary.id, now: now.boot)
+    }
+
+    public mutating func written(_ id: SnapshotID, chunks: Int) {
+        if let taking, taking.id == id { taking.wrote(chunks) }
+    }
+
+    // MARK: Files
+
+    /// Adds a durable snapshot, and drops all but the two newest.
+    mutating func keep(_ summary: SnapshotSummary) {
+        let (id, group) = (summary.id, summary.id.group)
+        // The new file has replaced one that could not be read.
+        groups[group].unread.removeAll { $0 == id }
+        groups[group].durable.insert(StoredSnapshot(summary), at: 0)
+        groups[group].durable.sort { $0.id > $1.id }
+        groups[group].isInherited = false
+        while groups[group].durable.count > 2 { dropOldest(of: group) }
+        if groups[group].durable.count == 2 {
+            dropUnread(group, olderThan: groups[group].durable[1].id)
+        }
+    }
+
+    /// Drops the oldest snapshot. Its file goes now, or when its reader is done.
+    private mutating func dropOldest(of group: GroupID) {
+        let old = groups[group].durable.removeLast()
+        if let file = exports.letGo(old.id) { ask(.remove(file)) }
+    }
+
+    /// Drops older snapshots that no longer connect to the log, unless one is being sent to a
+    /// follower.
+    mutating func dropOld(of group: GroupID, before first: LogIndex) {
+        while groups[group].durable.count > 1, let oldest = groups[group].durable.last?.id,
+            oldest.index + 1 < first, !groups[group].isSending(oldest)
+        {
+            dropOldest(of: group)
+        }
+    }
+
+    /// Forgets an unusable snapshot and removes its file.
+    public mutating func discard(_ id: SnapshotID) {
+        groups[id.group].durable.removeAll { $0.id == id }
+        ask(.remove(id))
+    }
+
+    /// Removes the file of a snapshot that was given up before it became durable.
+    mutating func discardGivenUp(_ id: SnapshotID) {
+        groups[id.group].unread.removeAll { $0 == id }
+        ask(.remove(id))
+    }
+
+    /// The system failed to read a snapshot. Its file stays for the next start.
+    mutating func unreadable(_ id: SnapshotID) {
+        groups[id.group].durable.removeAll { $0.id == id }
+        groups[id.group].unread.append(id)
+    }
+
+    /// Removes unreadable snapshots that are no longer needed.
+    mutating func dropUnread(_ group: GroupID, olderThan limit: SnapshotID? = nil) {
+        for id in groups[group].unread where limit.map({ id < $0 }) ?? true {
+            groups[group].unread.removeAll { $0 == id }
+            ask(.remove(id))
+        }
+    }
+
+    /// Removes files that were kept for clients which no longer read them.
+    mutating func endExports(now: Instant, isDiskTight: Bool) {
+        for id in exports.expire(now: now, isDiskTight: isDiskTight) {
+            // A leader may have sent the same snapshot again.
+            let isInUse = groups.contains(id.group) && groups[id.group].holds(id)
+            if !isInUse { ask(.remove(id)) }
+        }
+    }
+
+    // MARK: The log
+
+    /// The group's log was cut after an entry that a durable snapshot covers.
+    mutating func logCut(_ group: GroupID, after index: LogIndex) {
+        invariant(index <= groups[group].newestIndex, "the log is cut beyond the newest snapshot")
+        groups[group].cutIndex = index
+    }
+
+    /// The log on disk is to begin after an entry. Without a snapshot up to there, the state could
+    /// not be restored.
+    mutating func logStarts(_ group: GroupID, after index: LogIndex) {
+        invariant(
+            index <= max(groups[group].newestIndex, groups[group].cutIndex),
+            "the log of \(group) is cut at \(index), beyond its snapshots")
+        groups[group].cutIndex = 0
+    }
+
+    // MARK: Loading
+
+    public mutating func load(_ stored: StoredSnapshot, isAtStart: Bool, now: Instant) {
+        let group = stored.id.group
+        invariant(groups[group].loading == nil, "\(group) loads two snapshots at a time")
+        groups[group].loading = SnapshotLoad(stored, isAtStart: isAtStart, now: now)
+        if isAtStart { loadsAtStart += 1 }
+        ask(.load(stored.id))
+        ask(.loadMore(stored.id))
+    }
+
+    /// The group's state is loaded, or the attempt is over.
+    mutating func endLoad(of group: GroupID) {
+        guard let load = groups[group].loading else { invariantFailed("\(group) loads nothing") }
+        groups[group].loading = nil
+        if load.isAtStart { loadsAtStart -= 1 }
+        invariant(loadsAtStart >= 0, "more loads have ended than begun")
+    }
+
+    // MARK: Receiving
+
+    /// A leader sends a snapshot. Returns whether this is the first that is seen of it.
+    public mutating func receive(
+        _ id: SnapshotID, fileBytes: Int, from peer: NodeID, leaderTerm: Term
+    ) -> Bool {
+        let group = id.group
+        if let known = groups[group].receiving {
+            if known.id == id, known.fileBytes == fileBytes {
+                groups[group].receiving?.leaderTerm = leaderTerm
+                return false
+            }
+            ask(.abandon(known.id))
+        }
+        groups[group].receiving = GroupSnapshots.Receiving(
+            id: id, from: peer, leaderTerm: leaderTerm, fileBytes: fileBytes)
+        return true
+    }
+
+    /// Hands the next piece to the host.
+    public mutating func take(_ piece: Span<UInt8>, of id: SnapshotID, at offset: Int) {
+        guard var receiving = groups[id.group].receiving, receiving.have == offset else {
+            invariantFailed("a piece of snapshot \(id) after a gap")
+        }
+        receiving.have += piece.count
+        receiving.underWay += 1
+        invariant(receiving.have <= receiving.fileBytes, "a piece beyond the end of snapshot \(id)")
+        groups[id.group].receiving = receiving
+        ask(
+            .receive(
+                id, offset: offset, SharedBytes(ByteBuffer(copying: piece)),
+                isLast: receiving.have == receiving.fileBytes))
+    }
+
+    /// The host has the file up to an offset. Returns whether it has dropped a piece, so that the
+    /// leader must go back there.
+    mutating func received(_ id: SnapshotID, upTo offset: Int) -> Bool {
+        guard var receiving = groups[id.group].receiving else {
+            invariantFailed("snapshot \(id) is not being received")
+        }
+        receiving.underWay = max(0, receiving.underWay - 1)
+        // The host has dropped a piece if it has less than it was given.
+        let isBehind = receiving.underWay == 0 && offset < receiving.have
+        if isBehind { receiving.have = offset }
+        groups[id.group].receiving = receiving
+        return isBehind
+    }
+
+    /// The snapshot has arrived, or cannot.
+    public mutating func endReceiving(_ group: GroupID) { groups[group].receiving = nil }
+
+    /// What arrives is no longer wanted.
+    mutating func abandonReceiving(_ group: GroupID) {
+        guard let receiving = groups[group].receiving else { return }
+        groups[group].receiving = nil
+        ask(.abandon(receiving.id))
+        // It may have become durable before that.
+        if receiving.have == receiving.fileBytes { ask(.remove(receiving.id)) }
+    }
+
+    /// A snapshot from a leader became this replica's state.
+    mutating func installed() { receivedCount += 1 }
+
+    // MARK: Sending
+
+    /// Begins to send a snapshot. Only the first piece is read until the follower has answered.
+    public mutating func send(
+        _ stored: StoredSnapshot, to peer: NodeID, leaderTerm: Term, pieceBytes: Int, now: Instant
+    ) {
+        var sending = GroupSnapshots.Sending(
+            peer: peer, leaderTerm: leaderTerm, id: stored.id, fileBytes: stored.fileBytes,
+            heardAt: now)
+        sending.asked = min(pieceBytes, stored.fileBytes)
+        ask(.read(stored.id, offset: 0, count: sending.asked))
+        groups[stored.id.group].sending.append(sending)
+    }
+
+    /// A follower is still there.
+    mutating func heard(_ group: GroupID, _ at: Int, now: Instant) {
+        groups[group].sending[at].heardAt = now
+    }
+
+    /// A follower has the file up to an offset: asks the host for the next pieces, up to the end of
+    /// the window.
+    mutating func acknowledged(
+        _ group: GroupID, _ at: Int, upTo offset: Int, isRewind: Bool, _ limits: NodeLimits
+    ) {
+        var sending = groups[group].sending[at]
+        invariant(0...sending.fileBytes ~= offset, "a follower has more than the whole snapshot")
+        if !sending.hasAnswered || isRewind || offset > sending.asked { sending.asked = offset }
+        sending.hasAnswered = true
+        sending.acknowledged = offset
+        let end = min(sending.fileBytes, offset + limits.snapshotWindowBytes)
+        while sending.asked < end {
+            let count = min(limits.snapshotPieceBytes, sending.fileBytes - sending.asked)
+            ask(.read(sending.id, offset: sending.asked, count: count))
+            sending.asked += count
+        }
+        groups[group].sending[at] = sending
+    }
+
+    /// A follower has installed a snapshot.
+    public mutating func sent(_ group: GroupID, to peer: NodeID) {
+        stopSending(group, to: peer)
+        sentCount += 1
+    }
+
+    mutating func stopSending(_ group: GroupID, to peer: NodeID) {
+        groups[group].sending.removeAll { $0.peer == peer }
+    }
+
+    /// Ends the transfers of a snapshot that cannot be read.
+    mutating func stopSending(_ id: SnapshotID) {
+        groups[id.group].sending.removeAll { $0.id == id }
+    }
+
+    // MARK: Witnesses
+
+    /// Waits for the answer to an outline.
+    mutating func sendOutline(
+        _ stored: StoredSnapshot, to peer: NodeID, leaderTerm: Term, now: Instant
+    ) {
+        groups[stored.id.group].sending.append(
+            GroupSnapshots.Sending(
+                peer: peer, leaderTerm: leaderTerm, id: stored.id, fileBytes: stored.fileBytes,
+                heardAt: now, isOutline: true))
+    }
+
+    mutating func mustAskToCut(_ group: GroupID, every interval: Interval, now: Instant) -> Bool {
+        guard groups[group].askToCutAt <= now else { return false }
+        groups[group].askToCutAt = now + interval
+        return true
+    }
+
+    mutating func isFirstRefusal(_ group: GroupID, in term: Term) -> Bool {
+        defer { groups[group].refusedIn = term }
+        return groups[group].refusedIn != term
+    }
+
+    public func checkInvariants() {
+        for group in groups.ids { groups[group].checkInvariants(of: group) }
+        invariant(
+            loadsAtStart == groups.ids.count { groups[$0].loading?.isAtStart == true },
+            "the loads at the start are miscounted")
+        if let taking {
+            invariant(groups.contains(taking.group), "a snapshot of no group is written")
+            invariant(groups[taking.group].isWanted, "an unwanted snapshot is written")
+        }
+        exports.checkInvariants()
+    }
+}

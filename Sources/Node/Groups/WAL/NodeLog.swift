@@ -1,0 +1,271 @@
+public import Bytes
+public import NodeCore
+public import Raft
+public import Replication
+public import WAL
+
+/// The node's write-ahead log, shared by all its groups. It tracks what was written, how much of
+/// that is durable, and which older entries are being read.
+///
+/// Records accumulate until `seal` turns them into a batch, once per turn. The host writes the
+/// batch, then calls `written`.
+public struct NodeLog: ~Copyable {
+    /// After this long without a write, the log gets a mark that says how much of it is durable.
+    private static let idleMarkAfter = Interval.seconds(1)
+
+    private var writer: WALWriter
+    private var tickets = BatchTickets()
+    private var fetches = LogFetches()
+    private var requests: [LogReadRequest] = []
+    private var released: [UInt64] = []
+    /// The last batch that is as durable as `appendfsync` demands.
+    private(set) var writtenBatch: UInt64 = 0
+    /// Whether a write ended in this turn.
+    private var hasMoved = false
+    private var oldest: (holder: GroupID?, asOf: UInt64)?
+    private var sealedAt = Instant(nanoseconds: 0)
+    private let addressOnly = AddressOnly()
+
+    public init(_ writer: consuming WALWriter) { self.writer = writer }
+
+    // MARK: Writing
+
+    /// The batch that collects new records.
+    public var openBatch: UInt64 { writer.lastBatch + 1 }
+    /// The last sealed batch.
+    public var lastBatch: UInt64 { writer.lastBatch }
+    /// The last batch that is certainly on disk.
+    public var durableBatch: UInt64 { writer.durableBatch }
+
+    public mutating func write(_ record: NodeRecord) { record.write(to: &writer) }
+
+    /// Has the open batch synced, whatever `appendfsync` says.
+    public mutating func requireSync() { writer.requireSync() }
+
+    /// Writes a record for a group's consensus core.
+    public mutating func write(
+        _ operation: RaftIO, of replica: borrowing Replica, scratch: inout ByteBuffer
+    ) {
+        let group = replica.group
+        switch operation {
+        case .hardState(let term, let vote):
+            writer.hardState(group: group, term: term, vote: vote)
+        case .truncate(let from):
+            writer.truncate(group: group, from: from)
+        case .append(let range):
+            append(range, of: replica, scratch: &scratch)
+            // Genesis and membership changes must survive in every `appendfsync` mode.
+            if group == .system || range.contains(replica.core.members.since) { requireSync() }
+        case .start(let index, let term, let keepingRest):
+            writer.start(group: group, after: index, term: term, keepingRest: keepingRest)
+            if let members = replica.core.members(asOf: index), members.since > 0 {
+                write(NodeRecord.members(group: group.raw, members.encoded))
+            }
+        }
+    }
+
+    private mutating func append(
+        _ range: ClosedRange<LogIndex>, of replica: borrowing Replica, scratch: inout ByteBuffer
+    ) {
+        var first = range.lowerBound
+        while first <= range.upperBound {
+            scratch.removeAll()
+            guard
+                let last = replica.core.log.copyRecords(
+                    from: first, upTo: range.upperBound, maxBytes: 1 << 20, into: &scratch)
+            else { invariantFailed("an entry to be written is not in memory") }
+            writer.entries(
+                group: replica.group, records: scratch.readable, first: first, last: last)
+            first = last + 1
+        }
+        scratch.removeAll(keepingCapacityUpTo: 1 << 20)
+    }
+
+    /// Registers a group's ticket, which is due when the open batch is durable.
+    public mutating func add(_ ticket: IOTicket, of group: GroupID) {
+        tickets.add(batch: openBatch, group: group, ticket: ticket)
+    }
+
+    /// Turns the records of this turn into a batch; nil if there are none.
+    mutating func seal(now: Instant) -> WALBatch? {
+        hasMoved = false
+        var batch = writer.seal()
+        if batch == nil, writer.needsIdleMark, sealedAt + Self.idleMarkAfter <= now {
+            batch = writer.sealIdleMark()
+        }
+        if batch != nil { sealedAt = now }
+        return batch
+    }
+
+    /// The host has written everything up to `batch`, and synced everything up to `synced`.
+    ///
+    /// - Returns: the highest ticket of each group that is now due, ordered by group.
+    public mutating func written(upTo batch: UInt64, synced: UInt64) -> [(
+        group: GroupID, ticket: IOTicket
+    )] {
+        invariant(batch >= writtenBatch, "batches that were written are not any more")
+        writer.durable(upTo: synced)
+        released.append(contentsOf: writer.takeReleased())
+        writtenBatch = batch
+        hasMoved = true
+        return tickets.takeDurable(upTo: batch)
+    }
+
+    /// Whether a write is in progress.
+    var isWriting: Bool { lastBatch > writtenBatch }
+
+    /// Whether queued commands may wait for the write in progress: see `WriteBackpressure`.
+    func mayBatch(now: Instant) -> Bool { isWriting && !hasMoved && now < holdBackEnd }
+
+    /// Commands wait for the write in progress no longer than this.
+    var holdBackEnd: Instant { sealedAt + EngineLimits.heldBackTime }
+
+    /// When `seal` must be called even if nothing is written.
+    var idleMarkAt: Instant? { writer.needsIdleMark ? sealedAt + Self.idleMarkAfter : nil }
+
+    // MARK: Reading
+
+    /// Requests entries that are no longer in memory. False if the log no longer has them.
+    mutating func fetch(_ fetch: LogFetch, of group: GroupID) -> Bool {
+        guard
+            let disk = writer.fetch(
+                group: group, from: fetch.from, upTo: fetch.upTo, maxBytes: fetch.maxBytes)
+        else { return false }
+        requests.append(fetches.add(group: group, fetch: fetch, disk: disk))
+        return true
+    }
+
+    /// Takes the bytes of a read; nil means that the read failed.
+    ///
+    /// - Throws: `WALError` if the bytes differ from what was written.
+    public mutating func read(_ id: LogReadID, _ bytes: Span<UInt8>?) throws(WALError)
+        -> LogFetches.Progress
+    {
+        guard let at = fetches.position(of: id) else { return .unknown }
+        guard let bytes, writer.isCurrent(fetches.entries[at].disk) else {
+            return .ended(fetches.entries.remove(at: at), succeeded: false)
+        }
+        return try fetches.take(bytes, at: at)
+    }
+
+    /// Cancels all reads of a group.
+    public mutating func forgetReads(of group: GroupID) {
+        fetches.entries.removeAll { $0.group == group }
+    }
+
+    /// A new group's log begins behind the entry that split it off.
+    public mutating func begin(_ group: GroupID, after index: LogIndex, term: Term) {
+        begin(group, after: index, of: term, hardState: term, vote: nil)
+    }
+
+    private mutating func begin(
+        _ group: GroupID, after index: LogIndex, of indexTerm: Term, hardState term: Term,
+        vote: NodeID?
+    ) {
+        writer.hardState(group: group, term: term, vote: vote)
+        writer.start(group: group, after: index, term: indexTerm, keepingRest: false)
+    }
+
+    /// The node no longer takes part in a group: the group's entries hold no segment any more.
+    mutating func release(_ group: GroupID, _ departure: Departure) {
+        forgetReads(of: group)
+        tickets.forget(group)
+        begin(
+            group, after: departure.index, of: departure.indexTerm, hardState: departure.term,
+            vote: departure.vote)
+    }
+
+    // MARK: For the host
+
+    mutating func takeRequests(into outbox: inout Outbox) {
+        outbox.segmentsReleased.append(contentsOf: released)
+        released.removeAll(keepingCapacity: true)
+        outbox.logReads.append(contentsOf: requests)
+        requests.removeAll(keepingCapacity: true)
+    }
+
+    // MARK: Space
+
+    public var liveBytes: Int { writer.liveBytes }
+
+    /// Looks at all groups, unless nothing was written since the last call.
+    mutating func findOldestHolder() {
+        if oldest?.asOf != lastBatch { oldest = (writer.oldestHolder, lastBatch) }
+    }
+
+    /// The group that needed the oldest entry at the last `findOldestHolder`, and the bytes that it holds now.
+    public var oldestHolder: GroupID? { oldest?.holder }
+    public var heldBytes: Int { oldestHolder.map { writer.bytesHeld(by: $0) } ?? 0 }
+    func bytesHeld(by group: GroupID) -> Int { writer.bytesHeld(by: group) }
+    func distance(from first: LogIndex, to last: LogIndex, of group: GroupID) -> Int {
+        writer.distance(from: first, to: last, of: group)
+    }
+    public func firstIndex(of group: GroupID) -> LogIndex { writer.firstIndex(of: group) }
+
+    public func checkInvariants() {
+        invariant(writtenBatch <= lastBatch, "a batch was written before it was sealed")
+        invariant(durableBatch <= lastBatch, "a batch is durable before it was sealed")
+        invariant(requests.isEmpty, "a read of the log that the host is not told of")
+        fetches.checkInvariants()
+        tickets.checkInvariants(after: writtenBatch, upTo: openBatch)
+    }
+}
+
+extension Replica {
+    /// Writes what the core wants written. It is mutating only because Swift takes a borrow of one replica for a borrow of
+    /// all of `Groups`, including the WAL.
+    public mutating func write(
+        _ operation: RaftIO, to log: inout NodeLog, scratch: inout ByteBuffer
+    ) {
+        log.write(operation, of: self, scratch: &scratch)
+    }
+}
+
+/// The groups' write operations, in the order of the batches that make them durable.
+struct BatchTickets {
+    private struct Entry {
+        var batch: UInt64
+        var group: GroupID
+        var ticket: IOTicket
+    }
+
+    private var entries: [Entry] = []
+
+    mutating func add(batch: UInt64, group: GroupID, ticket: IOTicket) {
+        invariant(entries.last.map { $0.batch <= batch } ?? true, "a ticket for an older batch")
+        entries.append(Entry(batch: batch, group: group, ticket: ticket))
+    }
+
+    /// Removes the tickets that are durable now. Returns the highest ticket of each group, ordered
+    /// by group.
+    mutating func takeDurable(upTo batch: UInt64) -> [(group: GroupID, ticket: IOTicket)] {
+        var durable: [(group: GroupID, ticket: IOTicket)] = []
+        var taken = 0
+        for entry in entries {
+            guard entry.batch <= batch else { break }
+            taken += 1
+            if let at = durable.firstIndex(where: { $0.group == entry.group }) {
+                durable[at].ticket = max(durable[at].ticket, entry.ticket)
+            } else {
+                durable.append((entry.group, entry.ticket))
+            }
+        }
+        entries.removeFirst(taken)
+        return durable
+    }
+
+    /// A replica that comes after this one counts from the beginning.
+    mutating func forget(_ group: GroupID) { entries.removeAll { $0.group == group } }
+
+    /// - Parameters:
+    ///   - written: the last batch whose tickets were taken.
+    ///   - open: the batch that collects new records.
+    func checkInvariants(after written: UInt64, upTo open: UInt64) {
+        var last = written + 1
+        for entry in entries {
+            invariant(entry.batch >= last, "a ticket is out of order, or was due")
+            last = entry.batch
+        }
+        invariant(entries.isEmpty || last <= open, "a ticket for no batch")
+    }
+}

@@ -1,0 +1,174 @@
+internal import Bytes
+internal import Cluster
+internal import Configuration
+public import NodeCore
+internal import PeerProtocol
+public import Peers
+internal import Raft
+internal import Replication
+
+/// Founds a cluster from empty directories. Genesis, the first entry of the system group, holds
+/// what must be the same on all nodes. Each node that applies it creates the data groups.
+extension Membership {
+    private static let foundersPatience = Interval.seconds(10)
+
+    /// Proposes genesis if this node leads the system group and there is none yet.
+    mutating func considerGenesis(
+        _ replicas: inout LocalReplicas, _ peers: borrowing Peers, _ context: inout NodeContext
+    ) {
+        guard map == nil, replicas.contains(.system), replicas[.system].state.map == nil,
+            replicas[.system].isLeader, replicas[.system].core.committedInTerm,
+            replicas[.system].state.applied == replicas[.system].core.commit,
+            replicas[.system].core.commit == replicas[.system].core.lastIndex
+        else { return }
+        // A founder that this process has not met yet may run an older program. If it does not come soon, it may be
+        // gone, and the cluster begins with the oldest version.
+        let isPatient = context.now.boot - context.diagnostics.startedAt < Self.foundersPatience
+        guard !isPatient || peers.all.allSatisfy({ $0.hello != nil }) else { return }
+        var founders: [ClusterMap.Member] = []
+        var version = roster.versions.upperBound
+        for member in roster.members {
+            guard
+                let storeID = standing.admitted.first(where: { $0.node == member.id.raw })?.storeID
+            else { invariantFailed("a member without an identity") }
+            let hello = peers.hello(of: member.id)
+            if member.id != id {
+                // A member without a hello here has only talked to an earlier start of this node.
+                // Do not wait for it, it may be gone.
+                version = min(version, hello?.version ?? roster.versions.lowerBound)
+            }
+            let zone = member.id == id ? context.configuration.zone : hello?.zone ?? ""
+            founders.append(
+                ClusterMap.Member(
+                    id: member.id.raw, name: member.name, host: member.host,
+                    peerPort: UInt16(member.port),
+                    clientPort: member.id == id
+                        ? UInt16(context.configuration.port) : hello?.clientPort ?? 0,
+                    storeID: storeID.raw, zone: zone))
+        }
+        let ranges = SlotRange.even(groups: context.configuration.initialGroups)
+        let groups =
+            PlacementPlanner.found(
+                ranges, on: founders, replicationFactor: context.configuration.replicationFactor)
+        do throws(DecodeError) {
+            let map = try ClusterMap(
+                clusterID: (context.random.next(), context.random.next()),
+                hashSeed: SipHash(key0: context.random.next(), key1: context.random.next()),
+                clusterVersion: version, members: founders, groups: groups,
+                replicationFactor: context.configuration.replicationFactor)
+            var payload = ByteBuffer()
+            map.encode(into: &payload)
+            _ = replicas[.system].propose(.genesis, payload.readable, context.moment)
+        } catch {
+            context.fail("genesis cannot be made: \(error)")
+        }
+    }
+
+    /// Reacts to a change of the system group's map. After genesis, writes it down and creates the
+    /// data groups. Later, handles nodes that came or went.
+    public mutating func considerAdoption(
+        _ replicas: borrowing LocalReplicas, _ peers: inout Peers, _ context: inout NodeContext
+    ) {
+        guard replicas.contains(.system), replicas[.system].state.mapVersion != examinedVersion
+        else { return }
+        examinedVersion = replicas[.system].state.mapVersion
+        guard let genesis = replicas[.system].state.map else { return }
+        do throws(DecodeError) {
+            let map = try ClusterMap(decoding: genesis.span)
+            if let known = self.map {
+                // A replay of the log passes through older maps, and after a recovery through the
+                // old cluster's.
+                guard map.clusterID == known.clusterID, map.isNewer(than: known) else {
+                    return
+                }
+                changeNodes(to: map, genesis, &peers, &context)
+                return
+            }
+            guard map.member(id.raw)?.storeID == identity.storeID.raw else {
+                context.fail("genesis names another data directory for this node")
+                return
+            }
+            orders.append(.record(.bound(genesis)))
+            standing.bind()
+            adopt(map, &context)
+            orders.append(.arrangeGroups(former: nil))
+            // Later changes may have been applied together with genesis, so there may be new
+            // members.
+            if map.epoch > 0 { arrangePeers(&peers, &context) }
+            // From now on, liveness accepts the cluster's id.
+            peers.announce()
+            // Note the starts of peers that were admitted before there was a map: their next hello
+            // may be far off.
+            for at in peers.indices {
+                if let hello = peers[at].hello { noteStart(hello) }
+            }
+            context.log(.notice, "genesis groups=\(map.groups.count) members=\(map.members.count)")
+        } catch {
+            context.fail("genesis cannot be read: \(error)")
+        }
+    }
+
+    /// Why the founders, who have all said hello, cannot begin; nil if they can.
+    func objectionToWitnesses(_ peers: borrowing Peers, _ context: borrowing NodeContext) -> String?
+    {
+        let hellos = peers.all.compactMap(\.hello) + [hello(peers, context)]
+        let count = hellos.count { ClusterMap.isWitness(storeID: $0.storeID.raw) }
+        return count == hellos.count ? "all nodes of initial-cluster are witnesses" : nil
+    }
+}
+
+/// While a node can do nothing without others, it logs whom it waits for, and why.
+extension Membership {
+    /// Called once a second.
+    func tellAwaited(
+        now: Instant, _ replicas: borrowing LocalReplicas, _ peers: inout Peers,
+        _ context: inout NodeContext
+    ) {
+        guard identity.isStarted, !context.isShuttingDown, let reason = reasonToWait(replicas)
+        else {
+            peers.awaitNobody()
+            return
+        }
+        guard peers.mustTellAwaited(now: now) else { return }
+        // A node that waits to be taken in gives its reason; there is nobody to name.
+        let awaited = standing.muteReason != nil ? [] : peers.all.filter { isAwaited($0, peers) }
+        guard standing.muteReason != nil || !awaited.isEmpty else { return }
+        let names = awaited.map {
+            "\($0.name) at \($0.host):\($0.port) (\(obstacle(to: $0, peers)))"
+        }
+        let whom = names.isEmpty ? "" : " for=\"\(names.joined(separator: ", "))\""
+        context.log(.warning, "waiting reason=\"\(reason)\"\(whom)")
+    }
+
+    /// nil when this node waits for nobody.
+    private func reasonToWait(_ replicas: borrowing LocalReplicas) -> String? {
+        switch standing.membership {
+        case .empty:
+            guard standing.mayEnter else { return nil }
+            return standing.muteReason ?? "founding needs every node in initial-cluster"
+        case .bootstrapping, .bound:
+            guard standing.muteReason == nil, replicas.contains(.system),
+                replicas[.system].core.leader == nil
+            else {
+                return nil
+            }
+            return "there is no leader without a majority"
+        case .mute: return nil
+        }
+    }
+
+    private func isAwaited(_ peer: PeerState, _ peers: borrowing Peers) -> Bool {
+        !peers.isLinked(peer.id)
+            || standing.membership == .empty && peer.hello?.membership != .empty
+    }
+
+    private func obstacle(to peer: PeerState, _ peers: borrowing Peers) -> String {
+        // This link is kept because its other end could take this node in.
+        let isElsewhere = peers.links.openIndices.contains {
+            peers.links[$0].applicant?.name == peer.name
+                && peers.links[$0].applicant?.membership == .bound
+        }
+        if isElsewhere { return "it has data: it belongs to a cluster already" }
+        return peer.obstacle.isEmpty ? "not reachable" : peer.obstacle
+    }
+}

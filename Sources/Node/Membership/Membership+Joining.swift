@@ -1,0 +1,149 @@
+public import Bytes
+internal import Cluster
+internal import Configuration
+public import NodeCore
+internal import PeerProtocol
+public import Peers
+internal import Raft
+
+/// How a node with an empty directory joins an existing cluster.
+///
+///     member                                         new node: mute
+///       SKEIN.MEET, or a known name answers
+///       dials                              ->
+///       hello                              <->         hello, id 0, store id
+///       add: an entry of the system group
+///       welcome(map)                       ->          finds its store id in the map, saves it
+///                                          <-          hello, with its node id
+///       learner, then voter of every group
+///
+/// The new node promises and acknowledges nothing before the map is on its disk. Afterwards it acts
+/// under the node id in the map. If it crashes in between, it starts over: as the same node, or as
+/// another one if its directory is lost.
+extension Membership {
+    public static let waitsToBeMet =
+        "this node is not a member of a cluster yet: it waits for 'SKEIN.MEET host port' on a member"
+
+    /// Receives the map of a cluster that lists this node as a member.
+    public mutating func receiveWelcome(
+        _ body: Span<UInt8>, link index: Int, _ peers: inout Peers, _ context: inout NodeContext
+    ) throws(DecodeError) {
+        if let known = map {
+            try receiveMap(body, known, &peers, &context)
+            return
+        }
+        guard standing.mayEnter, identity.isStarted,
+            let hello = peers.links[index].applicant, hello.membership == .bound
+        else { return }
+        let map = try ClusterMap(decoding: body)
+        guard map.clusterID == (hello.cluster0, hello.cluster1),
+            let own = map.member(storeID: identity.storeID.raw),
+            own.name == context.configuration.nodeName, !own.isLeaving,
+            roster.versions.contains(map.clusterVersion)
+        else { return }
+        if identity.skipList != hello.skipList {
+            identity.skipList = hello.skipList
+            orders.append(.record(.skipList(hello.skipList)))
+        }
+        orders.append(.record(.bound(body.copied)))
+        standing.join(map)
+    }
+
+    /// Sends the map to a peer. A peer that was away may not know the system group's leader, which
+    /// is the only node that could send it the newer log. And it does not know nodes that joined
+    /// meanwhile.
+    func tellMap(_ index: Int, _ peers: inout Peers) {
+        guard let map = map, standing.membership == .bound else { return }
+        peers.links.send(.welcome, over: index) { map.encode(into: &$0) }
+    }
+
+    /// Adopts a newer map from a peer. The peer has applied it, so it is committed; this node's log
+    /// reaches it later.
+    private mutating func receiveMap(
+        _ body: Span<UInt8>, _ known: ClusterMap, _ peers: inout Peers, _ context: inout NodeContext
+    ) throws(DecodeError) {
+        let told = try ClusterMap(decoding: body)
+        guard identity.isStarted, standing.membership == .bound, standing.muteReason == nil,
+            standing.expulsion == nil,
+            told.clusterID == known.clusterID, told.isNewer(than: known)
+        else { return }
+        context.log(.notice, "map-received members=\(told.members.count) epoch=\(told.epoch)")
+        changeNodes(to: told, body.copied, &peers, &context)
+        guard standing.expulsion == nil else { return }
+        // Close pending connections from members, so that they start over: everything that they
+        // sent so far was ignored.
+        for index in peers.links.openIndices
+        where peers.links[index].applicant?.membership == .bound {
+            peers.links.closeAfterFlush(index)
+        }
+    }
+
+    /// Completes joining. The map is durable, so this node is a member from now on.
+    mutating func finishJoining(
+        _ map: ClusterMap, _ peers: inout Peers, _ context: inout NodeContext
+    ) {
+        guard let own = map.member(storeID: identity.storeID.raw) else {
+            invariantFailed("a node that joined without being named")
+        }
+        // Close links on which this node used another id.
+        for index in peers.links.openIndices where peers.links[index].peer != nil {
+            peers.links[index].disown()
+            peers.links.closeAfterFlush(index)
+        }
+        peers.removeAll()
+        identity.join(as: NodeID(own.id))
+        context.liveness.join(as: id)
+        adopt(map, &context)
+        arrangePeers(&peers, &context)
+        context.liveness.takePart(true)
+        context.log(.notice, "joined node=\(own.id) name=\(own.name) members=\(map.members.count)")
+        orders += [.startSystemGroup(isFounder: false), .arrangeGroups(former: nil)]
+        orders += peers.all.map { .addPeer($0.id) }
+        greetLinks(&peers, &context)
+    }
+
+    // MARK: On existing members
+
+    /// Submits the nodes that ask to join over links that this node dialed, and sends the map to
+    /// those that were added. Returns whether any is waiting.
+    mutating func considerApplicants(
+        _ map: ClusterMap, _ replicas: inout LocalReplicas, _ peers: inout Peers,
+        _ context: inout NodeContext
+    ) -> Bool {
+        var isWaiting = false
+        for index in peers.links.openIndices
+        where !peers.links[index].isClosing && peers.links[index].peer == nil {
+            guard let hello = peers.links[index].applicant else { continue }
+            // A member that joined while this node was away: see `receiveMap`.
+            guard hello.membership != .bound else { continue }
+            isWaiting = true
+            if let member = map.member(storeID: hello.storeID.raw), !member.isLeaving {
+                guard !peers.links[index].isWelcomed else { continue }
+                peers.links[index].welcomed()
+                tellMap(index, &peers)
+                continue
+            }
+            guard peers.links[index].submittedAt + .seconds(1) <= context.now.boot else { continue }
+            peers.links[index].submitted(at: context.now.boot)
+            guard let new = newcomer(hello, over: index, peers) else { continue }
+            submit(
+                .add(new, replacing: roster.staying(named: hello.name)?.id.raw), &replicas, &peers,
+                &context)
+        }
+        return isWaiting
+    }
+
+    /// The address of a node is the one where it was met, or that of the node whose name it has.
+    private func newcomer(_ hello: Hello, over index: Int, _ peers: borrowing Peers) -> NodeChange
+        .Newcomer?
+    {
+        let meeting = meetings[peers.links[index].dialed]
+        guard
+            let place = meeting.map({ ($0.host, $0.peerPort) })
+                ?? roster.staying(named: hello.name).map({ ($0.host, UInt16(clamping: $0.port)) })
+        else { return nil }
+        return NodeChange.Newcomer(
+            name: hello.name, host: place.0, peerPort: place.1, clientPort: hello.clientPort,
+            storeID: hello.storeID.raw)
+    }
+}

@@ -1,0 +1,148 @@
+internal import Bytes
+internal import Cluster
+internal import Configuration
+public import NodeCore
+public import Peers
+internal import Raft
+internal import Replication
+
+/// Spreads the leaders of the groups over the nodes. All nodes make the same plan from the same figures (`LeaderPlan`), so
+/// they do not all hand their groups to the one that is idle. Each carries out its own part, since only a leader knows
+/// whether a follower could take over.
+extension Membership {
+    /// Some group has another leader, so the plan may be another one.
+    public mutating func leaderChanged() { leadsTooMany = true }
+
+    /// Groups that one node hands over at a time. Their commands wait meanwhile, so it is a small part of all.
+    private func transfersAtOnce(_ replicas: borrowing LocalReplicas) -> Int {
+        max(4, replicas.ids.count / 32)
+    }
+
+    /// Called once a second.
+    mutating func spreadLeaders(
+        _ replicas: inout LocalReplicas, _ peers: borrowing Peers, _ context: inout NodeContext
+    ) {
+        guard let map = map, !context.isShuttingDown else { return }
+        let priorities = prioritiesOfHealthyNodes(peers, context)
+        guard leadsTooMany || priorities != loads.priorities else { return }
+        loads.priorities = priorities
+        leadsTooMany = false
+        var plan = LeaderPlan(map, conditions(replicas, peers, context))
+        var handedOver = 0
+        let moment = context.moment
+        for transfer in plan.transfers(atMost: EngineLimits.plannedMovesMax)
+        where transfer.source == id.raw {
+            leadsTooMany = true
+            let (group, next) = (GroupID(transfer.group), NodeID(transfer.target))
+            // The others may be unable to do their part.
+            guard handedOver < transfersAtOnce(replicas), plan.pays(transfer),
+                replicas.contains(group),
+                let follower = replicas[group].core.followers.first(where: { $0.id == next }),
+                canTakeOver(follower, group, now: context.now.boot, replicas, peers),
+                replicas[group].transferLeadership(to: next, moment)
+            else { continue }
+            plan.count(transfer)
+            handedOver += 1
+            context.log(
+                .notice,
+                "leader-transfer group=\(group) to=\(context.name(of: next)) reason=\(transfer.reason.rawValue)"
+            )
+        }
+    }
+
+    /// Whether a voter lacks almost nothing, and has been well for some time under this leader. That time is also the
+    /// cool-down of a leadership.
+    func canTakeOver(
+        _ follower: FollowerStatus, _ group: GroupID, now: Instant,
+        _ replicas: borrowing LocalReplicas, _ peers: borrowing Peers
+    ) -> Bool {
+        guard let since = replicas[group].core.leadsSince, let at = peers.index(of: follower.id),
+            peers.isCalm(at, since: since, now: now)
+        else { return false }
+        return follower.isVoter && follower.state == .replicate
+            && follower.match + EngineLimits.transferLagMax >= replicas[group].core.lastIndex
+    }
+
+    /// Transfers leadership to members with more room while this node is short of it. Called once
+    /// per turn.
+    public func considerSpace(
+        _ replicas: inout LocalReplicas, _ peers: borrowing Peers, _ context: inout NodeContext
+    ) {
+        guard context.capacity.mustTransfer(now: context.now.boot) else { return }
+        let better = peers.all.filter {
+            $0.space < context.capacity.onDisk && peers.isLinked($0.id)
+        }
+        .sorted { $0.space < $1.space }
+        let moment = context.moment
+        for group in replicas.ids where replicas[group].isLeader {
+            _ = better.first { replicas[group].transferLeadership(to: $0.id, moment) }
+        }
+    }
+}
+
+/// A preference is a hint (`leader-priority`): elections ignore it, and a leader transfers
+/// leadership when all is calm. Every node sends its own priority in its pings, so all nodes see
+/// the same order and leadership does not wander. A preferred member that cannot keep the
+/// leadership gets it back later each time.
+extension Membership {
+    /// Whether this node leads a group although a peer has a higher priority. Then the check runs
+    /// once a second even when nothing else happens.
+    func prefersPeer(
+        _ replicas: borrowing LocalReplicas, _ peers: borrowing Peers,
+        _ context: borrowing NodeContext
+    ) -> Bool {
+        guard !context.isShuttingDown else { return false }
+        for at in peers.indices
+        where context.liveness.priority(of: peers[at].id) > context.configuration.leaderPriority {
+            for group in replicas.ids where replicas[group].isLeader {
+                return true
+            }
+        }
+        return false
+    }
+
+    func considerPreference(
+        _ replicas: inout LocalReplicas, _ peers: inout Peers, _ context: inout NodeContext
+    ) {
+        guard prefersPeer(replicas, peers, context), context.capacity.onDisk == .ample else {
+            return
+        }
+        // A peer that gets several groups at once must wait longer next time, but not for the
+        // second group.
+        var handedTo: [Int] = []
+        let moment = context.moment
+        for group in replicas.ids where replicas[group].isLeader {
+            guard
+                let at = preferredPeer(for: group, now: context.now.boot, replicas, peers, context)
+            else { continue }
+            guard replicas[group].transferLeadership(to: peers[at].id, moment) else { continue }
+            if !handedTo.contains(at) { handedTo.append(at) }
+            context.log(
+                .notice,
+                "leader-transfer group=\(group) to=\(peers[at].name) reason=leader-priority"
+            )
+        }
+        for at in handedTo { peers.preferred(at) }
+    }
+
+    /// The peer that should lead a group instead of this node: the one with the highest priority
+    /// among those that have been healthy for long enough and lack almost no entries. nil if this
+    /// node should continue to lead.
+    private func preferredPeer(
+        for group: GroupID, now: Instant, _ replicas: borrowing LocalReplicas,
+        _ peers: borrowing Peers, _ context: borrowing NodeContext
+    ) -> Int? {
+        var best: (at: Int, priority: Int)?
+        for follower in replicas[group].followersWithKeys
+        where map?.member(follower.id.raw)?.isDrained != true {
+            guard canTakeOver(follower, group, now: now, replicas, peers),
+                let at = peers.index(of: follower.id)
+            else { continue }
+            let priority = context.liveness.priority(of: follower.id)
+            if priority > best?.priority ?? context.configuration.leaderPriority {
+                best = (at, priority)
+            }
+        }
+        return best?.at
+    }
+}

@@ -1,0 +1,196 @@
+internal import Bytes
+public import Cluster
+internal import Configuration
+public import NodeCore
+public import PeerProtocol
+public import Peers
+public import Raft
+internal import Replication
+
+/// Operators' requests to change the cluster. Any node accepts them; the system group's leader logs
+/// them.
+extension Membership {
+    /// Starts to look for a node at an address. Returns an error, or nil.
+    public mutating func meet(
+        host: String, clientPort: UInt16, peerPort: UInt16, _ peers: borrowing Peers,
+        _ context: inout NodeContext
+    ) -> String? {
+        let dialed = peers.links.openIndices.compactMap { peers.links[$0].dialed }
+        guard
+            meetings.begin(
+                host: host, clientPort: clientPort, peerPort: peerPort, avoiding: dialed,
+                now: context.now.boot)
+        else { return "ERR Too many nodes are being met already" }
+        context.reconcile(at: context.now.boot)
+        context.log(.notice, "meet addr=\(host):\(peerPort)")
+        return nil
+    }
+
+    /// An attempt to reach a node failed, or its link was lost.
+    mutating func meetingLost(_ number: NodeID, _ context: inout NodeContext) {
+        if meetings.lost(number, now: context.now.boot) { context.reconcile(at: context.now.boot) }
+    }
+
+    /// A node that was met cannot join.
+    mutating func noteMeeting(
+        of hello: Hello, over index: Int, refused reason: String, _ peers: borrowing Peers,
+        _ context: inout NodeContext
+    ) {
+        endMeeting(
+            peers.links[index].dialed, reason: "\(hello.name.printable): \(reason)", &context)
+    }
+
+    private mutating func endMeeting(
+        _ number: NodeID?, reason: String, _ context: inout NodeContext
+    ) {
+        guard let meeting = meetings.fail(number, reason: reason) else { return }
+        context.log(
+            .warning,
+            "meet-failed addr=\(meeting.host):\(meeting.peerPort) reason=\"\(reason)\"")
+    }
+
+    /// Ends meetings with nodes that are members now, and those that took too long.
+    mutating func considerMeetings(
+        _ map: ClusterMap, _ peers: borrowing Peers, _ context: inout NodeContext
+    ) {
+        guard !meetings.isEmpty else { return }
+        var joined: [NodeID] = []
+        for meeting in meetings.all {
+            let isLinked = peers.links.openIndices.contains {
+                peers.links[$0].dialed == meeting.number && peers.links[$0].peer != nil
+            }
+            let isMember = map.members.contains {
+                $0.host == meeting.host && $0.peerPort == meeting.peerPort && !$0.isLeaving
+                    && peers.isLinked(NodeID($0.id))
+            }
+            if isLinked || isMember { joined.append(meeting.number) }
+        }
+        meetings.forget(joined, now: context.now.boot)
+        for meeting in meetings.all where meeting.until <= context.now.boot {
+            endMeeting(
+                meeting.number, reason: "no node that could join has answered there", &context)
+        }
+    }
+
+    // MARK: Requests to the leader
+
+    /// Sends a change to the system group's leader. The caller repeats this until it sees the
+    /// change in the map.
+    public mutating func submit(
+        _ change: NodeChange, _ replicas: inout LocalReplicas, _ peers: inout Peers,
+        _ context: inout NodeContext
+    ) {
+        guard map?.applying(change) != nil, replicas.contains(.system) else { return }
+        if replicas[.system].isLeader {
+            proposeNodes(change, &replicas, &peers, &context)
+            return
+        }
+        askLeader(of: .system, for: .changeNodes(change), replicas, &peers, context)
+    }
+
+    /// Asks a group's leader to transfer leadership to a node.
+    public func requestTransfer(
+        _ group: GroupID, to node: NodeID, _ replicas: inout LocalReplicas, _ peers: inout Peers,
+        _ context: borrowing NodeContext
+    ) {
+        if replicas.contains(group), replicas[group].isLeader {
+            _ = replicas[group].transferLeadership(to: node, context.moment)
+            return
+        }
+        askLeader(of: group, for: .transfer(to: node.raw), replicas, &peers, context)
+    }
+
+    /// Sends a request to a group's leader, if one is known.
+    private func askLeader(
+        of group: GroupID, for request: OperatorRequest, _ replicas: borrowing LocalReplicas,
+        _ peers: inout Peers, _ context: borrowing NodeContext
+    ) {
+        guard let leader = replicas.leader(of: group, context) else { return }
+        peers.send(.request, of: group, to: leader) { request.encode(into: &$0) }
+    }
+
+    /// Handles a request to the system group's leader.
+    public mutating func handle(
+        _ request: OperatorRequest, of group: GroupID, _ replicas: inout LocalReplicas,
+        _ peers: inout Peers, _ context: inout NodeContext
+    ) {
+        switch request {
+        case .changeNodes(let change):
+            if group == .system { proposeNodes(change, &replicas, &peers, &context) }
+        case .suggestSplit(let number, let slot):
+            if group == .system {
+                considerSuggestion(toSplit: number, at: slot, &replicas, &peers, &context)
+            }
+        case .transfer(let node):
+            guard replicas.contains(group), replicas[group].isLeader else { return }
+            _ = replicas[group].transferLeadership(to: NodeID(node), context.moment)
+        case .split: invariantFailed("the group's leader splits it")
+        }
+    }
+
+    /// Takes a request of this node's own groups to the system group's leader.
+    public mutating func submit(
+        request: OperatorRequest, _ replicas: inout LocalReplicas, _ peers: inout Peers,
+        _ context: inout NodeContext
+    ) {
+        if case .changeNodes(let change) = request {
+            return submit(change, &replicas, &peers, &context)
+        }
+        if replicas[.system].isLeader {
+            handle(request, of: .system, &replicas, &peers, &context)
+        } else {
+            askLeader(of: .system, for: request, replicas, &peers, context)
+        }
+    }
+
+    /// CONFIG SET has changed `replication-factor`, which is the cluster's. It is submitted until the map has it.
+    public mutating func request(replicationFactor: Int) { roster.wantedFactor = replicationFactor }
+
+    /// Proposes a change as an entry, one at a time. Returns false if it must wait, or has no effect.
+    @discardableResult
+    mutating func proposeNodes(
+        _ change: NodeChange, _ replicas: inout LocalReplicas, _ peers: inout Peers,
+        _ context: inout NodeContext
+    ) -> Bool {
+        guard let map = map, map.applying(change) != nil, replicas[.system].isLeader,
+            replicas[.system].core.committedInTerm,
+            roster.mayPropose(applied: replicas[.system].state.applied)
+        else { return false }
+        if case .add(let new, let replaced?) = change {
+            let node = NodeID(replaced)
+            // The name is still in use if its node is alive.
+            guard node != id, !peers.isLinked(node),
+                !context.liveness.isUp(node, now: context.now.boot)
+            else {
+                if let at = peers.index(of: node) {
+                    let reason =
+                        "another directory of that name wants to join, and this one is in use"
+                    peers.noteRefusal(
+                        at,
+                        "name-taken name=\(new.name.printable) node=\(replaced) reason=\"\(reason)\"",
+                        reason, &context)
+                }
+                return false
+            }
+        }
+        var payload = ByteBuffer()
+        change.encode(into: &payload)
+        guard replicas[.system].propose(.nodes, payload.readable, context.moment) else {
+            return false
+        }
+        roster.proposes(in: replicas[.system].core.lastIndex)
+        return true
+    }
+
+    mutating func considerSuggestion(
+        toSplit group: UInt32, at slot: HashSlot, _ replicas: inout LocalReplicas,
+        _ peers: inout Peers, _ context: inout NodeContext
+    ) {
+        // This node's map may not show yet what it has applied in this turn.
+        guard context.configuration.autoSplit, let bytes = replicas[.system].state.map,
+            let applied = try? ClusterMap(decoding: bytes.span),
+            applied.groups.count < context.configuration.splitMaxGroups
+        else { return }
+        proposeNodes(.split(group: group, at: slot), &replicas, &peers, &context)
+    }
+}

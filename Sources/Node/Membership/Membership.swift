@@ -1,0 +1,249 @@
+public import Bytes
+public import Cluster
+internal import Configuration
+public import NodeCore
+public import PeerProtocol
+public import Peers
+public import Raft
+
+/// How far the host has come with its part of a node's first growth.
+public enum FirstGrowth: Equatable {
+    case notAsked, wanted
+    case failed(String)
+}
+
+/// This node's place in the cluster: its identity, the cluster map, joining and leaving, placement, and the cluster clock.
+///
+/// It tells the other parts what it knows by publishing a `ClusterView`, and what they must do by `Order`s. After each call the
+/// engine takes both (`publish`, `takeOrders`).
+public struct Membership: ~Copyable {
+    /// What the other parts must do, in this order.
+    public enum Order {
+        /// Append a record to the WAL.
+        case record(NodeRecord)
+        /// Create the replica of the system group.
+        case startSystemGroup(isFounder: Bool)
+        /// The map has changed: add and retire groups accordingly.
+        case arrangeGroups(former: ClusterMap?)
+        /// A member is new, and has no link yet.
+        case addPeer(NodeID)
+        case removePeer(NodeID)
+        /// A peer is connected (again): whatever was in flight to it is lost.
+        case linkUp(NodeID)
+        case linkDown(NodeID)
+        /// This node was expelled: its replicas fall silent.
+        case mute
+        /// The replicas may vote again, after they have caught up or this node has given that up.
+        case resumeVoting(isCaughtUp: Bool)
+    }
+
+    public var identity: Identity { didSet { isViewStale = true } }
+    public var standing: Standing { didSet { isViewStale = true } }
+    public var roster: Roster { didSet { isViewStale = true } }
+    public var logTrust: LogTrust { didSet { isViewStale = true } }
+    public internal(set) var loads = LoadBoard() { didSet { isViewStale = true } }
+    public internal(set) var meetings = Meetings()
+    var clusterClock = ClusterClock()
+    public var firstGrowth = FirstGrowth.notAsked
+    /// Another node may have less to lead than this one: see `spreadLeaders`.
+    var leadsTooMany = true
+    /// The version of the system group's map that this node examined last.
+    var examinedVersion = 0
+    var orders: [Order] = []
+    private var isViewStale = true
+    private let addressOnly = AddressOnly()
+
+    /// - Parameters:
+    ///   - machine: identifies the machine's current boot.
+    ///   - lacksWritten: the WAL has lost writes that were not synced.
+    public init(
+        _ beginning: NodeBeginning, machine: UInt64, lacksWritten: Bool,
+        _ context: inout NodeContext
+    ) {
+        let history = beginning.history
+        identity = Identity(
+            beginning.me.id, history, machine: machine, isWitness: context.configuration.witness,
+            random: &context.random)
+        standing = Standing(history)
+        roster = Roster(
+            versions: context.cluster.versions, map: beginning.map, members: beginning.members,
+            seen: history.seen)
+        logTrust = LogTrust(
+            mayLackEntries: lacksWritten || history.running?.mayLackEntries(on: machine) ?? false)
+    }
+
+    /// Records this start, and begins to look for the other members.
+    public mutating func start(
+        _ history: NodeHistory, lacksWritten: Bool, _ peers: inout Peers,
+        _ context: inout NodeContext
+    ) {
+        if history.name == nil {
+            orders.append(
+                .record(.identity(name: context.configuration.nodeName, storeID: identity.storeID)))
+        }
+        orders.append(.record(bootRecord(context)))
+        if logTrust.mayLackEntries {
+            context.log(
+                .warning,
+                "may-lack-entries reason=\"the \(lacksWritten ? "disk has lost writes" : "machine went down") while appendfsync was relaxed; no vote until caught up\""
+            )
+        }
+        for position in identity.skipList { context.log(.notice, "skips-command at=\(position)") }
+        // Peers may rely on a start only once its boot record is durable. A crash before that would give the next start the
+        // same number, and the same epochs.
+        context.liveness.takePart(false)
+        if id.raw != 0 { context.liveness.join(as: id) }
+        arrangePeers(&peers, &context)
+        if let expulsion = history.expulsion {
+            standing.expel(expulsion)
+            return becomeMute(expulsion.reason, &context)
+        }
+        if context.configuration.join, standing.membership == .empty {
+            becomeMute(Self.waitsToBeMet, &context)
+        }
+        if let map = map { context.configuration.replicationFactor = map.replicationFactor }
+    }
+
+    public var id: NodeID { identity.id }
+    public var map: ClusterMap? { roster.map }
+    /// Never `mute`: see `ClusterView.muteReason`.
+    public var state: MembershipState { standing.membership }
+    /// All nodes of the cluster by ascending id, including those that are leaving; before genesis, the founders.
+    public var members: [Roster.Member] { roster.members }
+
+    /// Brings the `ClusterView` up to date.
+    public mutating func publish(_ peers: inout Peers, _ context: inout NodeContext) {
+        if peers.isSummaryStale { context.cluster.peers = peers.takeSummaries() }
+        guard isViewStale else { return }
+        isViewStale = false
+        context.cluster.origin = identity.origin
+        context.cluster.storeID = identity.storeID
+        context.cluster.isStarted = identity.isStarted
+        context.cluster.skipList = identity.skipList
+        context.cluster.muteReason = standing.muteReason
+        context.cluster.isExpelled = standing.expulsion != nil
+        context.cluster.mayLackEntries = logTrust.mayLackEntries
+        context.cluster.adopt(roster.map)
+        context.cluster.founders = roster.founders
+        context.cluster.names = Dictionary(
+            uniqueKeysWithValues: roster.members.map { ($0.id, $0.name) })
+        context.cluster.loads = loads.reports
+    }
+
+    /// Whether `publish` or `takeOrders` has anything to do.
+    public func hasNews(_ peers: borrowing Peers) -> Bool {
+        isViewStale || !orders.isEmpty || peers.isSummaryStale
+    }
+
+    public mutating func takeOrders() -> [Order] {
+        defer { orders = [] }
+        return orders
+    }
+
+    /// All records that were ordered so far are in this batch of the WAL, or in an earlier one.
+    public mutating func recorded(in batch: UInt64) {
+        if !identity.isRecorded { identity.startRecorded(in: batch) }
+        if standing.isEntering { standing.recorded(in: batch) }
+    }
+
+    /// The WAL is durable up to a batch.
+    public mutating func logDurable(
+        upTo batch: UInt64, _ peers: inout Peers, _ context: inout NodeContext
+    ) {
+        if !identity.isStarted, identity.begins(durable: batch) {
+            if standing.membership != .empty, standing.muteReason == nil {
+                context.liveness.takePart(true)
+            }
+            context.reconcile(at: context.now.boot)
+            greetLinks(&peers, &context)
+            considerBootstrap(peers, &context)
+        }
+        guard standing.isEntering else { return }
+        switch standing.enters(durable: batch) {
+        case .founding:
+            // The bootstrap record is durable, so this node may vote.
+            context.liveness.takePart(true)
+            orders.append(.startSystemGroup(isFounder: true))
+        case .joining(let map): finishJoining(map, &peers, &context)
+        case nil: break
+        }
+    }
+
+    /// Ends a turn, before the groups do.
+    public mutating func endTurn(
+        _ replicas: inout LocalReplicas, _ peers: borrowing Peers, _ context: inout NodeContext
+    ) {
+        watchClocks(&replicas, peers, &context)
+        considerGenesis(&replicas, peers, &context)
+        considerSpace(&replicas, peers, &context)
+    }
+
+    /// Called once a second, when the peers' health is known.
+    public mutating func peersWatched(
+        _ replicas: inout LocalReplicas, _ peers: inout Peers, _ context: inout NodeContext
+    ) {
+        tellAwaited(now: context.now.boot, replicas, &peers, &context)
+        considerPreference(&replicas, &peers, &context)
+        spreadLeaders(&replicas, peers, &context)
+    }
+
+    public func nextDeadline(
+        _ replicas: borrowing LocalReplicas, _ peers: borrowing Peers,
+        _ context: borrowing NodeContext
+    ) -> Instant {
+        var deadline = Instant.distantFuture
+        if prefersPeer(replicas, peers, context) || leadsTooMany && !peers.isEmpty {
+            deadline = peers.watchAt
+        }
+        if replicas.contains(.system), map != nil { deadline = min(deadline, clusterClock.checkAt) }
+        return deadline
+    }
+
+    /// Tells the host which nodes to dial for SKEIN.MEET.
+    public mutating func flush(into outbox: inout Outbox, _ context: borrowing NodeContext) {
+        if !context.isShuttingDown { meetings.dial(into: &outbox, now: context.now.boot) }
+    }
+
+    /// The last record before the process ends. A clean stop would hide that the log may lack entries.
+    public func stopRecord(_ context: borrowing NodeContext) -> NodeRecord {
+        logTrust.mayLackEntries ? bootRecord(context) : identity.stopRecord
+    }
+
+    /// The log's record of this start.
+    public func bootRecord(_ context: borrowing NodeContext) -> NodeRecord {
+        identity.bootRecord(
+            syncMode: context.configuration.syncMode, mayLackEntries: logTrust.mayLackEntries)
+    }
+
+    public func checkInvariants(_ replicas: borrowing LocalReplicas, _ peers: borrowing Peers) {
+        identity.checkInvariants()
+        standing.checkInvariants()
+        roster.checkInvariants()
+        meetings.checkInvariants()
+        loads.checkInvariants()
+        clusterClock.checkInvariants()
+        invariant(orders.isEmpty, "an order that nobody has carried out")
+        invariant(
+            !isViewStale && !peers.isSummaryStale, "the other parts have an old view of the cluster"
+        )
+
+        invariant(
+            (standing.membership == .bound) == (map != nil), "a member of a cluster without a map")
+        if let map = map {
+            invariant(
+                map.member(id.raw)?.storeID == identity.storeID.raw,
+                "the map names another directory for this node")
+            invariant(
+                peers.count + 1 == map.members.count, "a member of the cluster is no peer")
+        }
+        invariant(
+            standing.membership != .bootstrapping || standing.admitted.contains(identity.admitted),
+            "a founder is not among the founders")
+        invariant(peers.index(of: id) == nil, "a node is its own peer")
+        invariant(id.raw > 0 || standing.membership == .empty, "a member without an id")
+        invariant(
+            replicas.contains(.system) == (standing.membership != .empty)
+                || standing.expulsion != nil,
+            "a node without the system group is a member")
+    }
+}

@@ -1,0 +1,161 @@
+internal import Bytes
+public import Cluster
+public import Configuration
+public import NodeCore
+internal import PeerProtocol
+public import Raft
+
+/// The cluster's nodes, as this node knows them.
+public struct Roster {
+    /// A node of the cluster, at the address that this node uses.
+    public struct Member {
+        public internal(set) var id: NodeID
+        public internal(set) var name: String
+        public internal(set) var host: String
+        public internal(set) var port: Int
+        public internal(set) var isLeaving = false
+    }
+
+    /// The versions that this program speaks (`Hello.versions`; the simulator sets others).
+    public let versions: ClosedRange<UInt32>
+    /// The newest map that this node has seen; nil before genesis.
+    public private(set) var map: ClusterMap?
+    /// All nodes of the cluster by ascending id, including those that are leaving. Before genesis,
+    /// the names in `initial-cluster`, sorted: a founder's id is its position among them, from 1.
+    public private(set) var members: [Member]
+    /// The newest start of each peer that was ever admitted, by ascending id; also on disk.
+    public private(set) var seen: [SeenStart]
+
+    /// A replication factor that an operator wants, until the map has had it.
+    var wantedFactor: Int?
+    /// The newest entry of the system group by which this node changes the nodes.
+    private var proposed: LogIndex = 0
+
+    public init(
+        versions: ClosedRange<UInt32>, map: ClusterMap?, members: [Member], seen: [SeenStart]
+    ) {
+        self.versions = versions
+        self.map = map
+
+        self.members = members
+        self.seen = seen
+    }
+
+    // MARK: Who belongs to the cluster
+
+    /// The founders, who are the first voters of every group.
+    var founders: [NodeID] {
+        map?.founders.map { NodeID($0) } ?? members.map(\.id)
+    }
+
+    /// Members that are not leaving.
+    var stayingCount: Int { members.count(where: { !$0.isLeaving }) }
+
+    /// The node of that name that is not leaving.
+    public func staying(named name: String) -> Member? {
+        members.last { $0.name == name && !$0.isLeaving }
+    }
+
+    /// The members of a map. For founders, an address in `initial-cluster` takes precedence. A node
+    /// that joined later has the address where it was met, even under a founder's name.
+    public static func members(of map: ClusterMap, _ configuration: Configuration) -> [Member] {
+        map.members.map { member in
+            var found = Member(
+                id: NodeID(member.id), name: member.name, host: member.host,
+                port: Int(member.peerPort), isLeaving: member.isLeaving)
+            if map.founders.contains(member.id),
+                let named = configuration.initialCluster.first(where: { $0.name == member.name })
+            {
+                (found.host, found.port) = (named.host, named.port)
+            }
+            return found
+        }
+    }
+
+    /// Whether the directory that sent `hello` has forgotten a start of its own.
+    func isRolledBack(_ hello: Hello) -> Bool {
+        guard let known = seen.first(where: { $0.node == hello.node }) else { return false }
+        return known.isForgotten(by: hello)
+    }
+
+    // MARK: What changes
+
+    /// Adopts the first map, or a newer one.
+    mutating func adopt(_ next: ClusterMap, _ configuration: Configuration) {
+        if let map {
+            invariant(map.clusterID == next.clusterID, "a node changed its cluster")
+            invariant(next.isNewer(than: map), "a newer map was replaced by an older one")
+        }
+        map = next
+
+        if next.replicationFactor == wantedFactor { wantedFactor = nil }
+        members = Self.members(of: next, configuration)
+    }
+
+    /// Records the newest start of a member. Returns false if there is nothing new. Before there is
+    /// a map, nobody is a member for certain.
+    mutating func noteStart(_ hello: Hello) -> Bool {
+        let start = SeenStart(node: hello.node, boot: hello.boot, process: hello.process)
+        guard map?.member(start.node)?.storeID == hello.storeID.raw, !seen.contains(start)
+        else { return false }
+        seen.removeAll { known in
+            known.node == start.node || map?.member(known.node) == nil
+        }
+        seen.append(start)
+        seen.sort { $0.node < $1.node }
+        return true
+    }
+
+    // MARK: What to do about it
+
+    /// Changes are proposed one at a time.
+    ///
+    /// - Parameter applied: the last entry of the system group that this node has applied.
+    func mayPropose(applied: LogIndex) -> Bool { proposed <= applied }
+
+    /// The system group's newest entry changes the nodes.
+    mutating func proposes(in entry: LogIndex) {
+        invariant(map != nil, "a change of the nodes before genesis")
+        invariant(entry >= proposed, "a change of the nodes before the previous one")
+        proposed = entry
+    }
+
+    public func checkInvariants() {
+        for at in members.indices.dropFirst() {
+            invariant(members[at - 1].id < members[at].id, "the members are out of order")
+        }
+        for at in seen.indices.dropFirst() {
+            invariant(seen[at - 1].node < seen[at].node, "the starts of peers are out of order")
+        }
+        if let map {
+            invariant(
+                members.map(\.id.raw) == map.members.map(\.id),
+                "the members differ from those of the map")
+        } else {
+            invariant(proposed == 0, "a change of the nodes before genesis")
+        }
+    }
+}
+
+/// Versions of the peer protocol, for upgrading a cluster one node at a time.
+///
+/// Each program supports a range of versions. The cluster uses one of them, which is recorded in
+/// its map: at genesis, the newest that all founders support. An entry of the system group raises
+/// it once every member is linked with that group's leader and supports a newer one. From then on a
+/// node that does not support it is refused, and does not start on a directory that records it.
+///
+/// Whatever a newer version adds to frames or entries must check `clusterVersion` first. New commands
+/// only name their version (`CommandSpec.since`), and what is sent or logged only for them needs no
+/// check of its own.
+extension Roster {
+    /// Why a peer's versions are incompatible; nil if they are compatible.
+    func objection(toVersionsOf hello: Hello) -> String? {
+        let theirs = hello.oldestVersion...hello.version
+        let spoken = "it speaks \(theirs.inWords) of the peer protocol"
+        guard theirs.overlaps(versions) else {
+            return "\(spoken), this node \(versions.inWords)"
+        }
+        guard let map, !theirs.contains(map.clusterVersion) else { return nil }
+        return "\(spoken), the cluster has come to version \(map.clusterVersion)"
+    }
+}

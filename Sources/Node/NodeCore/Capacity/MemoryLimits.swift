@@ -1,0 +1,107 @@
+public import Replication
+
+/// How a node divides its memory, as of one turn.
+///
+/// Keys come first: they may fill `capacity`, and the leader of a group lets them grow only as far as the fullest node has
+/// memory. What they and their next growth leave is *spare*. Snapshots, scripts and clients get shares of that, so they shrink
+/// as the keys grow, and all together fit the process.
+public struct MemoryLimits {
+    /// The memory of one node.
+    public struct Node {
+        /// What the process can have; 0 if it is not known, or if the node holds no keys.
+        public internal(set) var processBytes: Int
+        /// `maxmemory`; 0 for no limit.
+        public internal(set) var maxMemory: Int
+
+        public init(processBytes: Int, maxMemory: Int) {
+            (self.processBytes, self.maxMemory) = (processBytes, maxMemory)
+        }
+    }
+
+    /// Whether commands that add data must be refused.
+    public private(set) var isExceeded = false
+    /// For each group; nil if nothing limits memory.
+    public private(set) var share: MemoryShare?
+
+    /// The bytes that are free on the fullest node so far; nil if none has a known size.
+    private var freeBytes: Int?
+    private var smallestProcessBytes = Int.max
+    private var keyBytes = 0
+    private var pendingBytes = 0
+    private var own = Node(processBytes: 0, maxMemory: 0)
+
+    /// Code, stacks and buffers.
+    private static let baseBytes = 32 << 20
+
+    /// The part of a process's memory that keys may fill.
+    public static func capacity(ofProcess bytes: Int) -> Int {
+        max(bytes / 4, bytes / 4 * 3 - baseBytes)
+    }
+
+    public init() {}
+
+    /// - Parameters:
+    ///   - keyBytes: of this node's keys, without garbage.
+    ///   - pendingBytes: of logged commands that its replicas have not executed yet.
+    public init(keyBytes: Int, pendingBytes: Int = 0, on node: Node) {
+        (self.keyBytes, self.pendingBytes, own) = (keyBytes, pendingBytes, node)
+        add(Node(processBytes: node.processBytes, maxMemory: 0))
+    }
+
+    /// Considers a peer. Placement gives all nodes about the same bytes, but none more than its `maxmemory`. So this
+    /// node's own keys tell how full the peer is, or will be once it has caught up.
+    public mutating func add(_ node: Node) {
+        guard node.processBytes > 0 else { return }
+        smallestProcessBytes = min(smallestProcessBytes, node.processBytes)
+        let held = node.maxMemory > 0 ? min(keyBytes, node.maxMemory) : keyBytes
+        freeBytes = min(
+            freeBytes ?? .max, Self.capacity(ofProcess: node.processBytes) - held - pendingBytes)
+    }
+
+    /// Divides the free memory among this node's groups, whose leaders all may use their shares at once.
+    public mutating func divide(among groups: Int) {
+        let belowMaxMemory = own.maxMemory > 0 ? own.maxMemory - keyBytes : nil
+        isExceeded = belowMaxMemory ?? 0 < 0 || freeBytes ?? 0 < 0
+        guard freeBytes != nil || belowMaxMemory != nil else { return }
+        let groups = max(1, groups)
+        // Half of it, because a value may exist twice for a moment: as a result and in its key, or in a script's trial.
+        share = MemoryShare(
+            soft: belowMaxMemory.map { $0 / groups } ?? MemoryShare.unlimited,
+            hard: freeBytes.map { $0 / 2 / groups } ?? MemoryShare.unlimited)
+    }
+
+    /// Bytes of large commands that this node may have in flight, and of one reply to its coordinator. A sixth of the free
+    /// memory: other nodes send theirs at the same time, and each exists at its origin, in reassembly, and in its key.
+    public var largeCommandBytes: Int {
+        guard let freeBytes else { return .max }
+        return max(freeBytes / 6, smallestProcessBytes / 64, 4 << 20)
+    }
+
+    /// The most that `raft-log-cache` may take.
+    public var logCacheBytes: Int { own.processBytes > 0 ? own.processBytes / 16 : .max }
+
+    /// Nil if the size of the process is not known.
+    private var spareBytes: Int? {
+        guard own.processBytes > 0 else { return nil }
+        let used = keyBytes + pendingBytes
+        let growth = max(0, Self.capacity(ofProcess: own.processBytes) - used) / 2
+        return max(0, own.processBytes - Self.baseBytes - logCacheBytes - used - growth)
+    }
+
+    /// Old values that snapshots in progress may keep. Beyond that they are abandoned.
+    public var imageBytes: Int { spareBytes.map { max($0 / 4 * 3, 4 << 20) } ?? .max }
+
+    /// For all interpreters: a quarter of the process, at most 1 GiB, and less when keys need it. Nil if that is not known.
+    ///
+    /// - Parameter taken: what snapshots hold now.
+    public func scriptBytes(besides taken: Int) -> Int? {
+        spareBytes.map { min(max(0, $0 - taken) / 2, own.processBytes / 4, 1 << 30) }
+    }
+
+    /// The most that clients may hold, whatever `maxmemory-clients` says.
+    ///
+    /// - Parameter taken: what snapshots and scripts hold now.
+    public func clientBytes(besides taken: Int) -> Int {
+        spareBytes.map { max(($0 - taken) / 3 * 2, 16 << 20) } ?? .max
+    }
+}

@@ -1,0 +1,132 @@
+internal import Bytes
+public import Cluster
+public import PeerProtocol
+public import Raft
+public import Replication
+
+/// The leader of a group, and the term in which it leads.
+public struct Leadership: Equatable {
+    public internal(set) var node: NodeID
+    public internal(set) var term: Term
+
+    public init(node: NodeID, term: Term) { (self.node, self.term) = (node, term) }
+}
+
+/// What this node knows about the cluster and its own place in it. `Membership` publishes it, and the other parts read it.
+public struct ClusterView {
+    /// Another member, as of its last hello.
+    public struct Peer {
+        public let id: NodeID
+        /// Nil until it has been admitted once.
+        public let hello: Hello?
+        public let isLinked: Bool
+        /// A newer node of the same name uses its address.
+        public let isReplaced: Bool
+        public let space: LogSpace
+
+        public init(id: NodeID, hello: Hello?, isLinked: Bool, isReplaced: Bool, space: LogSpace) {
+            (self.id, self.hello, self.space) = (id, hello, space)
+            (self.isLinked, self.isReplaced) = (isLinked, isReplaced)
+        }
+    }
+
+    /// This start of this node, as the origin of commands. Its node is 0 until the node belongs to a cluster or founds one.
+    public var origin = Origin(node: 0, boot: 0)
+    /// Names the data directory.
+    public var storeID = StoreID(0)
+    /// The record of this start is durable. The node sends nothing before that.
+    public var isStarted = false
+    /// Why this node takes no part in the cluster; nil if it does.
+    public var muteReason: String?
+    /// The node has lost its place in the cluster for good.
+    public var isExpelled = false
+    /// The log may lack entries that this node acknowledged, so it does not vote until it has caught up.
+    public var mayLackEntries = false
+    /// The logged commands that no replica executes, ascending.
+    public var skipList: [CommandPosition] = []
+
+    /// The versions that this program speaks.
+    public let versions: ClosedRange<UInt32>
+    /// The newest map that this node has seen; nil before genesis.
+    public private(set) var map: ClusterMap?
+    /// Each group's last slot plus one: see `CommandPayload`.
+    public private(set) var slotsEnds: [GroupID: UInt16] = [:]
+    /// The first voters of the system group.
+    public var founders: [NodeID] = []
+    /// Of all members; before genesis, of the founders.
+    public var names: [NodeID: String] = [:]
+    /// By ascending id.
+    public var peers: [Peer] = [] {
+        didSet { isAnyPeerShortOfSpace = peers.contains { $0.isLinked && $0.space != .ample } }
+    }
+    private(set) var isAnyPeerShortOfSpace = false
+    /// The newest load report of each group.
+    public var loads: [UInt32: LoadReport] = [:]
+    /// The newest leader of each group that a peer has announced.
+    private(set) var announcedLeaders: [GroupID: Leadership] = [:]
+
+    /// The cluster clock minus this node's boot clock, in milliseconds; nil until there is a cluster clock.
+    public var clockOffset: Int64?
+    /// How far the cluster clock is ahead of the date, in milliseconds.
+    public var ahead: Int64 = 0
+
+    init(versions: ClosedRange<UInt32>) { self.versions = versions }
+
+    public mutating func adopt(_ next: ClusterMap?) {
+        guard let next, next != map else { return }
+        map = next
+        slotsEnds = Dictionary(
+            uniqueKeysWithValues: next.groups.map { (GroupID($0.id), $0.slots.last.raw + 1) })
+    }
+
+    /// The version that the cluster uses; the oldest supported one before there is a cluster.
+    public var clusterVersion: UInt32 { map?.clusterVersion ?? versions.lowerBound }
+
+    /// The version whose commands clients may send. Before there is a cluster, commands wait for it, and are looked up again
+    /// then.
+    public var commandVersion: UInt32 { map?.clusterVersion ?? versions.upperBound }
+
+    /// The group that owns a slot. There must be a map.
+    public func group(of slot: HashSlot) -> GroupID {
+        guard let group = map?.group(for: slot) else { invariantFailed("slots before genesis") }
+        return GroupID(group)
+    }
+
+    /// The group's last slot plus one; 0 for a group that the map does not name.
+    public func slotsEnd(of group: GroupID) -> UInt16 { slotsEnds[group] ?? 0 }
+
+    /// The load of all groups together; nil while some have not reported.
+    public var totalLoad: GroupLoad? {
+        guard let groups = map?.groups else { return nil }
+        let known = groups.compactMap { loads[$0.id]?.load }
+        return known.count == groups.count ? GroupLoad(sumOf: known) : nil
+    }
+
+    public var witnesses: [NodeID] { map?.members.filter(\.isWitness).map { NodeID($0.id) } ?? [] }
+
+    public func isLinked(_ node: NodeID) -> Bool { peers.contains { $0.id == node && $0.isLinked } }
+
+    /// The last hello of a peer, which may be down since.
+    public func hello(of node: NodeID) -> Hello? { peers.first { $0.id == node }?.hello }
+
+    /// A peer's disk space; nil if it is not linked.
+    public func space(of node: NodeID) -> LogSpace? {
+        peers.first { $0.id == node && $0.isLinked }?.space
+    }
+
+    /// Notes who leads a group, unless a later term is known. The map that names the group may still be on its way.
+    public mutating func hear(of leader: Leadership, in group: GroupID) {
+        guard leader.term > announcedLeaders[group]?.term ?? 0,
+            map?.group(group.raw) != nil || group == .system
+                || announcedLeaders.count < 2 * ClusterMap.groupsMax
+        else { return }
+        announcedLeaders[group] = leader
+    }
+}
+
+extension ClusterMap {
+    /// Whether a node holds a group with keys, or is to hold one.
+    public func placesReplicas(on node: UInt16) -> Bool {
+        groups.contains { $0.placement.names(node) }
+    }
+}

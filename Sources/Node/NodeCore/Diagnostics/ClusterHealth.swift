@@ -1,0 +1,107 @@
+public import Cluster
+public import Raft
+internal import Replication
+
+/// Whether a cluster serves all of its keys, and whether all replicas are there. Worse is greater.
+public enum HealthVerdict: String, Comparable, Sendable {
+    case healthy
+    /// Every group serves, but some have less redundancy than they should.
+    case degraded
+    /// Some group does not serve.
+    case unavailable
+
+    /// The exit code of `skein status`: 0, 1 or 2.
+    public var code: Int32 {
+        switch self {
+        case .healthy: 0
+        case .degraded: 1
+        case .unavailable: 2
+        }
+    }
+
+    public static func < (left: Self, right: Self) -> Bool { left.code < right.code }
+}
+
+/// The health of the groups as one node sees it now, from heartbeats and without asking anybody. It knows nothing of lag;
+/// `ClusterStatus` does, because it has every node's own report.
+public struct ClusterHealth {
+    public enum GroupState: String {
+        case ok, degraded
+        case noLeader = "no-leader"
+        case noMajority = "no-majority"
+
+        public var isAvailable: Bool { self == .ok || self == .degraded }
+    }
+
+    public struct Group {
+        public internal(set) var state: GroupState
+        /// Voters without heartbeats.
+        public internal(set) var down: [NodeID]
+    }
+
+    /// Includes the system group. Empty unless the node belongs to a cluster.
+    public private(set) var groups: [GroupID: Group] = [:]
+
+    public init(_ replicas: borrowing LocalReplicas, _ context: borrowing NodeContext) {
+        guard context.whyNoMember == nil, let map = context.map else { return }
+        let reached = context.reachedNodes()
+        var loading = reached.filter { context.liveness.isLoading($0) }
+        if context.isLoading { loading.insert(context.id) }
+        for group in [GroupID.system] + map.groups.map({ GroupID($0.id) }) {
+            let voters = replicas.voters(of: group, in: map)
+            let down = voters.filter { !reached.contains($0) }
+            let leader = replicas.leader(of: group, context)
+            let reachesLeader = leader.map(reached.contains) ?? false
+            // A leader without a majority tells its followers that it steps down, but not the other nodes.
+            let followsLeader =
+                reachesLeader && leader != context.id && replicas.contains(group)
+                && replicas[group].core.leader == leader
+            let state: GroupState =
+                if 2 * down.count >= voters.count, !followsLeader {
+                    .noMajority
+                } else if !reachesLeader {
+                    // Each split begins with a group that has no leader yet.
+                    map.group(group.raw)?.parent == nil ? .noLeader : .degraded
+                } else if !down.isEmpty || voters.contains(where: loading.contains)
+                    || group != .system && voters.count < map.replicasPossible()
+                {
+                    .degraded
+                } else {
+                    .ok
+                }
+            groups[group] = Group(state: state, down: down)
+        }
+    }
+
+    public var unavailableCount: Int { groups.values.count { !$0.state.isAvailable } }
+    public var degradedCount: Int { groups.values.count { $0.state == .degraded } }
+
+    public var verdict: HealthVerdict {
+        groups.isEmpty || unavailableCount > 0
+            ? .unavailable : degradedCount > 0 ? .degraded : .healthy
+    }
+}
+
+extension ClusterMap {
+    /// How many replicas each group should have: `replication-factor`, unless the cluster has too few nodes for that.
+    /// Nodes that are merely down count.
+    public func replicasPossible() -> Int {
+        let nodes = staying.filter { !$0.isDrained }
+        let withKeys = nodes.count { !$0.isWitness }
+        // Witnesses are fewer than half of a group.
+        return min(replicationFactor, nodes.count, max(1, 2 * withKeys - 1))
+    }
+}
+
+extension LocalReplicas {
+    /// A group's voters: those of this node's replica while a leader keeps it current, otherwise those of the map.
+    fileprivate func voters(of group: GroupID, in map: ClusterMap) -> [NodeID] {
+        let placement = map.placement(of: group.raw)
+        if self.contains(group), !self[group].core.members.isUnknown,
+            placement == nil || self[group].core.leader != nil
+        {
+            return self[group].core.members.voters
+        }
+        return (placement?.voters ?? map.members.map(\.id)).map { NodeID($0) }
+    }
+}

@@ -1,0 +1,37 @@
+/// How often things happened, for INFO: since the start of the process, or since CONFIG RESETSTAT.
+public struct EventCounts {
+    public enum Event: Int, CaseIterable {
+        case connectionsReceived, connectionsRejected
+        /// Clients that were closed because all together used too much memory.
+        case clientsEvicted
+        /// Clients that were closed because of their output, or because a reply was too long.
+        case outputLimitDisconnections
+        case clientBytesReceived, clientBytesSent
+        case peerBytesReceived, peerBytesSent
+        /// Reads from other nodes, and writes to them.
+        case peerReads, peerWrites
+        /// Reads from client sockets, and writes to them.
+        case clientReads, clientWrites
+        /// Commands that waited longer than `request-timeout`.
+        case timedOutCommands
+        /// Commands that were refused because too many were waiting.
+        case overloadRefusals
+        /// How often a route sent all its unanswered commands again.
+        case routesRestarted
+        /// Commands that came to a group after it had given their keys to another one.
+        case movedCommands
+        /// Turns whose reads were discarded because the lease had ended.
+        case leaseReadsTakenBack
+        /// Reads that this node was to answer itself as a follower.
+        case followerReads
+        /// Batches written to the log, and their bytes.
+        case logBatches, logBytes
+        case elections
+    }
+
+    private var counts = [Int](repeating: 0, count: Event.allCases.count)
+
+    public subscript(event: Event) -> Int { counts[event.rawValue] }
+
+    public mutating func add(_ amount: Int, to event: Event) { counts[event.rawValue] += amount }
+}

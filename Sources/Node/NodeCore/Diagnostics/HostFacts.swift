@@ -1,0 +1,77 @@
+public import Bytes
+
+/// Facts for INFO that only the host knows. It refreshes them about once a second.
+public struct HostFacts: Sendable {
+    public var processID: Int32 = 0
+    public var executable = ""
+    /// The commit that the program was built from; empty when the build did not know it.
+    public var commit = ""
+    /// Whether the sources differed from that commit.
+    public var isModified = false
+    /// System, release and machine, as reported by uname.
+    public var system = ""
+    /// Clients that the process's limit of open files allows; 0 when unknown.
+    public var clientsMax = 0
+    public var configurationFile = ""
+    /// Resident memory of the process in bytes, now and at its peak.
+    public var residentBytes = 0
+    public var peakBytes = 0
+    /// Resident memory in bytes just after the process started: what an empty node takes.
+    public var startBytes = 0
+    /// Bytes of RAM in the machine, and bytes that this process may use, which are fewer under a
+    /// limit.
+    public var systemBytes = 0
+    public var memoryBytes = 0
+    /// Bytes that can still be allocated in the data directory's file system, its size, and the size
+    /// of the file that the node keeps there as a reserve.
+    public var diskFreeBytes = 0
+    public var diskTotalBytes = 0
+    public var diskReserveBytes = 0
+    /// The names of the peers that this node reaches only through another member.
+    public var relayedPeers: [String] = []
+    /// How long the syncs of the log took.
+    public var syncTimes = LatencyHistogram()
+    /// Processor time in microseconds.
+    public var userTime: Int64 = 0
+    public var systemTime: Int64 = 0
+
+    public init() {}
+}
+
+/// Rates over about the last second, computed from the counters.
+public struct Rates {
+    private var at = Instant(nanoseconds: 0)
+    private var commands: Int64 = 0
+    private var input = 0
+    private var output = 0
+    public private(set) var operationsPerSecond: Int64 = 0
+    public private(set) var inputKilobytes = "0.00"
+    public private(set) var outputKilobytes = "0.00"
+
+    public mutating func update(_ counts: EventCounts, calls: Int64, now: Instant) {
+        let elapsed = Double((now - at).nanoseconds) / 1e9
+        guard elapsed >= 1 else { return }
+        operationsPerSecond = Int64(Double(calls - commands) / elapsed)
+        inputKilobytes = Rates.kilobytes(counts[.clientBytesReceived] - input, elapsed)
+        outputKilobytes = Rates.kilobytes(counts[.clientBytesSent] - output, elapsed)
+        (at, commands) = (now, calls)
+        (input, output) = (counts[.clientBytesReceived], counts[.clientBytesSent])
+    }
+
+    /// The counters were reset.
+    public mutating func restart() { (commands, input, output) = (0, 0, 0) }
+
+    private static func kilobytes(_ bytes: Int, _ elapsed: Double) -> String {
+        let hundredths = Int(Double(max(0, bytes)) / elapsed / 1024 * 100)
+        return "\(hundredths / 100).\(hundredths % 100 < 10 ? "0" : "")\(hundredths % 100)"
+    }
+}
+
+extension IntegerText {
+    /// Formats microseconds as seconds with six decimals.
+    public static func seconds(_ microseconds: Int64) -> String {
+        let fraction = String(microseconds % 1_000_000)
+        return
+            "\(microseconds / 1_000_000).\(String(repeating: "0", count: 6 - fraction.count))\(fraction)"
+    }
+}

@@ -1,0 +1,148 @@
+public import Bytes
+public import Cluster
+public import Configuration
+public import PeerProtocol
+public import RESP
+public import Raft
+public import Replication
+public import Scripting
+internal import Store
+
+/// What every part of a node may use: settings, the time, the view of the cluster, and diagnostics. It holds no part's state,
+/// and calls none of them.
+public struct NodeContext: ~Copyable {
+    /// Includes changes by CONFIG SET.
+    public var configuration: Configuration
+    public let limits: NodeLimits
+    public let liveness: PairLiveness
+    public var random: SeededGenerator
+    public var diagnostics: Diagnostics
+    /// The host's clock reading for the current event.
+    public var now: ClockReading
+    public var cluster: ClusterView
+    public var capacity = Capacity()
+    public var clientMemory = ClientMemory()
+    /// Shared by the interpreters of all groups and of the coordinator.
+    public let scriptMemory = ScriptMemory()
+    /// Replicas are loading their snapshots after the start. Clients get -LOADING.
+    public var isLoading = false
+    public var isShuttingDown = false
+    /// The host should start the next turn without waiting for events.
+    public var hasMoreWork = false
+    /// When the cluster's actual state is next compared with the one that the map demands.
+    public private(set) var reconcileAt = Instant.distantFuture
+    private let addressOnly = AddressOnly()
+
+    public init(
+        configuration: Configuration, limits: NodeLimits, versions: ClosedRange<UInt32>,
+        liveness: PairLiveness,
+        seed: UInt64, now: ClockReading
+    ) {
+        limits.check()
+        self.configuration = configuration
+        self.limits = limits
+        self.liveness = liveness
+        self.now = now
+        random = SeededGenerator(seed: seed)
+        diagnostics = Diagnostics(startedAt: now.boot)
+        cluster = ClusterView(versions: versions)
+    }
+
+    /// 0 until this node belongs to a cluster, unless it is one of the founders.
+    public var id: NodeID { NodeID(cluster.origin.node) }
+    public var origin: Origin { cluster.origin }
+    /// The newest map of the cluster that this node has seen; nil before genesis.
+    public var map: ClusterMap? { cluster.map }
+
+    /// The cluster clock, in milliseconds; nil while there is none.
+    public var clusterTime: Int64? { cluster.clockOffset.map { now.boot.milliseconds + $0 } }
+
+    /// The current event's time, for the replicas.
+    public var moment: Moment {
+        Moment(
+            now: now.boot, clock: clusterTime, ahead: cluster.ahead, liveness: liveness,
+            memory: capacity.memory.share)
+    }
+
+    public mutating func reconcile(at time: Instant) { reconcileAt = time }
+
+    // MARK: Diagnostics
+
+    public mutating func log(_ level: LogLine.Level, _ text: String) {
+        diagnostics.log(level, text)
+    }
+
+    /// Stops the node, because continuing would break a guarantee.
+    public mutating func fail(_ reason: String) { diagnostics.fail(reason) }
+
+    public func name(of node: NodeID) -> String { cluster.names[node] ?? node.description }
+
+    // MARK: Members
+
+    /// Why this node is not a member of a cluster; nil if it is.
+    public var whyNoMember: String? {
+        if let reason = cluster.muteReason { return reason }
+        return map == nil ? "the cluster is not founded yet" : nil
+    }
+
+    /// Whether a node is this one, or is linked and sends heartbeats. The link to a frozen process stays open for long.
+    public func reaches(_ node: NodeID) -> Bool {
+        node == id || cluster.isLinked(node) && liveness.isUp(node, now: now.boot)
+    }
+
+    public func reachedNodes() -> Set<NodeID> {
+        Set((cluster.peers.map(\.id) + [id]).filter { reaches($0) })
+    }
+
+    /// A member's port for clients.
+    public func clientPort(of member: ClusterMap.Member) -> Int {
+        if member.id == id.raw { return configuration.port }
+        return Int(cluster.hello(of: NodeID(member.id))?.clientPort ?? member.clientPort)
+    }
+
+    /// Whether a member is this node, or has a link to it.
+    public func isLinked(to member: ClusterMap.Member) -> Bool {
+        member.id == id.raw || cluster.isLinked(NodeID(member.id))
+    }
+
+    // MARK: Derived from the configuration
+
+    /// This node's settings that affect applied state.
+    public var loggedSettings: LoggedSettings {
+        var encodings = EncodingLimits()
+        encodings.hashMaxListpackEntries = configuration.encodings.hashEntries
+        encodings.hashMaxListpackValue = configuration.encodings.hashValueBytes
+        encodings.setMaxIntsetEntries = configuration.encodings.intsetEntries
+        encodings.zsetMaxListpackEntries = configuration.encodings.sortedSetEntries
+        encodings.zsetMaxListpackValue = configuration.encodings.sortedSetValueBytes
+        return LoggedSettings(
+            once: ClientSessions.Limits(
+                bytes: configuration.onceMaxSize,
+                idleMilliseconds: configuration.onceTimeout.milliseconds),
+            encodings: encodings)
+    }
+
+    // MARK: Addresses
+
+    /// What this node announces of itself.
+    public var ownRedirects: RedirectAddress {
+        let announced = configuration.announced
+        guard configuration.redirectPort != 0 else { return RedirectAddress() }
+        return RedirectAddress(
+            port: UInt16(announced.port == 0 ? configuration.redirectPort : announced.port),
+            ip: announced.ip, hostname: announced.hostname, busPort: UInt16(announced.busPort))
+    }
+
+    /// The size limit of the next answer, in bytes.
+    public var answerRoom: Int {
+        let hard = configuration.clientOutputBufferLimit.normal.hardBytes
+        return hard > 0 ? min(clientMemory.answerRoom, hard) : clientMemory.answerRoom
+    }
+
+    /// The limits for the sessions' parsers.
+    public var respLimits: RESPLimits {
+        var limits = RESPLimits()
+        limits.bulkBytesMax = configuration.protoMaxBulkLen
+        return limits
+    }
+}

@@ -1,0 +1,97 @@
+public import Bytes
+public import Raft
+public import Snapshot
+public import WAL
+
+/// What the engine asks the host to do. The engine fills it during a turn. The host drains it after
+/// `endTurn`, in this order: log batches, dials, links, sessions.
+public struct Outbox: ~Copyable {
+    /// The turn's batch for the log thread. The host takes it out after every `endTurn`.
+    public var batch: WALBatch?
+    /// Older log records to read.
+    public var logReads: [LogReadRequest] = []
+    /// Commands for the snapshot thread, in order. The host takes them out after every `endTurn`.
+    public var snapshotCommands: [SnapshotCommand] = []
+    /// Log segments that may be reused or removed, oldest first.
+    public var segmentsReleased: [UInt64] = []
+    /// `Engine.nodeID`, `peerAddresses` or `clusterToken` may have changed. The host tells the
+    /// liveness thread, then resets this.
+    public var arePeersNew = false
+    /// Peers to connect to.
+    public var dials: [Dial] = []
+    /// Links with output.
+    public var linksToFlush: [LinkID] = []
+    /// Links to close once their output is written.
+    public var linksToClose: [LinkID] = []
+    /// Sessions with output.
+    public var sessionsToFlush: [SessionID] = []
+    /// Sessions to close once their output is written.
+    public var sessionsToClose: [SessionID] = []
+    /// Sessions to close at once, whatever is still queued for them.
+    public var sessionsToDrop: [SessionID] = []
+    /// Sessions whose socket must not be read until they are resumed.
+    public var sessionsToPause: [SessionID] = []
+    public var sessionsToResume: [SessionID] = []
+    /// Lines for the diagnostic log.
+    public var lines: [LogLine] = []
+    /// DEBUG SLEEP: how long the loop must block after everything was flushed.
+    public var sleep: Interval?
+    /// Whether to return free memory to the system.
+    public var releasesMemory = false
+    /// Set when the node must stop.
+    public var exit: ExitReason?
+
+    public init() {}
+}
+
+/// Older log records that the engine needs; `Engine.logRead` answers.
+public struct LogReadRequest: Equatable, Sendable {
+    public var id: LogReadID
+    public var position: WALPosition
+    /// Bytes to read; fewer only at the end of the file.
+    public var count: Int
+
+    public init(id: LogReadID, position: WALPosition, count: Int) {
+        self.id = id
+        self.position = position
+        self.count = count
+    }
+}
+
+/// A connection that the host must open.
+public struct Dial: Equatable, Sendable {
+    public var peer: NodeID
+    public var host: String
+    public var port: Int
+
+    public init(peer: NodeID, host: String, port: Int) {
+        self.peer = peer
+        self.host = host
+        self.port = port
+    }
+}
+
+/// Why a node stops.
+public enum ExitReason: Equatable, Sendable {
+    /// A shutdown was requested, and the node is done with it.
+    case shutdown
+    /// The node must not continue; the text is for the operator.
+    case fatal(String)
+}
+
+/// A line for the diagnostic log: `event key=value ...`.
+public struct LogLine: Equatable, Sendable {
+    public enum Level: Int, Sendable, Comparable {
+        case debug, verbose, notice, warning
+
+        public static func < (left: Level, right: Level) -> Bool { left.rawValue < right.rawValue }
+    }
+
+    public var level: Level
+    public var text: String
+
+    public init(_ level: Level, _ text: String) {
+        self.level = level
+        self.text = text
+    }
+}

@@ -1,0 +1,36 @@
+internal import Bytes
+public import Cluster
+
+/// The ids that clients see. As in Redis, a node's has 40 hexadecimal digits: its store id, half of the cluster id, and its
+/// node id.
+public enum PublicID {
+    public static func id(of storeID: UInt64, _ number: UInt16, _ map: ClusterMap?) -> String {
+        IntegerText.hexadecimal(storeID) + IntegerText.hexadecimal(map?.clusterID.high ?? 0)
+            + IntegerText.hexadecimal(UInt32(number))
+    }
+
+    /// What all nodes of a cluster show as `master_replid`.
+    public static func replicationID(of map: ClusterMap) -> String {
+        IntegerText.hexadecimal(map.clusterID.high) + IntegerText.hexadecimal(map.clusterID.low)
+            + "00000000"
+    }
+
+    public static func id(of member: ClusterMap.Member, _ map: ClusterMap) -> String {
+        id(of: member.storeID, member.id, map)
+    }
+
+    /// Finds a member by public id or by node id.
+    public static func member(_ text: String, in map: ClusterMap) -> ClusterMap.Member? {
+        if let number = UInt16(text) { return map.member(number) }
+        return map.members.first { id(of: $0, map) == text.lowercased() }
+    }
+
+    /// Whether a public id is that of a node that has left the cluster.
+    public static func hasLeft(_ text: String, _ map: ClusterMap) -> Bool {
+        let text = text.lowercased()
+        guard text.utf8.count == 40, let number = UInt16(text.suffix(8), radix: 16),
+            number > 0, number <= map.lastNode, map.member(number) == nil
+        else { return false }
+        return text.dropFirst(16).hasPrefix(IntegerText.hexadecimal(map.clusterID.high))
+    }
+}

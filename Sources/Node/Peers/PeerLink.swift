@@ -1,0 +1,223 @@
+public import Bytes
+public import NodeCore
+public import PeerProtocol
+public import Raft
+public import Replication
+
+/// The queues of a link, by falling priority.
+public enum Lane {
+    /// Consensus and membership. These frames go out at once.
+    case control
+    /// Forwarded commands and replies. They pass a window, so they never delay a vote by more than its bytes.
+    case client
+    /// Pub/sub. This lane and the next pass a smaller window, so they delay no command by more than that.
+    case messages
+    /// Fragments of large commands, and snapshots. Pieces of large replies follow them.
+    case bulk
+}
+
+/// One connection to a peer, as the engine sees it.
+public struct PeerLink: ~Copyable {
+    public let id: LinkID
+    /// The peer that this node dialed; nil when the peer dialed.
+    public let dialed: NodeID?
+    public let openedAt: Instant
+    /// The peer, once its hello was admitted.
+    public private(set) var peer: NodeID?
+    /// The hello of a node that is no peer yet, but may become one: it wants to join, it is a
+    /// member of the cluster that this node waits to join, or this node's start is not durable yet.
+    public private(set) var applicant: Hello?
+    /// The applicant was sent the map.
+    public private(set) var isWelcomed = false
+    /// When the applicant's admission was last proposed.
+    public private(set) var submittedAt = Instant(nanoseconds: .min)
+    public internal(set) var input = ByteBuffer()
+    public internal(set) var output = FrameWriter()
+    public internal(set) var client = FrameWriter()
+    /// Fragments of large commands.
+    var pieces = FrameWriter()
+    private var bulk = BulkReplies()
+    /// Messages of PUBLISH, and subscriptions.
+    public internal(set) var messages = FrameWriter()
+    /// The reply frame at the end of `client` that still accepts answers.
+    private var openReply: ReplyFrameHead?
+    /// Bytes that the host has queued and not yet written.
+    public private(set) var queuedInHost = 0
+    public private(set) var isClosing = false
+    private let addressOnly = AddressOnly()
+
+    init(id: LinkID, dialed: NodeID?, now: Instant) {
+        self.id = id
+        self.dialed = dialed
+        openedAt = now
+    }
+
+    // MARK: The other end
+
+    /// Keeps the link of a node that is no peer yet.
+    public mutating func hold(_ hello: Hello) {
+        invariant(peer == nil, "a peer applies")
+        applicant = hello
+    }
+
+    public mutating func admit(_ node: NodeID) {
+        invariant(peer == nil, "a link is admitted twice")
+        invariant(!isClosing, "a link is admitted that is closing")
+        peer = node
+        applicant = nil
+    }
+
+    /// Takes an applicant's hello, to judge it again.
+    public mutating func takeApplicant() -> Hello? {
+        defer { applicant = nil }
+        return applicant
+    }
+
+    public mutating func welcomed() { isWelcomed = true }
+    public mutating func submitted(at now: Instant) { submittedAt = now }
+
+    /// This node has got another id since it admitted the link, so the link says nothing of a peer.
+    public mutating func disown() { peer = nil }
+
+    /// Only through `LinkTable.closeAfterFlush`, which has the host told.
+    public mutating func close() { isClosing = true }
+
+    /// The host has so many bytes queued for the link.
+    public mutating func queued(_ bytes: Int) {
+        invariant(bytes >= 0, "a negative number of bytes is queued")
+        queuedInHost = bytes
+    }
+
+    // MARK: Output
+
+    /// Adds an answer. Answers of one kind, group and stream share a frame.
+    public mutating func reply(
+        _ kind: PeerFrameKind, group: GroupID, sequence: UInt64, order: ReadOrder,
+        status: ReplyStatus, bytes: Span<UInt8>
+    ) {
+        let head = ReplyFrameHead(kind, group, order)
+        // The command came again while its answer was on its way.
+        if status == .evicted, bulk.holds(answerTo: sequence, of: group) { return }
+        let needed = bytes.count + ReplyRecord.overheadBytesMax
+        // Smaller answers overtake a large one, so that no client waits for another one's. But
+        // those to the same client follow it.
+        if needed > PeerLimits.bodyBytesMax / 2 || bulk.contains(order.previous, head) {
+            bulk.append(head, sequence, status, ByteBuffer(copying: bytes))
+            return
+        }
+        if let openReply,
+            openReply != head || client.openBytes + needed > PeerLimits.frameBytesMax
+        {
+            closeReplies()
+        }
+        if openReply == nil {
+            head.open(&client)
+            openReply = head
+        }
+        ReplyRecord.encode(
+            sequence: sequence, status: status, bytes: bytes, into: &client.bytes)
+    }
+
+    /// Adds a long answer without copying it.
+    public mutating func reply(
+        _ kind: PeerFrameKind, group: GroupID, sequence: UInt64, order: ReadOrder,
+        moving bytes: inout ByteBuffer
+    ) {
+        invariant(bytes.count > PeerLimits.bodyBytesMax, "a short answer among the long ones")
+        bulk.append(ReplyFrameHead(kind, group, order), sequence, .complete, bytes.take())
+    }
+
+    /// Ends the reply frame that is still open. Must be called before any other client frame is
+    /// added, and before sending.
+    mutating func closeReplies() {
+        guard openReply != nil else { return }
+        client.close()
+        openReply = nil
+    }
+
+    /// Moves client frames, then fragments and pieces of large replies, into the output as far as
+    /// the windows allow.
+    mutating func fillWindow() {
+        closeReplies()
+        Self.move(
+            &client.bytes, to: &output.bytes, upTo: PeerLimits.clientWindowBytes - queuedInHost)
+        Self.move(
+            &messages.bytes, to: &output.bytes, upTo: PeerLimits.bulkWindowBytes - queuedInHost)
+        Self.move(&pieces.bytes, to: &output.bytes, upTo: PeerLimits.bulkWindowBytes - queuedInHost)
+        while queuedInHost + output.bytes.count < PeerLimits.bulkWindowBytes, !bulk.isEmpty {
+            bulk.appendPiece(to: &output)
+        }
+        invariant(
+            !hasWaiting || queuedInHost + output.bytes.count >= PeerLimits.bulkWindowBytes,
+            "frames wait although the window has room")
+    }
+
+    /// Drops the answers of one kind and group that are not yet sent completely.
+    mutating func dropBulk(_ kind: PeerFrameKind, group: GroupID) { bulk.drop(kind, group) }
+
+    /// Moves whole frames as long as the target has fewer than `limit` bytes.
+    private static func move(
+        _ source: inout ByteBuffer, to target: inout ByteBuffer, upTo limit: Int
+    ) {
+        while target.count < limit, !source.isEmpty {
+            guard let length = try? PeerFrame(in: source.readable)?.length else {
+                invariantFailed("an own frame cannot be read")
+            }
+            target.append(source.readable.extracting(0..<length))
+            source.consume(length)
+        }
+    }
+
+    /// Appends a frame to a lane.
+    public mutating func send(
+        _ kind: PeerFrameKind, of group: GroupID?, in lane: Lane,
+        _ encode: (inout ByteBuffer) -> Void
+    ) {
+        func write(to writer: inout FrameWriter) {
+            if let group { writer.open(kind, group: group) } else { writer.open(kind) }
+            encode(&writer.bytes)
+            writer.close()
+        }
+        switch lane {
+        case .control: write(to: &output)
+        case .client:
+            closeReplies()
+            write(to: &client)
+        case .messages: write(to: &messages)
+        case .bulk: write(to: &pieces)
+        }
+    }
+
+    public func queuedBytes(in lane: Lane) -> Int {
+        switch lane {
+        case .control: output.bytes.count
+        case .client: client.bytes.count
+        case .messages: messages.bytes.count
+        case .bulk: pieces.bytes.count
+        }
+    }
+
+    /// Bytes that have passed the windows and are not written yet, and the size of the buffer for them.
+    public var sendBuffer: (used: Int, capacity: Int) {
+        (output.bytes.count + queuedInHost, output.bytes.capacity)
+    }
+
+    /// Bytes of answers to the peer's clients that are not sent yet.
+    var answerBytes: Int { bulk.byteCount }
+
+    /// Whether client frames wait for room.
+    var hasWaiting: Bool {
+        !client.bytes.isEmpty || !messages.bytes.isEmpty || !pieces.bytes.isEmpty || !bulk.isEmpty
+    }
+
+    public func checkInvariants() {
+        invariant(peer == nil || applicant == nil, "a link's other end is a peer and applies")
+        bulk.checkInvariants()
+        invariant(
+            (openReply != nil) == (client.openBytes > 0),
+            "the open frame is not that of the replies")
+        invariant(
+            output.openBytes == 0 && pieces.openBytes == 0, "a frame was begun and not finished")
+
+    }
+}

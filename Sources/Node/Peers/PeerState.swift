@@ -1,0 +1,52 @@
+public import Bytes
+public import NodeCore
+public import PeerProtocol
+public import Raft
+
+/// What this node knows of one peer, across links.
+public struct PeerState {
+    public let id: NodeID
+    public let name: String
+    public internal(set) var host: String
+    public internal(set) var port: Int
+    /// A newer node of the same name uses its address.
+    public var isReplaced = false
+    /// Since when there has been no link.
+    public internal(set) var unlinkedSince: Instant
+    /// The admitted link.
+    public internal(set) var link: LinkID?
+    /// The peer's last admitted hello.
+    public internal(set) var hello: Hello? {
+        didSet { space = hello.flatMap { LogSpace(rawValue: $0.logSpace) } ?? .ample }
+    }
+    /// How much room its disk has, according to that hello.
+    public private(set) var space = LogSpace.ample
+    /// When to dial next, and how long to wait after the next failure.
+    public internal(set) var dialAt: Instant?
+    var backoff = PeerState.backoffMin
+    /// When this node last dialed a peer with a lower id, which should have dialed itself.
+    var lookedForAt = Instant(nanoseconds: .min)
+    /// The last refusal, by the peer or by this node, so that each reason is logged once.
+    public internal(set) var lastRefusal = ""
+    /// The reason of that refusal alone.
+    public internal(set) var obstacle = ""
+    /// No snapshot is sent to the peer before this time: it had no room for the last one.
+    public internal(set) var snapshotRetryAt = Instant(nanoseconds: .min)
+    /// Until then it gets no snapshot that the log can replace: it did not take the last one.
+    public internal(set) var prefersLogUntil = Instant(nanoseconds: .min)
+    /// Over all links to the peer.
+    public internal(set) var (bytesSent, bytesReceived) = (0, 0)
+    /// Results of the checks that run once a second.
+    public internal(set) var watch = PeerWatch()
+
+    static let backoffMin = Interval.milliseconds(50)
+    public static let backoffMax = Interval.seconds(1)
+
+    public init(id: NodeID, name: String, host: String, port: Int, now: Instant) {
+        unlinkedSince = now
+        self.id = id
+        self.name = name
+        self.host = host
+        self.port = port
+    }
+}

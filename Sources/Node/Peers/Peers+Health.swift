@@ -1,0 +1,69 @@
+public import Bytes
+internal import Configuration
+public import NodeCore
+internal import PeerProtocol
+public import Raft
+
+/// What a node records about a peer once a second.
+public struct PeerWatch {
+    /// Since when the peer has been healthy, over one link to one process; nil when it is not.
+    public internal(set) var wellSince: Instant?
+    /// The link over which it has been healthy.
+    public internal(set) var link: LinkID?
+    /// How long it must have been healthy before leadership is transferred to it.
+    var calm = EngineLimits.calmTime
+    /// Whether its clock was found to run at a different speed.
+    public internal(set) var clockDisagrees = false
+}
+
+extension Peers {
+    /// Once a second, checks whether the peers' clocks are reliable and whether they are fit to lead. Returns whether it did.
+    public mutating func watch(_ context: inout NodeContext) -> Bool {
+        guard beginWatch(now: context.now.boot) else { return false }
+        context.liveness.priority = context.configuration.leaderPriority
+        for at in indices {
+            watchClock(at, &context)
+            watchHealth(at, now: context.now.boot, context)
+        }
+        return true
+    }
+
+    private mutating func watchClock(_ at: Int, _ context: inout NodeContext) {
+        let disagrees = context.liveness.clockDisagrees(with: all[at].id)
+        guard self.noteClock(at, disagrees: disagrees) else { return }
+        if disagrees {
+            context.log(
+                .warning,
+                "clock-disagrees peer=\(all[at].name) limit=\(context.configuration.clockDriftLimit)% effect=\"leases do not rely on it\""
+            )
+        } else {
+            context.log(.notice, "clock-agrees peer=\(all[at].name)")
+        }
+    }
+
+    /// A peer is healthy if it answers over the same link as before, has room on its disk, lacks no
+    /// entry that it acknowledged, has a clock that agrees with this node's, and has loaded its data.
+    private mutating func watchHealth(_ at: Int, now: Instant, _ context: borrowing NodeContext) {
+        let peer = all[at]
+        let isWell =
+            self.isLinked(peer.id) && context.liveness.isUp(peer.id, now: now)
+            && peer.space == .ample && peer.hello?.mayLackEntries == false
+            && !peer.watch.clockDisagrees && !context.liveness.isLoading(peer.id)
+        self.noteHealth(at, isWell: isWell, now: now)
+    }
+
+    public func isUnlinked(_ node: NodeID, for time: Interval, _ context: borrowing NodeContext)
+        -> Bool
+    {
+        guard node != context.id, !self.isLinked(node) else { return false }
+        guard let at = self.index(of: node) else { return true }
+        return all[at].unlinkedSince + time <= context.now.boot
+    }
+
+    /// A peer's memory, as of its last hello.
+    public func memory(of at: Int) -> MemoryLimits.Node {
+        MemoryLimits.Node(
+            processBytes: all[at].hello?.processBytes ?? 0, maxMemory: all[at].hello?.maxMemory ?? 0
+        )
+    }
+}

@@ -1,0 +1,293 @@
+public import Bytes
+public import NodeCore
+public import PeerProtocol
+public import Raft
+
+/// The cluster's other nodes as this one knows them, and the links to them.
+///
+/// 1. Peers are listed by ascending id.
+/// 2. A peer has at most one admitted link that is not closing, and `PeerState.link` names it.
+/// 3. A peer that was replaced by another node is not dialed.
+public struct Peers: ~Copyable {
+    public private(set) var all: [PeerState] = []
+    public var links = LinkTable()
+    /// When to check the peers' clocks and their fitness to lead next.
+    public private(set) var watchAt = Instant(nanoseconds: .min)
+    /// When to log again which peers this node waits for; nil if it waits for nobody.
+    private var awaitedToldAt: Instant?
+    /// The list changed since the host read it.
+    private var areNew = false
+    /// `summaries` has changed since it was last taken.
+    public private(set) var isSummaryStale = true
+
+    public init() {}
+
+    private static let firstWordAfter = Interval.seconds(3)
+    private static let nextWordAfter = Interval.seconds(30)
+
+    // MARK: The list
+
+    public var isEmpty: Bool { all.isEmpty }
+    public var count: Int { all.count }
+    public var indices: Range<Int> { all.indices }
+    public subscript(at: Int) -> PeerState { all[at] }
+
+    public func index(of node: NodeID) -> Int? { all.firstIndex { $0.id == node } }
+
+    /// The last hello of a node that was admitted.
+    public func hello(of node: NodeID) -> Hello? { index(of: node).flatMap { all[$0].hello } }
+
+    /// Whether there is an admitted link to a node.
+    public func isLinked(_ node: NodeID) -> Bool { links.index(to: node) != nil }
+
+    /// - Parameter dialAt: nil if the peer dials this node.
+    public mutating func add(_ peer: PeerState, dialAt: Instant?) {
+        let at = all.firstIndex { $0.id >= peer.id } ?? all.endIndex
+        invariant(at == all.endIndex || all[at].id > peer.id, "a peer is added twice")
+        all.insert(peer, at: at)
+        isSummaryStale = true
+        if let dialAt { dial(at, at: dialAt) }
+    }
+
+    public mutating func remove(_ at: Int) {
+        all.remove(at: at)
+        isSummaryStale = true
+    }
+
+    /// This node has got another id: what it knew of its peers belongs to the old one.
+    public mutating func removeAll() {
+        all.removeAll()
+        isSummaryStale = true
+    }
+
+    /// The map, or the configuration, names this address for a peer.
+    public mutating func place(_ at: Int, host: String, port: Int, isReplaced: Bool) {
+        (all[at].host, all[at].port) = (host, port)
+        all[at].isReplaced = isReplaced
+        isSummaryStale = true
+        if isReplaced { all[at].dialAt = nil }
+    }
+
+    /// The peers, for `ClusterView`.
+    public mutating func takeSummaries() -> [ClusterView.Peer] {
+        isSummaryStale = false
+        return all.map {
+            ClusterView.Peer(
+                id: $0.id, hello: $0.hello, isLinked: $0.link != nil, isReplaced: $0.isReplaced,
+                space: $0.space)
+        }
+    }
+
+    /// The host is to read the list again after this turn.
+    public mutating func announce() { areNew = true }
+
+    /// Counts bytes that a link carried, once it is known whose it is.
+    public mutating func count(sent: Int = 0, received: Int = 0, over link: Int) {
+        guard let at = links[link].peer.flatMap({ index(of: $0) }) else { return }
+        all[at].bytesSent += sent
+        all[at].bytesReceived += received
+    }
+
+    // MARK: Dialing
+
+    private mutating func dial(_ at: Int, at moment: Instant) {
+        invariant(!all[at].isReplaced, "a replaced peer is dialed")
+        all[at].dialAt = moment
+    }
+
+    /// When the next peer is to be dialed.
+    var nextDialAt: Instant {
+        var next = Instant.distantFuture
+        for at in all.indices {
+            if let dialAt = all[at].dialAt { next = min(next, dialAt) }
+        }
+        return next
+    }
+
+    /// Dials the peers that are due.
+    public mutating func dial(into outbox: inout Outbox, now: Instant) {
+        for at in all.indices {
+            guard let dialAt = all[at].dialAt, dialAt <= now else { continue }
+            all[at].dialAt = nil
+            guard all[at].link == nil else { continue }
+            outbox.dials.append(Dial(peer: all[at].id, host: all[at].host, port: all[at].port))
+        }
+    }
+
+    /// Dials the peers below an id that have had no link for long, although they should have
+    /// dialed. Returns whether any such link is missing.
+    public mutating func dialMissing(below own: NodeID, after patience: Interval, now: Instant)
+        -> Bool
+    {
+        var isMissing = false
+        for at in all.indices
+        where all[at].id < own && !all[at].isReplaced && !isLinked(all[at].id) {
+            isMissing = true
+            let since = max(all[at].unlinkedSince, all[at].lookedForAt)
+            guard since + patience <= now else { continue }
+            all[at].lookedForAt = now
+            dial(at, at: now)
+        }
+        return isMissing
+    }
+
+    /// Dials a peer again, later each time until it accepts this node.
+    public mutating func dialAgain(_ at: Int, now: Instant) {
+        dial(at, at: now + all[at].backoff)
+        let longer = Interval(nanoseconds: all[at].backoff.nanoseconds * 2)
+        all[at].backoff = min(longer, PeerState.backoffMax)
+    }
+
+    public mutating func stopDialing() {
+        for at in all.indices { all[at].dialAt = nil }
+    }
+
+    // MARK: Handshakes
+
+    /// A peer's hello was accepted. Its older link, if there is one, closes.
+    public mutating func admitted(_ at: Int, _ hello: Hello, over index: Int) {
+        let peer = all[at].id
+        invariant(hello.node == peer.raw, "a peer is admitted with another id")
+        if let old = links.index(to: peer), old != index { links.closeAfterFlush(old) }
+        all[at].hello = hello
+        all[at].link = links[index].id
+        links[index].admit(peer)
+        isSummaryStale = true
+    }
+
+    /// An admitted peer says what has changed in its hello.
+    public mutating func renewed(_ at: Int, by hello: Hello) {
+        invariant(all[at].hello?.boot == hello.boot, "a hello of another start is renewed")
+        all[at].hello?.mayLackEntries = hello.mayLackEntries
+        all[at].hello?.knownGaps = hello.knownGaps
+        all[at].hello?.logSpace = hello.logSpace
+        all[at].hello?.redirects = hello.redirects
+        all[at].hello?.events = hello.events
+        all[at].hello?.maxMemory = hello.maxMemory
+        all[at].hello?.processBytes = hello.processBytes
+        isSummaryStale = true
+    }
+
+    /// A link has closed. Returns whether it was the peer's current one.
+    public mutating func unlinked(_ at: Int, from link: LinkID, now: Instant) -> Bool {
+        guard all[at].link == link else { return false }
+        all[at].link = nil
+        all[at].unlinkedSince = now
+        isSummaryStale = true
+        return true
+    }
+
+    /// A peer deals with this node. Returns whether one of them had refused the other before.
+    mutating func accepted(_ at: Int) -> Bool {
+        all[at].backoff = PeerState.backoffMin
+        guard !all[at].lastRefusal.isEmpty else { return false }
+        all[at].lastRefusal = ""
+        all[at].obstacle = ""
+        return true
+    }
+
+    /// A peer refused this node, or the other way round. Returns whether that is news.
+    public mutating func refused(_ at: Int, _ text: String, reason: String) -> Bool {
+        all[at].obstacle = reason
+        guard all[at].lastRefusal != text else { return false }
+        all[at].lastRefusal = text
+        return true
+    }
+
+    /// A peer refuses this node: there is no hurry to dial it again.
+    mutating func slowDown(_ at: Int) { all[at].backoff = PeerState.backoffMax }
+
+    /// A peer could not store a snapshot. If its disk is full, it gets no other one until `retryAt`.
+    public mutating func failedToStore(_ at: Int, retryAt: Instant) {
+        all[at].prefersLogUntil = retryAt
+        if all[at].space != .ample { all[at].snapshotRetryAt = retryAt }
+    }
+
+    // MARK: Once a second
+
+    /// Whether the peers are to be checked now.
+    mutating func beginWatch(now: Instant) -> Bool {
+        guard now >= watchAt, !all.isEmpty else { return false }
+        watchAt = now + EngineLimits.peerWatchInterval
+        return true
+    }
+
+    /// Notes whether a peer's clock runs at another speed. Returns whether that is news.
+    mutating func noteClock(_ at: Int, disagrees: Bool) -> Bool {
+        guard disagrees != all[at].watch.clockDisagrees else { return false }
+        all[at].watch.clockDisagrees = disagrees
+        return true
+    }
+
+    /// Notes whether a peer is healthy. That counts from the moment since which it has been, over
+    /// the same link.
+    mutating func noteHealth(_ at: Int, isWell: Bool, now: Instant) {
+        if !isWell || all[at].watch.link != all[at].link {
+            all[at].watch.wellSince = isWell ? now : nil
+            all[at].watch.link = isWell ? all[at].link : nil
+        } else if let since = all[at].watch.wellSince, now - since > EngineLimits.calmTimeMax {
+            all[at].watch.calm = EngineLimits.calmTime
+        }
+    }
+
+    /// Whether a peer has been healthy for long enough to be given a leadership that this node has
+    /// held since `led`.
+    public func isCalm(_ at: Int, since led: Instant, now: Instant) -> Bool {
+        guard let since = all[at].watch.wellSince else { return false }
+        return now - max(since, led) >= all[at].watch.calm
+    }
+
+    /// A peer was given leadership. If it cannot keep it, it gets it back later than this time.
+    public mutating func preferred(_ at: Int) {
+        let longer = all[at].watch.calm + all[at].watch.calm
+        all[at].watch.calm = min(longer, EngineLimits.calmTimeMax)
+    }
+
+    /// Whether to log now whom this node waits for: after a moment, then from time to time.
+    public mutating func mustTellAwaited(now: Instant) -> Bool {
+        let due = awaitedToldAt ?? now + Self.firstWordAfter
+        awaitedToldAt = now >= due ? now + Self.nextWordAfter : due
+        return now >= due
+    }
+
+    public mutating func awaitNobody() { awaitedToldAt = nil }
+
+    // MARK: The end of a turn
+
+    /// Returns whether the list changed since the last call.
+    public mutating func takeNews() -> Bool {
+        defer { areNew = false }
+        return areNew
+    }
+
+    public func checkInvariants() {
+        links.checkInvariants()
+        for at in all.indices {
+            let peer = all[at]
+            invariant(at == 0 || all[at - 1].id < peer.id, "the peers are out of order")
+            invariant(!peer.isReplaced || peer.dialAt == nil, "a replaced peer is to be dialed")
+            invariant(
+                (PeerState.backoffMin...PeerState.backoffMax).contains(peer.backoff),
+                "peer \(peer.id) is dialed too often or too rarely")
+            invariant(
+                (EngineLimits.calmTime...EngineLimits.calmTimeMax).contains(peer.watch.calm),
+                "peer \(peer.id) is given leadership too early or too late")
+            invariant(
+                (peer.watch.wellSince == nil) == (peer.watch.link == nil),
+                "peer \(peer.id) is healthy over no link")
+            if let link = peer.link {
+                let index = links.index(of: link)
+                invariant(
+                    index.map { links[$0].peer == peer.id } ?? false,
+                    "the link of peer \(peer.id) is not open, or another one's")
+                invariant(peer.hello != nil, "peer \(peer.id) is linked without a hello")
+            }
+        }
+        for index in links.openIndices where !links[index].isClosing {
+            guard let peer = links[index].peer else { continue }
+            invariant(
+                self.index(of: peer).map { all[$0].link == links[index].id } ?? false,
+                "the link to \(peer) is not the one that the peer was admitted over")
+        }
+    }
+}

@@ -1,0 +1,121 @@
+internal import Bytes
+internal import Cluster
+public import Commands
+public import NodeCore
+public import RESP
+public import Raft
+public import Replication
+
+/// Which group a command goes to.
+extension Router {
+    /// Whether there are groups that hold keys.
+    public var hasDataGroups: Bool { routes.ids.count > 1 }
+
+    /// For commands that name no key.
+    public var anyDataGroup: GroupID {
+        guard let group = routes.ids.data.first else { invariantFailed("no group holds keys") }
+        return group
+    }
+
+    /// The group that owns all keys of the request; nil if several groups own them.
+    public func group(of request: Request, _ spec: CommandSpec, _ context: borrowing NodeContext)
+        -> GroupID?
+    {
+        if let group = routes.ids.onlyData { return group }
+        var owner: GroupID?
+        var isOne = true
+        spec.keys.forEachKey(of: request) { position in
+            let group = context.cluster.group(of: HashSlot.of(key: request[position]))
+            if owner == nil { owner = group }
+            if owner != group { isOne = false }
+        }
+        if spec.sortsByForeignKeys(request, isOwn: { context.cluster.group(of: $0) == owner }) {
+            return nil
+        }
+        return isOne ? owner ?? anyDataGroup : nil
+    }
+
+    /// The group that has all keys of a transaction, watched ones included; nil if there are several.
+    public func group(
+        ofTransaction arguments: [[UInt8]], _ kind: CommandKind, _ context: borrowing NodeContext
+    ) -> GroupID? {
+        if let group = routes.ids.onlyData { return group }
+        let packed = PackedRequest(arguments)
+        switch owner(of: packed.request, kind, context) {
+        case .any: return anyDataGroup
+        case .one(let group): return group
+        case .several: return nil
+        }
+    }
+
+    /// The groups of a command's keys.
+    public enum Owner {
+        /// It names no key, so any group can execute it.
+        case any
+        case one(GroupID)
+        case several
+    }
+
+    public func owner(of moved: MovedCommands.Command, _ context: borrowing NodeContext) -> Owner {
+        let kind = moved.withCommand { $0.kind }
+        return moved.withRequest { owner(of: $0, kind, context) }
+    }
+
+    public func owner(of request: Request, _ kind: CommandKind, _ context: borrowing NodeContext)
+        -> Owner
+    {
+        var (owner, isOne): (GroupID?, Bool) = (nil, true)
+        kind.forEachCommand(of: request, database: 0, withConditions: true) { request, spec, _ in
+            switch spec.scope {
+            case .keyed, .everyGroup(.watch):
+                // A condition has its mark in front of the keys.
+                let group = self.group(
+                    of: request.dropFirst(WatchMark(of: request) == nil ? 0 : 1), spec, context)
+                if owner == nil { owner = group }
+                if group == nil || group != owner { isOne = false }
+            case .everyGroup: if routes.ids.onlyData == nil { isOne = false }
+            default: break
+            }
+        }
+        guard isOne else { return .several }
+        return owner.map { .one($0) } ?? .any
+    }
+
+    /// The slots that the group must have to execute a command which the engine has composed; 0 for any.
+    ///
+    /// With several groups, a transaction that goes to one of them concerns only the keys that it names. It must not count
+    /// on more: the map divides a group before the group's log does.
+    public func slotsEnd(for kind: CommandKind, in group: GroupID, _ context: borrowing NodeContext)
+        -> UInt16
+    {
+        kind == .command || routes.ids.onlyData != nil ? context.cluster.slotsEnd(of: group) : 0
+    }
+}
+
+/// Limits on commands that are sent in fragments.
+extension Router {
+    /// Whether the replicas have memory for a command that is sent in fragments.
+    public enum LargeAdmission { case admitted, mustWait, refused }
+
+    public func admission(ofLargeCommand bytes: Int, _ context: borrowing NodeContext)
+        -> LargeAdmission
+    {
+        let inFlight = routes.awake.reduce(0) { $0 + routes[$1].largeCommands.byteCount }
+        guard inFlight + bytes > context.capacity.memory.largeCommandBytes else { return .admitted }
+        return inFlight > 0 ? .mustWait : .refused
+    }
+
+    /// An upper bound for the size of a command in RESP, as clients send it.
+    ///
+    /// - Parameter bytes: the total size of its arguments.
+    public static func largeCommandBytes(of bytes: Int, arguments: Int) -> Int {
+        // Each argument adds a `$`, a length of at most 19 digits and two line ends. The array
+        // header is no longer than that.
+        bytes + 32 * (arguments + 1)
+    }
+
+    /// The longest command or transaction that is accepted, in bytes of RESP.
+    public func largeCommandBytesMax(runsScript: Bool, _ context: borrowing NodeContext) -> Int {
+        min(context.limits.largeCommandBytes, runsScript ? EngineLimits.scriptCommandBytes : .max)
+    }
+}

@@ -1,0 +1,321 @@
+internal import Bytes
+internal import Configuration
+public import NodeCore
+internal import PeerProtocol
+public import Peers
+public import Raft
+internal import Replication
+
+/// Sends the commands that are queued at this node, their origin, to the leaders of the groups.
+extension Router {
+    /// Sends unsent commands to the leader of a group: into its next entry when this node leads,
+    /// otherwise over the link. Called at the end of a turn.
+    public mutating func route(
+        _ group: GroupID, _ backpressure: WriteBackpressure, _ replicas: inout LocalReplicas,
+        _ peers: inout Peers, _ context: inout NodeContext
+    ) {
+        routes[group].address(replicas.leadership(of: group, context), now: context.now.boot)
+        if let fence = routes[group].fence, routes[fence.parent].isPast(fence.marks) {
+            routes[group].endFence()
+        }
+        guard context.cluster.isStarted, context.cluster.muteReason == nil else { return }
+        guard routes[group].maySend(now: context.now.boot) else { return }
+        finishLargeCommands(group, context)
+        let isHere = replicas.contains(group)
+        if isHere { releasePlacedReads(group, &replicas) }
+        guard !routes[group].isIdle, let target = routes[group].target else { return }
+        restartWhenStuck(group, &context)
+        if target.node == context.id {
+            routeHere(group, backpressure, &replicas, context)
+            return
+        }
+        if isHere { takeReads(group, .followerReads, &replicas, context) }
+        if peers.isLinked(target.node) { forward(group, to: target, &peers, context) }
+    }
+
+    /// Sends commands again to which no answer comes on an open link.
+    private mutating func restartWhenStuck(_ group: GroupID, _ context: inout NodeContext) {
+        // This node's own replica loses nothing between queue and log.
+        if routes[group].target?.node == context.id { return }
+        let patience = answerPatience(context)
+        let longest = max(
+            patience, Interval(nanoseconds: context.configuration.requestTimeout.nanoseconds / 4))
+        if routes[group].restartStuck(patience: patience, atMost: longest, now: context.now.boot) {
+            context.diagnostics.count(.routesRestarted)
+        }
+    }
+
+    /// Queues the references to large commands whose fragments are all applied.
+    private mutating func finishLargeCommands(_ group: GroupID, _ context: borrowing NodeContext) {
+        while let finished = routes[group].queueCompleteLarge(now: context.now.boot) {
+            requeued.append(.largeCommand(finished.session, as: finished.write))
+        }
+    }
+
+    // MARK: This node leads
+
+    private mutating func routeHere(
+        _ group: GroupID, _ backpressure: WriteBackpressure, _ replicas: inout LocalReplicas,
+        _ context: borrowing NodeContext
+    ) {
+        guard replicas[group].isLeader, context.cluster.clockOffset != nil else { return }
+        if routes[group].blocked.hasNews { tellWaiters(group, &replicas, context) }
+        let queuedAt = routes[group].writes.oldestUnsent?.queuedAt
+        var isRefused = false
+        let isTooFast = backpressure.throttledGroup == group
+        let holdsBack =
+            isTooFast || backpressure.batches(bytes: routes[group].writes.unsentBytes)
+        while routes[group].writes.unsent > 0, !isRefused, !holdsBack, hasRoomHere(group, replicas)
+        {
+            var run = scratch.take()
+            _ = routes[group].takeRun(
+                .writes, origin: context.origin, limit: context.limits.batchBytes, into: &run)
+            isRefused = !replicas[group].add(
+                run: run.readable, queuedAt: queuedAt, refusing: context.growthRefusal(in: group),
+                entryBytes: context.limits.batchBytes,
+                hasScripts: routes[group].writes.mayHaveScripts, context.moment)
+            run.removeAll(keepingCapacityUpTo: 1 << 20)
+            scratch = run
+        }
+        let moment = context.moment
+        for at in routes[group].largeCommands.indices
+        where !isRefused && !isTooFast && !replicas[group].isRunningScript {
+            while !isRefused, let piece = routes[group].largeCommands[at].nextPiece() {
+                let large = routes[group].largeCommands[at]
+                let command = large.command
+                isRefused = !replicas[group].addFragment(
+                    of: large.number, from: context.origin, offset: UInt64(piece.lowerBound),
+                    command.span.extracting(piece), moment)
+                if !isRefused {
+                    routes[group].sent(piece, ofLarge: at, now: context.now.boot)
+                }
+            }
+        }
+        if isRefused {
+            retry(group, replicas, context)
+            return
+        }
+        routes[group].readsAreAnsweredHere()
+        takeReads(group, .reads, &replicas, context)
+        takeReads(group, .followerReads, &replicas, context)
+    }
+
+    /// Whether this node's replica takes another run. It does not when too much waits for a script. Reads go on,
+    /// because one of them may be SCRIPT KILL.
+    private func hasRoomHere(_ group: GroupID, _ replicas: borrowing LocalReplicas) -> Bool {
+        replicas[group].hasRoomForRun(of: EngineLimits.batchBytesMax + RunHeader.encodedBytesMax)
+    }
+
+    /// Moves the unsent reads of a queue into the backlog of this node's own replica.
+    private mutating func takeReads(
+        _ group: GroupID, _ queue: OriginQueue, _ replicas: inout LocalReplicas,
+        _ context: borrowing NodeContext
+    ) {
+        var run = scratch.take()
+        while routes[group].takeRun(
+            queue, origin: context.origin, limit: context.limits.batchBytes, into: &run)
+        {
+            replicas[group].add(reads: run.readable, queue, now: context.now.boot)
+            run.removeAll(keepingCapacityUpTo: 1 << 20)
+        }
+        scratch = run
+    }
+
+    /// Tells the leader about the clients that begin and end to wait.
+    private mutating func tellWaiters(
+        _ group: GroupID, _ replicas: inout LocalReplicas, _ context: borrowing NodeContext
+    ) {
+        var news = ByteBuffer()
+        while routes[group].takeNews(
+            limit: context.limits.batchBytes, now: context.now.boot, into: &news)
+        {
+            do throws(DecodeError) {
+                try replicas[group].receive(
+                    news: news.readable, from: context.origin,
+                    refusing: context.growthRefusal(in: group),
+                    now: context.now.boot)
+            } catch {
+                invariantFailed("own news cannot be read: \(error)")
+            }
+            news.removeAll()
+        }
+    }
+
+    /// Turns placed reads into ordinary ones if no write has followed them, and their clients'
+    /// previous writes are answered.
+    private mutating func releasePlacedReads(_ group: GroupID, _ replicas: inout LocalReplicas) {
+        let positions = readsToRelease(group, replicas)
+        guard !positions.isEmpty else { return }
+        // The last one of each session.
+        var last: [SessionID: UInt64] = [:]
+        for read in replicas[group].takePlacedReads(at: positions) {
+            guard let item = routes[group].takePlacedRead(read.number) else {
+                invariantFailed("a placed read that nobody waits for")
+            }
+            let number = routes[group].release(
+                item, after: last[item.session] ?? 0, flags: read.flags, database: read.database,
+                arguments: read.arguments)
+            last[item.session] = number
+            requeued.append(.read(item.session, as: number, of: group))
+        }
+    }
+
+    /// The placed reads that wait for a write that has not come, and for nothing else.
+    ///
+    /// All such reads of a session are released together, whatever others wait for: a later read
+    /// must not overtake one that stayed behind.
+    private func readsToRelease(
+        _ group: GroupID, atMost most: Int = .max, _ replicas: borrowing LocalReplicas
+    ) -> [Int] {
+        var positions: [Int] = []
+        var start = replicas[group].placedReadCount
+        while start > 0,
+            replicas[group].placedRead(at: start - 1).place == routes[group].writes.next
+        {
+            start -= 1
+        }
+        // Many reads in a row wait for the same write.
+        var (previous, isAwaited): (UInt64, Bool) = (0, false)
+        while start < replicas[group].placedReadCount, positions.count < most {
+            let read = replicas[group].placedRead(at: start)
+            if read.previous != previous {
+                (previous, isAwaited) = (
+                    read.previous, routes[group].writes.awaits(read.previous)
+                )
+            }
+            if !isAwaited { positions.append(start) }
+            start += 1
+        }
+        return positions
+    }
+
+    // MARK: Another node leads
+
+    /// Bytes of commands that may wait for a link. The rest stays in its route.
+    private static let linkQueueBytes = PeerLimits.clientWindowBytes * 2
+
+    private mutating func forward(
+        _ group: GroupID, to target: Leadership, _ peers: inout Peers,
+        _ context: borrowing NodeContext
+    ) {
+        let (peer, batchBytes, instant) = (target.node, context.limits.batchBytes, context.now.boot)
+        while routes[group].blocked.hasNews,
+            peers.queuedBytes(in: .client, to: peer) < Self.linkQueueBytes
+        {
+            peers.send(.waiterNews, of: group, to: peer, in: .client) {
+                $0.append(varint: target.term)
+                _ = routes[group].takeNews(limit: batchBytes, now: instant, into: &$0)
+            }
+        }
+        // Writes must not keep reads back: one may be SCRIPT KILL, while the leader refuses writes because of the script.
+        while routes[group].reads.unsent > 0,
+            peers.queuedBytes(in: .client, to: peer) < Self.linkQueueBytes * 3 / 2
+        {
+            forwardRun(.reads, of: group, to: target, &peers, context)
+        }
+        while routes[group].writes.unsent > 0,
+            peers.queuedBytes(in: .client, to: peer) < Self.linkQueueBytes
+        {
+            forwardRun(.writes, of: group, to: target, &peers, context)
+        }
+        for at in routes[group].largeCommands.indices {
+            while peers.queuedBytes(in: .bulk, to: peer) < PeerLimits.bulkWindowBytes,
+                let piece = routes[group].largeCommands[at].nextPiece()
+            {
+                let large = routes[group].largeCommands[at]
+                peers.send(.fragment, of: group, to: peer, in: .bulk) {
+                    FragmentFrame.encode(
+                        term: target.term,
+                        FragmentHeader(command: large.number, offset: UInt64(piece.lowerBound)),
+                        piece: large.command.span.extracting(piece), into: &$0)
+                }
+                routes[group].sent(piece, ofLarge: at, now: instant)
+            }
+        }
+    }
+
+    private mutating func forwardRun(
+        _ queue: OriginQueue, of group: GroupID, to target: Leadership, _ peers: inout Peers,
+        _ context: borrowing NodeContext
+    ) {
+        let isRead = queue == .reads
+        let header = ForwardHeader(
+            group: group.raw, term: target.term,
+            stream: isRead ? routes[group].reads.stream : routes[group].writes.stream,
+            position: isRead ? routes[group].reads.position : routes[group].writes.position)
+        let (origin, batchBytes) = (context.origin, context.limits.batchBytes)
+        peers.send(isRead ? .forwardRead : .forward, to: target.node, in: .client) {
+            header.encode(into: &$0)
+            _ = routes[group].takeRun(queue, origin: origin, limit: batchBytes, into: &$0)
+        }
+    }
+
+    /// Asks the leader for the index that the turn's reads wait for.
+    public func requestReadIndex(
+        _ group: GroupID, _ replicas: inout LocalReplicas, _ peers: inout Peers,
+        _ context: borrowing NodeContext
+    ) {
+        guard replicas[group].needsReadIndex, let target = routes[group].target,
+            target.node != context.id, peers.isLinked(target.node)
+        else { return }
+        let (number, wantsTime) = replicas[group].requestReadIndex()
+        let request = ReadIndexFrame(
+            term: target.term, stream: routes[group].followerReads.stream, number: number,
+            wantsTime: wantsTime)
+        peers.send(.readIndex, of: group, to: target.node, in: .client) {
+            request.encode(into: &$0)
+        }
+    }
+
+    // MARK: After the turn's routing
+
+    /// Whether commands have arrived that could be sent at once. The node then needs another turn, which no event may cause
+    /// for a long time.
+    public func hasUnrouted(
+        _ backpressure: WriteBackpressure, _ replicas: borrowing LocalReplicas,
+        _ peers: borrowing Peers, _ context: borrowing NodeContext
+    ) -> Bool {
+        guard context.cluster.isStarted, context.cluster.muteReason == nil else { return false }
+        for group in routes.awake where routes[group].retryAt == nil {
+            if replicas.contains(group), !readsToRelease(group, atMost: 1, replicas).isEmpty {
+                return true
+            }
+            guard let target = routes[group].target, routes[group].hasUnsent else { continue }
+            if target.node == context.id
+                ? mayRouteHere(group, backpressure, replicas, context)
+                : mayForward(group, to: target.node, peers)
+            {
+                return true
+            }
+        }
+        return false
+    }
+
+    private func mayRouteHere(
+        _ group: GroupID, _ backpressure: WriteBackpressure, _ replicas: borrowing LocalReplicas,
+        _ context: borrowing NodeContext
+    ) -> Bool {
+        guard replicas.contains(group), replicas[group].isLeader, context.cluster.clockOffset != nil
+        else { return false }
+        if routes[group].reads.unsent > 0 || routes[group].followerReads.unsent > 0
+            || routes[group].blocked.hasNews
+        {
+            return true
+        }
+        guard backpressure.throttledGroup != group, hasRoomHere(group, replicas) else {
+            return false
+        }
+        return routes[group].hasUnsentPieces
+            || !backpressure.batches(bytes: routes[group].writes.unsentBytes)
+    }
+
+    private func mayForward(_ group: GroupID, to peer: NodeID, _ peers: borrowing Peers) -> Bool {
+        if routes[group].hasUnsentCommands,
+            peers.queuedBytes(in: .client, to: peer) < Self.linkQueueBytes
+        {
+            return true
+        }
+        return routes[group].hasUnsentPieces
+            && peers.queuedBytes(in: .bulk, to: peer) < PeerLimits.bulkWindowBytes
+    }
+}

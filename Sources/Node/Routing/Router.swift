@@ -1,0 +1,224 @@
+public import Bytes
+public import Cluster
+internal import Configuration
+internal import Coordination
+public import NodeCore
+public import Raft
+internal import Replication
+
+/// Commands of this node's clients on their way to the leaders of their groups, and the replies on their way back. It keeps each
+/// command until its reply has arrived, and sends it again when the leader or the link changes.
+///
+/// It knows clients only by their `SessionID`. A leader on this node gets its commands through the lent `LocalReplicas`, in the
+/// same encoding as one on a peer.
+public struct Router: ~Copyable {
+    /// A command has moved to another queue of its route, under a new number. Its session must be told.
+    public enum Requeued {
+        /// All fragments of a large command are applied.
+        case largeCommand(SessionID, as: UInt64)
+        /// No write has followed a read that was placed among writes.
+        case read(SessionID, as: UInt64, of: GroupID)
+    }
+
+    /// The route to each group of the cluster.
+    public var routes = GroupTable<Route>()
+    /// Commands that came to a group which had given their keys away.
+    public var moved = MovedCommands()
+    /// Commands whose keys are in several groups.
+    public internal(set) var coordinated = CoordinatedCommands()
+    /// What the leaders have reported of long-running scripts.
+    var busyNotices = BusyNotices()
+    /// Groups that the cluster no longer has. Their clients are still to get replies.
+    var retiredGroups: [GroupID] = []
+    /// New groups that the map does not name yet: this node has applied the split before it knew of it.
+    private var earlyGroups: [GroupID] = []
+    /// Groups that have given slots away, according to the newest map.
+    public private(set) var splitGroups: [GroupID] = []
+    public internal(set) var requeued: [Requeued] = []
+    var scratch = ByteBuffer()
+    private let addressOnly = AddressOnly()
+
+    public init() {}
+
+    // MARK: Groups
+
+    /// Adds the route to a group of which this node has got a replica, unless it exists.
+    public mutating func addRoute(to group: GroupID, _ context: borrowing NodeContext) {
+        guard !routes.contains(group) else { return }
+        routes.add(group, Route())
+        if group != .system, context.map?.group(group.raw) == nil { earlyGroups.append(group) }
+    }
+
+    /// Adds the routes to the groups that the map names, and retires those that it no longer names.
+    public mutating func arrange(by map: ClusterMap, _ context: borrowing NodeContext) {
+        for group in map.groups { addRoute(to: GroupID(group.id), context) }
+        earlyGroups.removeAll { map.group($0.raw) != nil }
+        for group in routes.ids.data
+        where map.group(group.raw) == nil && !earlyGroups.contains(group)
+            && !retiredGroups.contains(group)
+        {
+            retiredGroups.append(group)
+        }
+    }
+
+    /// The map divides the slots in another way. From now on commands go to the new groups, but none overtakes an earlier one
+    /// of its client that is still on its way to the old group.
+    public mutating func noteSplits(since former: ClusterMap, _ map: ClusterMap) {
+        for group in map.groups where former.group(group.id) == nil {
+            let parent = GroupID(former.group(for: group.slots.first))
+            if !splitGroups.contains(parent) { splitGroups.append(parent) }
+            let marks = routes[parent].marks
+            routes[GroupID(group.id)].follow(parent, marks)
+        }
+    }
+
+    public mutating func takeSplitGroups() -> [GroupID] {
+        defer { splitGroups = [] }
+        return splitGroups
+    }
+
+    public mutating func takeRetiredGroups() -> [GroupID] {
+        defer { retiredGroups = [] }
+        return retiredGroups
+    }
+
+    public mutating func takeRequeued() -> [Requeued] {
+        defer { requeued = [] }
+        return requeued
+    }
+
+    // MARK: Retries
+
+    /// For a command that timed out and was not executed, and for one that may have been.
+    public static let downError = Coordinator.downError
+    public static let uncertainError = Coordinator.uncertainError
+
+    /// The link to a peer is new or gone: sends it everything again that has no reply.
+    public mutating func linkChanged(_ peer: NodeID, _ context: borrowing NodeContext) {
+        busyNotices.forget(peer)
+        for group in routes.ids where routes[group].target?.node == peer {
+            routes[group].restart(now: context.now.boot)
+        }
+    }
+
+    /// This node's replica has loaded a snapshot. Replies may have been in the entries that it skipped, and long ones come
+    /// only from its own log. So everything is sent again: the leader then says that such a reply is lost.
+    public mutating func snapshotLoaded(_ group: GroupID, _ context: borrowing NodeContext) {
+        routes[group].restart(now: context.now.boot)
+    }
+
+    /// This node, as the group's leader, has refused the commands of this turn.
+    public mutating func refusedHere(
+        _ group: GroupID, _ replicas: borrowing LocalReplicas, _ context: borrowing NodeContext
+    ) {
+        if routes[group].target?.node == context.id,
+            routes[group].retryAt == nil || routes[group].writes.hasSent
+        {
+            retry(group, replicas, context)
+        }
+    }
+
+    /// Sends everything unanswered again, after a moment.
+    mutating func retry(
+        _ group: GroupID, _ replicas: borrowing LocalReplicas, _ context: borrowing NodeContext
+    ) {
+        routes[group].refused(isFar: !replicas.contains(group), now: context.now.boot)
+    }
+
+    /// The group skipped a command because an earlier one is missing: sends everything unanswered
+    /// again, unless that is about to happen.
+    public mutating func sendSkippedAgain(
+        _ group: GroupID, _ sequence: UInt64, _ replicas: borrowing LocalReplicas,
+        _ context: borrowing NodeContext
+    ) {
+        if routes[group].writes.isInFlight(sequence) { retry(group, replicas, context) }
+    }
+
+    /// How long this node waits for an answer before it sends again.
+    public func answerPatience(_ context: borrowing NodeContext) -> Interval {
+        Interval(nanoseconds: context.configuration.electionTimeout.nanoseconds * 3)
+    }
+
+    /// Gives up the group's oldest write or placed read, if it was queued at `limit` or earlier.
+    public mutating func giveUpOldest(
+        _ group: GroupID, queuedBefore limit: Instant, _ replicas: inout LocalReplicas
+    ) -> (item: CommandQueue.Item, neverSent: Bool)? {
+        if let write = routes[group].giveUpWrite(queuedBefore: limit) { return write }
+        guard replicas.contains(group), let (number, read) = routes[group].placedReads.first,
+            read.queuedAt <= limit,
+            replicas[group].placedReadCount > 0, replicas[group].placedRead(at: 0).number == number
+        else { return nil }
+        _ = replicas[group].takePlacedReads(at: [0])
+        _ = routes[group].takePlacedRead(number)
+        return (read, true)
+    }
+
+    // MARK: Turns
+
+    /// When a command must be sent again, or given up.
+    public func nextDeadline(
+        _ backpressure: WriteBackpressure, _ replicas: borrowing LocalReplicas,
+        _ context: borrowing NodeContext
+    ) -> Instant {
+        var deadline = coordinated.deadline
+        for group in routes.awake {
+            if let retryAt = routes[group].retryAt { deadline = min(deadline, retryAt) }
+            if !routes[group].isIdle {
+                deadline = min(deadline, context.now.boot + context.configuration.electionTimeout)
+            }
+            if let oldest = routes[group].oldestAwaited {
+                deadline = min(deadline, oldest + context.configuration.requestTimeout)
+            }
+            deadline = min(
+                deadline,
+                routes[group].blocked.nextDeadline(
+                    patience: answerPatience(context), longest: context.configuration.requestTimeout
+                ))
+            if let end = backpressure.batchUntil, routes[group].writes.unsent > 0,
+                replicas.contains(group),
+                replicas[group].isLeader
+            {
+                deadline = min(deadline, end)
+            }
+        }
+        return moved.isEmpty
+            ? deadline : min(deadline, context.now.boot + context.configuration.electionTimeout)
+    }
+
+    /// Bytes of long replies that have arrived in part.
+    public var partialReplyBytes: Int {
+        var bytes = 0
+        for group in routes.awake { bytes += routes[group].partialReplyBytes }
+        return bytes
+    }
+
+    /// The number of clients that wait in blocking commands.
+    public var blockedCount: Int {
+        routes.ids.reduce(coordinated.blockedSurplus) { $0 + routes[$1].blocked.count }
+    }
+
+    /// For each session, the number of commands that have no reply yet.
+    public var awaitedCounts: [SessionID: Int] {
+        var awaited: [SessionID: Int] = [:]
+        for group in routes.ids { routes[group].countAwaited(&awaited) }
+        moved.countAwaited(&awaited)
+        coordinated.countAwaited(&awaited)
+        return awaited
+    }
+
+    public func checkInvariants(includesQuiescent: Bool, _ replicas: borrowing LocalReplicas) {
+        invariant(retiredGroups.isEmpty, "a node keeps a group that the cluster no longer has")
+        invariant(requeued.isEmpty, "a session is not told what it waits for")
+        for group in includesQuiescent ? routes.ids : routes.awake {
+            routes[group].checkInvariants()
+            invariant(
+                routes[group].placedReads.count
+                    == (replicas.contains(group) ? replicas[group].placedReadCount : 0),
+                "the route and the replica of \(group) differ in their placed reads")
+        }
+        for group in replicas.ids {
+            invariant(routes.contains(group), "\(group) is here, and no command can reach it")
+        }
+        coordinated.checkInvariants()
+    }
+}

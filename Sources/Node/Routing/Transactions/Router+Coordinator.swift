@@ -1,0 +1,248 @@
+public import Bytes
+public import Cluster
+public import Commands
+internal import Configuration
+internal import Coordination
+public import NodeCore
+public import PeerProtocol
+public import RESP
+public import Raft
+public import Replication
+
+/// Commands whose keys are in several groups go to the `Coordinator`, whose steps take the routes like any command.
+extension Router {
+    /// Returns the coordinator, updated with the current time and cluster map.
+    private mutating func coordinator(_ context: inout NodeContext) -> Coordinator {
+        guard let map = context.map else { invariantFailed("a transaction before genesis") }
+        var surroundings = Coordinator.Surroundings(
+            origin: context.origin, map: map, slotsEnds: context.cluster.slotsEnds,
+            now: context.now.boot,
+            date: context.clusterTime.map { $0 - context.cluster.ahead } ?? context.now.wall,
+            timeout: context.configuration.requestTimeout)
+        if context.now.boot >= coordinated.availabilityCheckAt {
+            coordinated.availabilityCheckAt = context.now.boot + .milliseconds(100)
+            coordinated.unavailableGroups = groupsWithoutMajority(in: map, context)
+        }
+        surroundings.unavailableGroups = coordinated.unavailableGroups
+        let coordinator =
+            coordinated.coordinator
+            ?? Coordinator(
+                surroundings, seed: context.random.next(), scriptMemory: context.scriptMemory)
+        coordinator.surroundings = surroundings
+        coordinated.coordinator = coordinator
+        return coordinator
+    }
+
+    private func groupsWithoutMajority(in map: ClusterMap, _ context: borrowing NodeContext)
+        -> [GroupID]
+    {
+        let down = context.cluster.peers.filter { !context.reaches($0.id) }.map(\.id.raw)
+        guard !down.isEmpty else { return [] }
+        return map.groups.filter { group in
+            let voters = group.placement.voters
+            return 2 * voters.count(where: down.contains) >= voters.count
+        }.map { GroupID($0.id) }
+    }
+
+    /// Whether a write of the session has timed out, and may still take effect. The coordinator's steps would overtake it.
+    public func hasUncertainWrites(_ session: SessionID) -> Bool {
+        for group in routes.awake where routes[group].writes.unanswered(0, of: session) != 0 {
+            return true
+        }
+        return false
+    }
+
+    /// Gives a command to the coordinator. Returns the number of its job.
+    ///
+    /// - Parameters:
+    ///   - waitsUntil: the deadline of a blocking command.
+    ///   - scriptSlots: the slots whose keys scripts may use.
+    public mutating func beginJob(
+        _ request: Request, _ kind: CommandKind, _ item: CommandQueue.Item,
+        flags: LoggedCommand.Flags, database: Int, waitsUntil: Instant?, scriptSlots: SlotRange,
+        isMonitored: Bool, _ context: inout NodeContext
+    ) -> UInt64 {
+        let job = coordinator(&context).begin(
+            request, kind, flags: flags, database: database, waitsUntil: waitsUntil,
+            scriptSlots: scriptSlots,
+            isMonitored: isMonitored)
+        coordinated.clients[job] = CoordinatedCommands.Client(
+            item: item, isBlocking: waitsUntil != nil)
+        return job
+    }
+
+    /// The job's client is gone.
+    public mutating func abandon(job: UInt64) { coordinated.coordinator?.abandon(job) }
+
+    /// Ends the wait of a blocking command. False if the job does not wait.
+    public mutating func endWait(
+        ofJob job: UInt64, _ end: BlockedClients.End, _ context: inout NodeContext
+    ) -> Bool {
+        coordinator(&context).endWait(
+            of: job, with: end == .unblocked ? BlockedClients.unblockedReply : nil)
+    }
+
+    /// A step got no reply in time.
+    public mutating func timeOut(round: UInt32, of group: GroupID) {
+        coordinated.coordinator?.receive(.unknown, of: group, round: round)
+    }
+
+    /// Runs the coordinator's timers, and gives up the jobs that began at `limit` or earlier.
+    public mutating func tickCoordinator(givingUpSince limit: Instant, _ context: inout NodeContext)
+    {
+        guard let deadline = coordinated.coordinator?.deadline, deadline <= context.now.boot else {
+            return
+        }
+        coordinator(&context).tick(givingUpSince: limit)
+    }
+
+    public var hasCoordinatorWork: Bool { coordinated.hasWork }
+
+    /// Lets the coordinator go on, and queues its steps. Returns the replies of the jobs that have ended.
+    ///
+    /// - Parameter countReceivers: for PUBLISH in scripts.
+    public mutating func runCoordinator(
+        _ replicas: borrowing LocalReplicas, _ context: inout NodeContext,
+        countReceivers: @escaping (Span<UInt8>, TopicKind) -> (clients: Int, compared: Int)
+    ) -> [(item: CommandQueue.Item, reply: [UInt8])] {
+        let coordinator = coordinator(&context)
+        coordinator.proceed { countReceivers($0, $1) }
+        var replies: [(item: CommandQueue.Item, reply: [UInt8])] = []
+        let effects = coordinator.outbox
+        coordinator.outbox = []
+        for effect in effects {
+            switch effect {
+            case .step(let bytes, let group, let round, let locks):
+                if let refusal = refusal(ofStep: bytes, to: group, locks: locks, replicas, context)
+                {
+                    coordinator.receive(refusal, of: group, round: round)
+                } else {
+                    queue(step: bytes, for: group, round: round, locks: locks, context)
+                }
+            case .peek(let command, let group, let round, let database):
+                let packed = PackedRequest(command)
+                let number = routes[group].block(
+                    packed.request, flags: [.peeks, .hasWaited], database: database,
+                    session: SessionID(round: round),
+                    ticket: 0, command: CommandStatistics.none, timeout: nil, now: context.now.boot)
+                coordinated.peeks[round, default: []].append((group, number))
+            case .endPeeks(let round):
+                for (group, number) in coordinated.peeks.removeValue(forKey: round) ?? []
+                where routes.contains(group) {
+                    routes[group].abandonWait(number)
+                }
+            case .reply(let answer, let job): replies.append((endJob(job, context), answer))
+            case .log(let lines, let group): context.log(lines, ofScriptsIn: group)
+            }
+        }
+        return replies
+    }
+
+    private func refusal(
+        ofStep bytes: [UInt8], to group: GroupID, locks: Bool, _ replicas: borrowing LocalReplicas,
+        _ context: borrowing NodeContext
+    ) -> StepAnswer? {
+        // An orphan may name a group that this node's map does not have yet.
+        guard routes.contains(group) else { return .unknown }
+        if Self.largeCommandBytes(of: bytes.count, arguments: 1) > context.limits.largeCommandBytes
+        {
+            return .error(Array("-ERR The command is too large\r\n".utf8))
+        }
+        if locks, bytes.count > context.capacity.memory.largeCommandBytes {
+            return Self.outOfMemory
+        }
+        if locks, let refusal = context.diskRefusal(adds: false, in: group) {
+            return .error(Array("-\(refusal.error)\r\n".utf8))
+        }
+        guard locks,
+            replicas.leader(of: group, context) == nil
+                || routes[group].byteCount >= context.limits.queueBytes
+        else {
+            return nil
+        }
+        return .verdict(.unavailable)
+    }
+
+    private static var outOfMemory: StepAnswer {
+        .error(Array("-\(AllocationBudget.error)\r\n".utf8))
+    }
+
+    private mutating func queue(
+        step bytes: [UInt8], for group: GroupID, round: UInt32, locks: Bool,
+        _ context: borrowing NodeContext
+    ) {
+        let session = SessionID(round: round)
+        guard
+            bytes.count
+                > (locks ? context.limits.inlineCommandBytes : EngineLimits.inlineCommandBytesMax)
+        else {
+            let ranges: InlineArray<1, ArgumentRange> = [
+                ArgumentRange(offset: 0, count: bytes.count)
+            ]
+            routes[group].append(
+                Request(bytes: bytes.span, ranges: ranges.span), to: .writes, .step, flags: [],
+                database: 0,
+                session: session, ticket: 0, command: CommandStatistics.none, now: context.now.boot)
+            return
+        }
+        routes[group].addLargeCommand(
+            LargeCommand.encode([bytes]), .step, session: session, ticket: 0, flags: [],
+            database: 0,
+            tableID: CommandStatistics.none, limits: context.limits, now: context.now.boot)
+    }
+
+    /// Passes a group's answer on to the coordinator.
+    public mutating func answer(
+        round: UInt32, of group: GroupID, _ status: ReplyStatus, _ reply: Span<UInt8>,
+        _ context: borrowing NodeContext
+    ) {
+        var answer = StepAnswer.unknown
+        if status == .complete {
+            answer =
+                reply.count > context.capacity.memory.largeCommandBytes
+                ? Self.outOfMemory : StepAnswer(reply)
+        }
+        if status == .tooLong { answer = .tooLong }
+        coordinated.coordinator?.receive(answer, of: group, round: round)
+    }
+
+    private mutating func endJob(_ job: UInt64, _ context: borrowing NodeContext)
+        -> CommandQueue.Item
+    {
+        guard let client = coordinated.clients.removeValue(forKey: job) else {
+            invariantFailed("a reply to a command that nobody gave to the coordinator")
+        }
+        var item = client.item
+        if client.isBlocking { item.queuedAt = context.now.boot }
+        return item
+    }
+
+    // MARK: Orphans
+
+    /// A group that this node leads has open transactions.
+    public mutating func watchTransactions(_ context: borrowing NodeContext) {
+        let interval = Interval(nanoseconds: context.configuration.electionTimeout.nanoseconds / 4)
+        coordinated.orphanCheckAt = min(coordinated.orphanCheckAt, context.now.boot + interval)
+    }
+
+    /// Ends the transactions whose node is gone, and those that no client waits for any more.
+    public mutating func endOrphans(
+        _ replicas: borrowing LocalReplicas, _ context: inout NodeContext
+    ) {
+        guard coordinated.orphanCheckAt <= context.now.boot else { return }
+        coordinated.orphanCheckAt = .distantFuture
+        guard let time = context.clusterTime, context.map != nil else { return }
+        let limit = time - context.configuration.requestTimeout.milliseconds
+        var alive = [context.origin]
+        for peer in context.cluster.peers where context.reaches(peer.id) {
+            if let hello = peer.hello { alive.append(Origin(node: hello.node, boot: hello.boot)) }
+        }
+        for group in replicas.awake
+        where replicas[group].isLeader && replicas[group].hasTransactions {
+            let orphans = replicas[group].openTransactions { id, since in
+                since < limit || !alive.contains(id.origin)
+            }
+            for orphan in orphans { coordinator(&context).end(orphan, in: group) }
+        }
+    }
+}

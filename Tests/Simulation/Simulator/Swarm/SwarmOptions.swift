@@ -1,0 +1,385 @@
+public import Bytes
+internal import Engine
+internal import NodeCore
+
+/// Everything that differs between runs, drawn from the seed. A run has a few options at their
+/// extremes rather than all at their average (swarm testing, Groce et al. 2012).
+public struct SwarmOptions: Sendable {
+    /// Nodes that found the cluster.
+    public var nodes = 3
+    /// Further machines, which can join later.
+    public var spares = 0
+    /// The machines with `witness yes`.
+    public var witnesses: [Int] = []
+    public var groups = 1
+    /// `replication-factor`: on all nodes, unless a run says otherwise.
+    public var replicationFactor = 7
+    /// `split-size`, with `auto-split` and its other limits to match; 0: groups do not split by themselves.
+    public var splitSize = 0
+    /// `node-replace-after`; 0: never.
+    public var replaceAfterSeconds = 0
+    public var clients = 4
+    public var readLease = true
+    /// Followers answer reads themselves.
+    public var followerReads = false
+
+    public var network = NetworkOptions()
+    public var disk = DiskOptions()
+    public var client = ClientOptions()
+    public var faults = FaultOptions()
+
+    /// How long faults last, and how long the cluster may then take to recover.
+    public var safety = Interval.seconds(20)
+    public var healing = Interval.seconds(20)
+
+    /// `election-timeout`, which is also the length of a pair liveness promise.
+    public var electionTimeout = Interval.milliseconds(300)
+    public var heartbeat = Interval.milliseconds(75)
+    public var requestTimeout = Interval.seconds(5)
+    /// `maxmemory-clients` in bytes: in some runs so small that clients are disconnected for it.
+    public var clientMemory = 0
+    /// `queue-wait-limit`: in some runs so short that commands are refused for it.
+    public var queueWaitLimit = Interval.milliseconds(300)
+    /// `raft-log-cache`: in some runs so small that entries are read back from the disk.
+    public var logCacheBytes = 64 << 20
+    public var segmentBytes = 1 << 20
+    /// `wal-max-size`: in some runs so small that snapshots are written and logs truncated.
+    public var walMaxSize = 1 << 30
+    /// `once-max-size` and `once-timeout`: in some runs so small that client sessions expire.
+    public var onceMaxSize = 32 << 20
+    public var onceTimeout = Interval.milliseconds(3_600_000)
+
+    /// `maxmemory`: in some runs so small that commands are refused for it. 0: no limit.
+    public var maxMemory = 0
+    /// The engine's internal limits, in some runs so small that they are reached often.
+    var limits = NodeLimits()
+    /// The nodes are upgraded to a simulated next version.
+    public var mixesVersions = false
+
+    /// Boot clocks run fast or slow by at most this. Leases are safe while two clocks differ in
+    /// rate by less than drift / promise (a tenth), so each may be off by less than half of that.
+    public var clockRatePPM = 0
+    /// `leader-priority` of each node, from node 1 on; empty: the default for all.
+    public var priorities: [Int] = []
+    /// `zone` of each node, from node 1 on; further nodes have none.
+    public var zones: [String] = []
+    /// Wall clocks differ by up to this many milliseconds.
+    public var wallOffset = 0
+
+    /// Use frame interposers even without random frame faults, so that a scenario can stash frames.
+    public var interposes = false
+
+    /// The duration of a turn.
+    public var turn: ClosedRange<Interval> = .microseconds(5) ... .microseconds(100)
+
+    public var workloads: [WorkloadKind] = [.register, .list, .counter]
+    /// Commands with several keys use no hash tags.
+    public var spansGroups = false
+    /// Chance that a register's value is large, and the largest size.
+    public var largeChance = 0.0
+    public var largeBytesMax = 1
+
+    public init() {}
+
+    /// Draws the options of a run.
+    public init(seed: UInt64) {
+        var random = SeededGenerator(seed: seed ^ 0x0b71_0b71)
+        nodes = random.pick([1, 3, 3, 3, 3, 5])
+        groups = random.pick([1, 1, 2, 3, 4])
+        clients = random.integer(2...8)
+        readLease = random.happens(0.6)
+        electionTimeout = random.pick([.milliseconds(150), .milliseconds(300), .seconds(1)])
+        heartbeat = Interval(nanoseconds: electionTimeout.nanoseconds / 4)
+        requestTimeout = random.pick([.seconds(1), .seconds(3), .seconds(5)])
+        logCacheBytes = random.pick([16 << 10, 256 << 10, 64 << 20])
+        segmentBytes = random.pick([32 << 10, 64 << 10, 256 << 10])
+        walMaxSize = random.pick([64 << 10, 128 << 10, 256 << 10, 1 << 30])
+        clockRatePPM = random.pick([0, 200, 5000, 40_000])
+        wallOffset = random.pick([0, 500, 60_000])
+        if random.happens(0.2) { turn = .microseconds(5) ... .milliseconds(20) }
+        safety = .seconds(Int64(random.integer(8...25)))
+        drawNetwork(&random)
+        disk = DiskOptions(&random)
+        // A vote takes four syncs in sequence: the log and the copy of the small state, first at
+        // the candidate and then at a voter. With a shorter timeout no candidate wins.
+        let vote = Interval(nanoseconds: 4 * disk.sync.upperBound.nanoseconds)
+        if electionTimeout < vote {
+            electionTimeout = .milliseconds(300)
+            heartbeat = Interval(nanoseconds: electionTimeout.nanoseconds / 4)
+        }
+        drawClients(&random)
+        faults = FaultOptions(&random, nodes: nodes)
+        // New options are drawn last, so that old seeds keep their earlier options.
+        if random.happens(0.3) { disk.mode = random.pick([.everysec, .no]) }
+        if random.happens(0.3), !faults.disasters.isEmpty { faults.disasters.append(.fullDisk) }
+        followerReads = random.happens(0.35)
+        if random.happens(0.4), nodes > 1, disk.mode == .always, !faults.disasters.isEmpty {
+            faults.disasters.append(.bitRot)
+            disk.repairCut = random.pick([0, 0.3])
+        }
+        if random.happens(0.5) {
+            workloads.append(.once)
+            onceMaxSize = random.pick([32 << 20, 4 << 10, 16 << 10])
+            onceTimeout = random.pick([.seconds(3600), .seconds(3600), .seconds(2)])
+        }
+        if random.happens(0.3) {
+            queueWaitLimit = random.pick([.milliseconds(1), .milliseconds(20)])
+        }
+        if random.happens(0.3), nodes > 1 {
+            priorities = (0..<nodes).map { _ in random.pick([0, 100, 100, 500]) }
+        }
+        if random.happens(0.4), disk.mode == .always, !faults.disasters.isEmpty,
+            !faults.disasters.contains(.bitRot)
+        {
+            spares = random.pick([1, 2, 2])
+            faults.disasters += [.join, .forget, .wipe]
+            // Draw them twice, so that a change is in progress most of the time.
+            if random.happens(0.5) { faults.disasters += [.join, .forget, .wipe] }
+        }
+        // A separate generator: options added here do not affect the others.
+        var later = SeededGenerator(seed: seed ^ 0x5eed_5eed)
+        drawLimits(&later)
+        drawNodes(&later)
+        mixesVersions = later.happens(0.3)
+        drawCuts(&later)
+        if later.happens(0.3), !faults.disasters.isEmpty {
+            faults.disasters.append(.wallJumpEverywhere)
+        }
+        if later.happens(largeChance > 0 ? 0.5 : 0.1) { clientMemory = 1 << 20 }
+        if later.happens(0.5) {
+            workloads.append(.names)
+            limits.namesAtOnce = later.pick([1, 3, 1000])
+        }
+        if later.happens(0.5) { workloads.append(.queue) }
+        if later.happens(0.5) { workloads.append(.messages) }
+        if later.happens(0.5) { workloads.append(.fields) }
+        if later.happens(0.5) { workloads.append(.watch) }
+        drawPlacement(&later)
+        // Entries that are lost may have split a group.
+        if !faults.disasters.isEmpty, disk.mode == .always, later.happens(0.4) {
+            faults.disasters += Array(repeating: .split, count: 1 + faults.disasters.count / 4)
+        }
+        // The few keys of a run weigh enough to move replicas and leaders.
+        if later.happens(0.4) { (limits.slightBytes, limits.slightRate) = (1000, 20) }
+        if disk.mode == .always, later.happens(0.25) { splitSize = later.pick([500, 5000]) }
+        // Entries that are lost may be one group's part of a transaction.
+        spansGroups = disk.mode == .always && later.happens(0.8)
+        if spansGroups { workloads.append(.transfers) }
+        drawWitnesses(seed: seed)
+        if later.happens(0.5) {
+            (limits.defragmentBytes, limits.defragmentSteps) = (1, later.pick([10, 1000]))
+        }
+        if replicationFactor == 3, later.happens(0.4) {
+            zones = (0..<nodes + spares).map { _ in later.pick(["a", "b", "c"]) }
+        }
+    }
+
+    func zone(of node: Int) -> String { node <= zones.count ? zones[node - 1] : "" }
+
+    /// A minority of the founders, and perhaps a spare, hold no keys.
+    private mutating func drawWitnesses(seed: UInt64) {
+        var random = SeededGenerator(seed: seed ^ 0x5754_5754)
+        // A damaged disk, while another node is behind the witness's log, would be one fault too many.
+        guard nodes > 2, disk.mode == .always, !faults.disasters.contains(.bitRot),
+            random.happens(0.4)
+        else { return }
+        let count = random.integer(1...(nodes - 1) / 2)
+        witnesses = (1...nodes).shuffled(using: &random).prefix(count).sorted()
+        if spares > 0, random.happens(0.3) { witnesses.append(nodes + 1) }
+    }
+
+    /// Groups that are on some of the nodes only, and move.
+    private mutating func drawPlacement(_ random: inout SeededGenerator) {
+        // Of three replicas, one may be lost or damaged, and not two.
+        guard nodes + spares > 3, disk.mode == .always, !faults.disasters.contains(.bitRot),
+            random.happens(0.7)
+        else { return }
+        replicationFactor = 3
+        if !faults.disasters.isEmpty, random.happens(0.5) { faults.disasters.append(.replicate) }
+    }
+
+    /// Partial network cuts: a pair of nodes, one direction, or any graph.
+    private mutating func drawCuts(_ random: inout SeededGenerator) {
+        guard nodes > 2, !faults.disasters.isEmpty else { return }
+        for disaster in [FaultOptions.Disaster.cutPair, .cutOneWay, .cutGraph]
+        where random.happens(0.3) {
+            faults.disasters.append(disaster)
+        }
+    }
+
+    /// Rarer cluster sizes: even ones, and up to seven.
+    private mutating func drawNodes(_ random: inout SeededGenerator) {
+        guard random.happens(0.3) else { return }
+        nodes = random.pick([2, 4, 5, 6, 7])
+        if !priorities.isEmpty { priorities = (0..<nodes).map { _ in random.pick([0, 100, 500]) } }
+        // With one or two nodes no minority may be damaged.
+        if nodes < 3 { faults.disasters.removeAll { $0 == .bitRot } }
+    }
+
+    private mutating func drawLimits(_ random: inout SeededGenerator) {
+        if random.happens(0.15) {
+            requestTimeout = random.pick([.milliseconds(100), .milliseconds(400)])
+        }
+        if random.happens(0.15) { segmentBytes = random.pick([4 << 10, 8 << 10]) }
+        if random.happens(0.1) { maxMemory = random.pick([2000, 20_000]) }
+        guard random.happens(0.5) else { return }
+        func draw(_ limit: WritableKeyPath<NodeLimits, Int>, _ sizes: [Int]) {
+            if random.happens(0.35) { limits[keyPath: limit] = random.pick(sizes) }
+        }
+        draw(\.batchBytes, [1, 200, 4000])
+        draw(\.inlineCommandBytes, [60, 1000])
+        draw(\.fragmentBytes, largeChance > 0 ? [2000, 9000] : [20, 300])
+        draw(\.fragmentWindowBytes, [1, 5000, 100_000])
+        draw(\.queueBytes, [1, 1000, 20_000])
+        draw(\.sessionInFlight, [1, 2, 8])
+        draw(\.sessionBytesPerTurn, [1, 300])
+        draw(\.applyBytesPerTurn, [1, 200, 4000])
+        draw(\.applyReadBytes, [1, 2000])
+        draw(\.snapshotPieceBytes, [200, 3000])
+        draw(\.snapshotWindowBytes, [1, 2000, 50_000])
+        draw(\.snapshotBytesPerTurn, [1, 500])
+        draw(\.appendBytes, [1, 500, 5000])
+        draw(\.inflightBytes, [1, 2000, 100_000])
+        draw(\.uncommittedBytes, [1, 2000, 100_000])
+        draw(\.logChunkBytes, [300, 4000])
+    }
+
+    /// The faults, besides disasters, that must occur
+    /// in some of the runs whose options enable them.
+    public var asked: [Fault] {
+        var asked: [Fault] = []
+        func ask(_ fault: Fault, if isAsked: Bool) { if isAsked { asked.append(fault) } }
+        let isCluster = nodes > 1
+        ask(.delayed, if: isCluster && network.spikeChance > 0)
+        ask(.livenessDropped, if: isCluster && network.livenessLoss > 0)
+        ask(.livenessDuplicated, if: isCluster && network.livenessDuplicate > 0)
+        ask(.frameDropped, if: isCluster && network.frames.drop > 0)
+        ask(.frameDuplicated, if: isCluster && network.frames.duplicate > 0)
+        ask(.frameReordered, if: isCluster && network.frames.reorder > 0)
+        ask(.readFailed, if: disk.readFailure > 0)
+        ask(.memoryRefused, if: maxMemory > 0)
+        ask(.healedCore, if: nodes > 2)
+        ask(.replicaDropped, if: replicationFactor < nodes)
+        ask(.groupSplit, if: splitSize > 0)
+        ask(.upgraded, if: mixesVersions)
+        ask(.versionsMixed, if: mixesVersions && isCluster)
+        ask(.versionRaised, if: mixesVersions)
+        return asked
+    }
+
+    func priority(of node: Int) -> Int {
+        node <= priorities.count ? priorities[node - 1] : 100
+    }
+
+    /// The options of a seed, but with another `appendfsync`
+    /// and with frequent power cuts and kills.
+    public init(seed: UInt64, appendfsync mode: SyncMode) {
+        self.init(seed: seed)
+        disk.mode = mode
+        if mode != .always { witnesses = [] }
+        spansGroups = false
+        workloads.removeAll { $0 == .transfers }
+        // A node may lose its directory only if a majority of the others has all data.
+        spares = 0
+        splitSize = 0
+        faults.disasters.removeAll { [.join, .forget, .wipe, .split].contains($0) }
+        // The same rule as in `init(seed:)`: one truncated log and two logs without their unsynced
+        // entries are more than five nodes survive.
+        if mode != .always { faults.disasters.removeAll { $0 == .bitRot } }
+        for disaster in [
+            FaultOptions.Disaster.powerCut, .powerCutEverywhere, .kill, .isolateLeader,
+        ]
+        where !faults.disasters.contains(disaster) {
+            faults.disasters.append(disaster)
+        }
+    }
+
+    private mutating func drawNetwork(_ random: inout SeededGenerator) {
+        network.delay = random.pick([
+            .microseconds(20) ... .microseconds(200),
+            .microseconds(100) ... .milliseconds(3),
+            .milliseconds(1) ... .milliseconds(20),
+        ])
+        if random.happens(0.4) { network.spikeChance = 0.01 }
+        if random.happens(0.4) { network.livenessLoss = random.pick([0.01, 0.1, 0.3]) }
+        if random.happens(0.3) { network.livenessDuplicate = 0.05 }
+        if random.happens(0.35) {
+            network.frames = FrameFaults(
+                drop: random.pick([0, 0.002, 0.02]), duplicate: random.pick([0, 0.01, 0.1]),
+                reorder: random.pick([0, 0.01, 0.1]))
+        }
+        network.splitChance = random.pick([0, 0.05, 0.5])
+        network.windowBytes = random.pick([8 << 10, 256 << 10])
+    }
+
+    private mutating func drawClients(_ random: inout SeededGenerator) {
+        client.pipelineMax = random.pick([1, 1, 4, 16])
+        client.think = random.pick([
+            .milliseconds(0) ... .milliseconds(5), .milliseconds(0) ... .milliseconds(50),
+        ])
+        client.hangUpChance = random.pick([0, 0, 0.01])
+        client.moveChance = random.pick([0, 0.02, 0.2])
+        workloads = WorkloadKind.drawnFirst.filter { _ in random.happens(0.6) }
+        if workloads.isEmpty { workloads = [.register, .list] }
+        if random.happens(0.25) {
+            largeChance = 0.03
+            largeBytesMax = random.pick([10_000, 100_000, 400_000])
+        }
+    }
+
+    private var placeSummary: String {
+        let list = witnesses.map { "\($0)" }.joined(separator: ",")
+        return (list.isEmpty ? "" : "witnesses=\(list) ")
+            + (zones.isEmpty ? "" : "zones=\(zones.joined()) ")
+    }
+
+    /// A one-line summary that identifies the run's options.
+    public var summary: String {
+        "nodes=\(nodes)+\(spares) groups=\(groups)x\(replicationFactor) split=\(splitSize) clients=\(clients) appendfsync=\(disk.mode.rawValue) lease=\(readLease ? "yes" : "no") "
+            + "near=\(followerReads ? "yes" : "no") "
+            + (priorities.isEmpty
+                ? "" : "priorities=\(priorities.map { "\($0)" }.joined(separator: ",")) ")
+            + (mixesVersions ? "upgrade " : "")
+            + placeSummary
+            + (maxMemory > 0 ? "maxmemory=\(maxMemory) " : "")
+            + (clientMemory > 0 ? "clientmemory=\(clientMemory) " : "")
+            + (limits == NodeLimits() ? "" : "limits=\(limits.summary) ")
+            + "request=\(requestTimeout.milliseconds)ms election=\(electionTimeout.milliseconds)ms pipeline=\(client.pipelineMax) "
+            + "queue=\(queueWaitLimit.milliseconds)ms once=\(onceMaxSize),\(onceTimeout.milliseconds)ms "
+            + "cache=\(logCacheBytes) wal=\(walMaxSize) segment=\(segmentBytes) ppm=\(clockRatePPM) "
+            + "workloads=\(workloads.map { "\($0)" }.joined(separator: ",")) "
+            + "faults=\(faults.summary)"
+    }
+}
+
+/// The workloads that a run may mix.
+public enum WorkloadKind: CaseIterable, Sendable {
+    case register, expiry, list, counter, multiKey, churn, once, names, queue, messages, fields,
+        watch, transfers
+
+    /// The workloads that a seed draws first; newer ones are drawn later.
+    static let drawnFirst: [WorkloadKind] = [
+        .register, .expiry, .list, .counter, .multiKey, .churn,
+    ]
+
+    /// Makes the workload for a run with `options`.
+    public func make(_ options: SwarmOptions) -> any Workload {
+        switch self {
+        case .register:
+            RegisterWorkload(
+                keys: 4, largeChance: options.largeChance, largeBytesMax: options.largeBytesMax)
+        case .expiry: RegisterWorkload(keys: 3, expiring: true)
+        case .list: ListWorkload(keys: 4)
+        case .counter: CounterWorkload(keys: 4)
+        case .multiKey: MultiKeyWorkload(keys: 3, spansGroups: options.spansGroups)
+        case .churn: ChurnWorkload(keys: 5)
+        case .once: OnceWorkload(keys: 4)
+        case .names: NamesWorkload(keys: 4)
+        case .queue: QueueWorkload(keys: 3, spansGroups: options.spansGroups)
+        case .messages: MessageWorkload(channels: 3)
+        case .fields: RegisterWorkload(keys: 4, expiring: true, inHashes: true)
+        case .transfers: TransferWorkload(pairs: 3, usesMulti: !options.workloads.contains(.watch))
+        case .watch: WatchWorkload(keys: 2, spansGroups: options.spansGroups)
+        }
+    }
+}

@@ -1,0 +1,208 @@
+import Bytes
+import Cluster
+import Configuration
+import PeerProtocol
+import Raft
+import Testing
+
+@testable import Engine
+@testable import NodeCore
+
+/// What clients see of a node that has no replica, or is just getting one. Of four nodes, the first three hold the only group.
+@Suite struct MovedReplicaTests {
+    private static let full = "-MISCONF Errors writing to the AOF file: No space left on device\r\n"
+
+    private func formed(
+        nodes: Int = 4, _ change: (inout Configuration) -> Void = { _ in }
+    ) throws -> EngineCluster {
+        let cluster = try EngineCluster(nodes: nodes, groups: 1, seed: 1) {
+            $0.replicationFactor = 3
+            change(&$0)
+        }
+        try #require(
+            cluster.run { cluster.leader() != nil && self.isSettled(cluster, on: [0, 1, 2]) })
+        cluster.run(milliseconds: 500)
+        return cluster
+    }
+
+    private func isSettled(_ cluster: EngineCluster, on holders: [Int]) -> Bool {
+        cluster.nodes.indices.filter { cluster.replica($0) != nil } == holders
+            && cluster.nodes.allSatisfy { $0.process?.engine.isPlacementSettled != false }
+    }
+
+    private func space(_ cluster: EngineCluster, _ node: Int, _ space: LogSpace) {
+        cluster.nodes[node].process?.engine.logSpaceChanged(to: space, now: cluster.now)
+        cluster.run(milliseconds: 200)
+    }
+
+    @Test func `a replica that returns after a restart is not reported as lost`() throws {
+        let cluster = try formed()
+        let client = try cluster.open(1)
+        #expect(cluster.expect("+OK\r\n+OK\r\n", to: "SET a 1\r\nSKEIN.DRAIN 1\r\n", client) == nil)
+        try #require(cluster.run(seconds: 60) { self.isSettled(cluster, on: [1, 2, 3]) })
+        cluster.run(milliseconds: 500)
+        cluster.stop(0)
+        try cluster.start(0)
+        cluster.run(milliseconds: 1500)
+        #expect(
+            cluster.expect("+OK\r\n+OK\r\n", to: "SKEIN.DRAIN 1 OFF\r\nSKEIN.DRAIN 4\r\n", client)
+                == nil)
+        try #require(cluster.run(seconds: 60) { self.isSettled(cluster, on: [0, 1, 2]) })
+        #expect(cluster.lines.contains { $0.hasPrefix("n1 replica-returns") })
+        #expect(!cluster.lines.contains { $0.contains("state-lost") })
+    }
+
+    @Test func `a node passes reads on until its new replica has the keys`() throws {
+        let cluster = try formed()
+        let client = try cluster.open(3)
+        #expect(cluster.expect("+OK\r\n+OK\r\n", to: "SET a 1\r\nREADONLY\r\n", client) == nil)
+        // The copy takes for ever. A frame has its kind behind eight bytes, and then the group.
+        let copying = [PeerFrameKind.raft, .snapshotPiece].map(\.rawValue)
+        cluster.replace = { frame, _, to in
+            to == 3 && copying.contains(frame[8]) && frame[9] == 1 ? nil : frame
+        }
+        #expect(cluster.expect("+OK\r\n", to: "SKEIN.DRAIN 1\r\n", client) == nil)
+        try #require(cluster.run { cluster.replica(3) != nil })
+        cluster.run(milliseconds: 1000)
+        #expect(cluster.expect("$1\r\n1\r\n", to: "GET a\r\n", client, seconds: 1) == nil)
+        #expect(
+            cluster.expect(
+                "+OK\r\n$1\r\n2\r\n+OK\r\n", to: "SET a 2\r\nGET a\r\nSET a 3\r\n", client,
+                seconds: 1) == nil)
+        cluster.replace = nil
+        try #require(cluster.run(seconds: 60) { self.isSettled(cluster, on: [1, 2, 3]) })
+        #expect(cluster.expect("$1\r\n3\r\n", to: "GET a\r\n", client) == nil)
+        #expect(cluster.nodes[3].process!.engine.context.diagnostics.counts[.followerReads] == 1)
+    }
+
+    @Test(arguments: [0, 3])
+    func `subscribers get each keyspace event once while a replica leaves or arrives`(node: Int)
+        throws
+    {
+        let cluster = try formed { try! $0.set(["notify-keyspace-events", "E$"]) }
+        let (listener, client) = (try cluster.open(node), try cluster.open(1))
+        _ = cluster.ask("SUBSCRIBE __keyevent@0__:set\r\n", listener)
+        var count = 0
+        func write() -> Bool {
+            count += 1
+            return cluster.expect("+OK\r\n", to: "SET k\(count) v\r\n", client) == nil
+        }
+        for _ in 0..<10 { #expect(write()) }
+        #expect(cluster.expect("+OK\r\n", to: "SKEIN.DRAIN 1\r\n", client) == nil)
+        while !isSettled(cluster, on: [1, 2, 3]) { try #require(count < 2000 && write()) }
+        for _ in 0..<10 { #expect(write()) }
+        let keys = cluster.ask("", listener).split(separator: "\r\n").filter { $0.hasPrefix("k") }
+        #expect(keys.compactMap { Int($0.dropFirst()) }.sorted() == Array(1...count))
+    }
+
+    @Test func `only the disks of a group's own nodes decide whether it takes writes`() throws {
+        let cluster = try formed(nodes: 6)
+        let client = try cluster.open(3)
+        let transaction = "MULTI\r\nSET a 2\r\nEXEC\r\n"
+        for node in 3..<6 { space(cluster, node, .full) }
+        #expect(cluster.expect("+OK\r\n", to: "SET a 1\r\n", client) == nil)
+        #expect(cluster.expect("+OK\r\n+QUEUED\r\n*1\r\n+OK\r\n", to: transaction, client) == nil)
+        for node in 3..<6 { space(cluster, node, .ample) }
+        for node in 0..<2 { space(cluster, node, .low) }
+        #expect(cluster.expect(Self.full + ":1\r\n", to: "SET a 3\r\nDEL a\r\n", client) == nil)
+    }
+
+    @Test func `a full disk refuses only those commands over groups that need it`() throws {
+        // The keys b, c, d and a are in the groups 1 to 4, and so on the nodes 1 to 4.
+        let cluster = try EngineCluster(nodes: 4, groups: 4, seed: 1) { $0.replicationFactor = 1 }
+        cluster.run(milliseconds: 3000)
+        let client = try cluster.open(0)
+        space(cluster, 3, .full)
+        #expect(cluster.expect("+OK\r\n", to: "MSET b 1 c 1\r\n", client) == nil)
+        #expect(cluster.expect(Self.full, to: "MSET b 2 a 2\r\n", client) == nil)
+        #expect(cluster.expect("$1\r\n1\r\n", to: "GET b\r\n", client) == nil)
+    }
+
+    @Test func `a node whose disk a copy has filled is not sent another one at once`() throws {
+        let cluster = try EngineCluster(nodes: 3, groups: 2, seed: 1) { $0.replicationFactor = 3 }
+        try #require(cluster.run { cluster.isServing(groups: 2) })
+        let (new, client) = (try cluster.addNode(), try cluster.open(0))
+        func copies() -> Int { cluster.nodes[new].process!.engine.replicas.count - 1 }
+        #expect(cluster.expect("+OK\r\n", to: "SKEIN.MEET 10.0.0.4 7000 17000\r\n", client) == nil)
+        cluster.replace = { frame, _, to in
+            to == new && frame[8] == PeerFrameKind.raft.rawValue && frame[9] != 0 ? nil : frame
+        }
+        try #require(cluster.run { copies() == 1 })
+        space(cluster, new, .low)
+        cluster.replace = nil
+        try #require(cluster.run { copies() == 0 })
+        space(cluster, new, .ample)
+        #expect(!cluster.run(seconds: 20) { copies() == 1 })
+        #expect(cluster.run(seconds: 300) { copies() == 1 })
+    }
+
+    @Test func `a node without the group tells of a new master`() throws {
+        let cluster = try formed()
+        let listener = try cluster.open(3)
+        _ = cluster.ask("SUBSCRIBE +switch-master\r\n", listener)
+        let old = try #require(cluster.leader())
+        cluster.stop(old)
+        #expect(cluster.run { cluster.leader() != nil })
+        let new = try #require(cluster.leader())
+        let message = "mymaster 10.0.0.\(old + 1) 6379 10.0.0.\(new + 1) 6379"
+        #expect(cluster.ask("PING\r\n", listener).contains(message))
+    }
+
+    @Test func `every node is a master, and the Raft role has its own field`() throws {
+        let cluster = try EngineCluster(nodes: 4, groups: 4, seed: 1) { $0.replicationFactor = 1 }
+        cluster.run(milliseconds: 3000)
+        let roles = try (0..<4).map { cluster.ask("INFO replication\r\n", try cluster.open($0)) }
+        #expect(roles.allSatisfy { $0.contains("\r\nrole:master\r\n") }, "\(roles)")
+        #expect(roles.count { $0.contains("\r\nraft_role:leader\r\n") } == 1)
+        #expect(roles.count { $0.contains("\r\nraft_role:none\r\n") } == 3)
+    }
+
+    @Test func `a removed node lets its clients go, and names no master`() throws {
+        let cluster = try formed { $0.redirectPort = 7101 }
+        var clients = try (0..<3).map { _ in try cluster.open(3) }
+        clients.append(try cluster.open(3, isInClusterMode: true))
+        for (client, text) in zip(clients, ["BLPOP q 0", "SUBSCRIBE c", "GET a", "SUBSCRIBE c"]) {
+            _ = cluster.ask(text + "\r\n", client)
+        }
+        let admin = try cluster.open(3)
+        #expect(cluster.expect("+OK\r\n", to: "SKEIN.FORGET 4\r\n", admin) == nil)
+        #expect(cluster.run(seconds: 3) { clients.allSatisfy(cluster.isClosed) })
+        #expect(
+            cluster.ask("SENTINEL MASTERS\r\nSENTINEL get-master-addr-by-name mymaster\r\n", admin)
+                == "*0\r\n*-1\r\n")
+    }
+
+    @Test func `a removed node does not tell who waits for several groups that time is up`() throws
+    {
+        let cluster = try EngineCluster.formed(nodes: 4, groups: 4)
+        let client = try cluster.open(3)
+        #expect(cluster.ask("BLPOP a b 0\r\n", client) == "")
+        #expect(cluster.expect("+OK\r\n", to: "SKEIN.FORGET 4\r\n", try cluster.open(0)) == nil)
+        #expect(cluster.run { cluster.isClosed(client) })
+        #expect(cluster.output(client) == "")
+    }
+
+    /// Clients of Redis Cluster add up what all masters say.
+    @Test func `a master without slots has no keys`() throws {
+        let cluster = try formed { $0.redirectPort = 7101 }
+        #expect(cluster.expect("+OK\r\n", to: "SET a 1\r\n", try cluster.open(3)) == nil)
+        let client = try cluster.open(3, isInClusterMode: true)
+        #expect(cluster.ask("CLUSTER NODES\r\n", client).contains("myself,master"))
+        #expect(
+            cluster.ask("DBSIZE\r\nKEYS *\r\nSCAN 0\r\nRANDOMKEY\r\n", client)
+                == ":0\r\n*0\r\n*2\r\n$1\r\n0\r\n*0\r\n$-1\r\n")
+        #expect(cluster.ask("SCAN x\r\n", client) == "-ERR invalid cursor\r\n")
+    }
+
+    @Test func `a node is not drained while the one that must take its groups is down`() throws {
+        let cluster = try formed()
+        let client = try cluster.open(1)
+        cluster.stop(3)
+        cluster.run(milliseconds: 1000)
+        #expect(
+            cluster.ask("SKEIN.DRAIN 1\r\n", client)
+                == "-ERR The node cannot be drained: 2 nodes would be left for the 3 replicas of each group\r\n"
+        )
+        #expect(cluster.expect("+OK\r\n", to: "SKEIN.DRAIN 4\r\n", client) == nil)
+    }
+}
