@@ -13,10 +13,6 @@ struct NextBatch {
 // A batch has one attempt. If that meets a lock, an error or a slow group, its jobs go on alone, so that none suffers for
 // long from the keys of another.
 extension Coordinator {
-    /// They need one round.
-    private static let batchedCommands: Set<String> = [
-        "mset", "mget", "del", "unlink", "exists", "touch",
-    ]
     private static let batchedBytesMax = 4096
     private static let batchJobsMax = 32
     /// How long a job waits for others at most.
@@ -29,7 +25,8 @@ extension Coordinator {
         let now = surroundings.now
         guard now >= nextBatch.closedUntil, now < job.startedAt + Self.batchPatience,
             !job.isTransaction, job.once == nil,
-            Self.batchedCommands.contains(job.commands[0].name),
+            [.assign(onlyIfAbsent: false), .collect, .count].contains(
+                job.commands[0].spec.crossGroup),
             job.commands[0].words.reduce(0, { $0 + $1.count + 8 }) <= Self.batchedBytesMax
         else { return attempt(job) }
         job.phase = .gathering(until: now + Self.gatheringTime)

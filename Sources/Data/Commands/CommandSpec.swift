@@ -20,6 +20,8 @@ public struct CommandSpec: Sendable {
     public let scope: CommandScope
     /// The positions of the keys: at most two ranges.
     public let keys: KeySpecs
+    /// How it runs if its keys are in several groups. Nil for scripts, and for commands with one key at most.
+    public let crossGroup: CrossGroupKind?
     /// Nil for commands that the client's node answers itself, and for containers of subcommands.
     public let handler: CommandHandler?
     /// Whether the command goes through the log.
@@ -34,7 +36,8 @@ public struct CommandSpec: Sendable {
 
     public init(
         _ name: StaticString, arity: Int, _ flags: CommandFlags, _ categories: CommandCategories,
-        scope: CommandScope = .keyed, keys: KeySpecs = .none, tips: CommandTips = [],
+        scope: CommandScope = .keyed, keys: KeySpecs = .none, crossGroup: CrossGroupKind? = nil,
+        tips: CommandTips = [],
         since: UInt32 = 1, script: ScriptCommand? = nil, isLogged: Bool = false,
         _ handler: CommandHandler? = nil
     ) {
@@ -45,6 +48,7 @@ public struct CommandSpec: Sendable {
         self.tips = tips
         self.scope = scope
         self.keys = keys
+        self.crossGroup = crossGroup
         self.since = since
         self.script = script
         isWrite = script != nil || isLogged || flags.contains(.write)

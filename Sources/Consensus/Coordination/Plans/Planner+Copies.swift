@@ -35,12 +35,14 @@ extension Planner {
 
     /// The position of the key that the command writes.
     private func target(of command: Command) -> Int {
-        switch command.name {
-        case "rename", "renamenx", "copy", "sort": command.keys[1]
+        switch command.spec.crossGroup {
+        case .rename, .sort, .combine(into: .second): command.keys[1]
         // Of several STORE options the last one counts. A key that is called STORE is no option.
-        case "georadius", "georadiusbymember":
+        case .combine(into: .storeOption):
             command.keys.sorted().reduce(1) { $1 > $0 + 1 ? $1 : $0 }
-        default: command.keys[0]
+        case .combine(into: .first), .combine(into: nil): command.keys[0]
+        case .assign, .collect, .count, .pop, .moveElement, .moveMember, .readStreams, nil:
+            invariantFailed("\(command.name) copies no values")
         }
     }
 

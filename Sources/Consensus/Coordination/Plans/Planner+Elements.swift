@@ -29,11 +29,11 @@ extension Planner {
     }
 
     /// LMOVE and the like.
-    func moveElement(_ command: Command, hasWaited: Bool) -> Plan {
+    func moveElement(_ command: Command, namesEnds: Bool, hasWaited: Bool) -> Plan {
         let nothing = workbench.reply(to: command)
         guard !nothing.isError else { return .reply(nothing) }
         let (fromLeft, toLeft) =
-            command.name.hasSuffix("move")
+            namesEnds
             ? command.inspect { ($0.matches(3, "left"), $0.matches(4, "left")) } : (false, true)
         return .first([
             call("LINDEX", command, 1, word(fromLeft ? "0" : "-1")), call("LLEN", command, 2),

@@ -14,7 +14,7 @@ extension Planner {
     private static let lookupBytesMax = 16 << 20
 
     func sortsByForeignKeys(_ command: Command) -> Bool {
-        guard surroundings.map.groups.count > 1, command.name.hasPrefix("sort"),
+        guard surroundings.map.groups.count > 1, command.spec.crossGroup == .sort,
             let last = command.keys.last
         else { return false }
         let owner = group(command, last).raw

@@ -96,25 +96,25 @@ struct Planner {
 
     /// A command whose keys are in several groups.
     private func spread(_ command: Command, hasWaited: Bool = false) -> Plan {
-        switch command.name {
-        case "mset", "msetnx": set(command)
-        case "mget": get(command)
-        case "del", "unlink", "exists", "touch": .last(calls(command.name, command), Reply.sum)
-        case "blpop", "brpop", "bzpopmin", "bzpopmax", "lmpop", "blmpop", "zmpop", "bzmpop":
-            pop(command, hasWaited: hasWaited)
-        case "lmove", "blmove", "rpoplpush", "brpoplpush":
-            moveElement(command, hasWaited: hasWaited)
-        case "smove": moveMember(command)
-        case "xread", "xreadgroup": readStreams(command)
-        case "rename", "renamenx": rename(command)
-        default: command.spec.isWrite ? store(command) : combine(command)
+        switch command.spec.crossGroup {
+        case .assign(let onlyIfAbsent): set(command, onlyIfAbsent: onlyIfAbsent)
+        case .collect: get(command)
+        case .count: .last(calls(command.name, command), Reply.sum)
+        case .pop: pop(command, hasWaited: hasWaited)
+        case .moveElement(let namesEnds):
+            moveElement(command, namesEnds: namesEnds, hasWaited: hasWaited)
+        case .moveMember: moveMember(command)
+        case .readStreams: readStreams(command)
+        case .rename: rename(command)
+        case .sort, .combine: command.spec.isWrite ? store(command) : combine(command)
+        case nil: invariantFailed("\(command.name) has no cross-group kind")
         }
     }
 
-    private func set(_ command: Command) -> Plan {
+    private func set(_ command: Command, onlyIfAbsent: Bool) -> Plan {
         guard command.words.count % 2 == 1 else { return .reply(workbench.reply(to: command)) }
         let writes = calls("MSET", command, values: 1, use: .writeBlindly)
-        guard command.name == "msetnx" else { return .last(writes) { _ in .ok } }
+        guard onlyIfAbsent else { return .last(writes) { _ in .ok } }
         return .first(calls("EXISTS", command, use: .ask)) { counts in
             counts.contains { $0.number > 0 }
                 ? .reply(.integer(0)) : .last(writes) { _ in .integer(1) }

@@ -3,34 +3,36 @@ extension Blocking {
     static let commands: [CommandSpec] = [
         CommandSpec(
             "blpop", arity: -3, [.write, .noscript, .blocking], [.write, .list, .slow, .blocking],
-            keys: .one(.from(1, to: -2, [.rw, .access, .delete])), blpop),
+            keys: .one(.from(1, to: -2, [.rw, .access, .delete])), crossGroup: .pop, blpop),
         CommandSpec(
             "brpop", arity: -3, [.write, .noscript, .blocking], [.write, .list, .slow, .blocking],
-            keys: .one(.from(1, to: -2, [.rw, .access, .delete])), brpop),
+            keys: .one(.from(1, to: -2, [.rw, .access, .delete])), crossGroup: .pop, brpop),
         CommandSpec(
             "blmove", arity: 6, [.write, .denyoom, .noscript, .blocking],
             [.write, .list, .slow, .blocking],
-            keys: .two(.at(1, [.rw, .access, .delete]), .at(2, [.rw, .insert])), blmove),
+            keys: .two(.at(1, [.rw, .access, .delete]), .at(2, [.rw, .insert])),
+            crossGroup: .moveElement(namesEnds: true), blmove),
         CommandSpec(
             "brpoplpush", arity: 4, [.write, .denyoom, .noscript, .blocking],
             [.write, .list, .slow, .blocking],
             keys: .two(.at(1, [.rw, .access, .delete]), .at(2, [.rw, .insert])),
+            crossGroup: .moveElement(namesEnds: false),
             brpoplpush),
         CommandSpec(
             "blmpop", arity: -5, [.write, .blocking, .movablekeys],
             [.write, .list, .slow, .blocking],
-            keys: .one(.counted(at: 2, [.rw, .access, .delete])), blmpop),
+            keys: .one(.counted(at: 2, [.rw, .access, .delete])), crossGroup: .pop, blmpop),
         CommandSpec(
             "bzpopmin", arity: -3, [.write, .noscript, .blocking, .fast],
             [.write, .sortedset, .fast, .blocking],
-            keys: .one(.from(1, to: -2, [.rw, .access, .delete])), bzpopmin),
+            keys: .one(.from(1, to: -2, [.rw, .access, .delete])), crossGroup: .pop, bzpopmin),
         CommandSpec(
             "bzpopmax", arity: -3, [.write, .noscript, .blocking, .fast],
             [.write, .sortedset, .fast, .blocking],
-            keys: .one(.from(1, to: -2, [.rw, .access, .delete])), bzpopmax),
+            keys: .one(.from(1, to: -2, [.rw, .access, .delete])), crossGroup: .pop, bzpopmax),
         CommandSpec(
             "bzmpop", arity: -5, [.write, .blocking, .movablekeys],
             [.write, .sortedset, .slow, .blocking],
-            keys: .one(.counted(at: 2, [.rw, .access, .delete])), bzmpop),
+            keys: .one(.counted(at: 2, [.rw, .access, .delete])), crossGroup: .pop, bzmpop),
     ]
 }

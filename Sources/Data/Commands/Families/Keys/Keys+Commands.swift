@@ -3,30 +3,35 @@ extension Keys {
     static let commands: [CommandSpec] = [
         CommandSpec(
             "del", arity: -2, [.write], [.keyspace, .write, .slow],
-            keys: .one(.from(1, to: -1, [.rm, .delete])),
+            keys: .one(.from(1, to: -1, [.rm, .delete])), crossGroup: .count,
             tips: [.requestMultiShard, .responseSum], del),
         CommandSpec(
             "unlink", arity: -2, [.write, .fast], [.keyspace, .write, .fast],
-            keys: .one(.from(1, to: -1, [.rm, .delete])),
+            keys: .one(.from(1, to: -1, [.rm, .delete])), crossGroup: .count,
             tips: [.requestMultiShard, .responseSum], del),
         CommandSpec(
             "exists", arity: -2, [.readonly, .fast], [.keyspace, .read, .fast],
-            keys: .one(.from(1, to: -1, .ro)), tips: [.requestMultiShard, .responseSum], exists),
+            keys: .one(.from(1, to: -1, .ro)), crossGroup: .count,
+            tips: [.requestMultiShard, .responseSum], exists),
         CommandSpec(
             "touch", arity: -2, [.readonly, .fast], [.keyspace, .read, .fast],
-            keys: .one(.from(1, to: -1, .ro)), tips: [.requestMultiShard, .responseSum], touch),
+            keys: .one(.from(1, to: -1, .ro)), crossGroup: .count,
+            tips: [.requestMultiShard, .responseSum], touch),
         CommandSpec(
             "type", arity: 2, [.readonly, .fast], [.keyspace, .read, .fast],
             keys: .one(.at(1, .ro)), type),
         CommandSpec(
             "rename", arity: 3, [.write], [.keyspace, .write, .slow],
-            keys: .two(.at(1, [.rw, .access, .delete]), .at(2, [.ow, .update])), rename),
+            keys: .two(.at(1, [.rw, .access, .delete]), .at(2, [.ow, .update])),
+            crossGroup: .rename, rename),
         CommandSpec(
             "renamenx", arity: 3, [.write, .fast], [.keyspace, .write, .fast],
-            keys: .two(.at(1, [.rw, .access, .delete]), .at(2, [.ow, .insert])), renamenx),
+            keys: .two(.at(1, [.rw, .access, .delete]), .at(2, [.ow, .insert])),
+            crossGroup: .rename, renamenx),
         CommandSpec(
             "copy", arity: -3, [.write, .denyoom], [.keyspace, .write, .slow],
-            keys: .two(.at(1, [.ro, .access]), .at(2, [.ow, .update])), copy),
+            keys: .two(.at(1, [.ro, .access]), .at(2, [.ow, .update])),
+            crossGroup: .combine(into: .second), copy),
         CommandSpec(
             "move", arity: 3, [.write, .fast], [.keyspace, .write, .fast],
             keys: .one(.at(1, [.rw, .access, .update])), move),

@@ -9,11 +9,12 @@ enum Sorting {
         CommandSpec(
             "sort", arity: -2, [.write, .denyoom, .movablekeys],
             [.write, .set, .sortedset, .list, .slow, .dangerous],
-            keys: .three(.at(1, [.ro, .access]), .ofSortPatterns, .ofSortStore), sort),
+            keys: .three(.at(1, [.ro, .access]), .ofSortPatterns, .ofSortStore), crossGroup: .sort,
+            sort),
         CommandSpec(
             "sort_ro", arity: -2, [.readonly, .movablekeys],
             [.read, .set, .sortedset, .list, .slow, .dangerous],
-            keys: .two(.at(1, [.ro, .access]), .ofSortPatterns), sortReadOnly),
+            keys: .two(.at(1, [.ro, .access]), .ofSortPatterns), crossGroup: .sort, sortReadOnly),
     ]
 
     /// Bytes of other keys' values that a SORT may copy to compare or store them.

@@ -21,7 +21,7 @@ extension Lists {
             keys: .one(.at(1, [.rw, .access, .delete])), rpop),
         CommandSpec(
             "lmpop", arity: -4, [.write, .movablekeys], [.write, .list, .slow],
-            keys: .one(.counted(at: 1, [.rw, .access, .delete])), lmpop),
+            keys: .one(.counted(at: 1, [.rw, .access, .delete])), crossGroup: .pop, lmpop),
         CommandSpec(
             "llen", arity: 2, [.readonly, .fast], [.read, .list, .fast],
             keys: .one(.at(1, .ro)), llen),
@@ -48,9 +48,11 @@ extension Lists {
             keys: .one(.at(1, [.ro, .access])), lpos),
         CommandSpec(
             "lmove", arity: 5, [.write, .denyoom], [.write, .list, .slow],
-            keys: .two(.at(1, [.rw, .access, .delete]), .at(2, [.rw, .insert])), lmove),
+            keys: .two(.at(1, [.rw, .access, .delete]), .at(2, [.rw, .insert])),
+            crossGroup: .moveElement(namesEnds: true), lmove),
         CommandSpec(
             "rpoplpush", arity: 3, [.write, .denyoom], [.write, .list, .slow],
-            keys: .two(.at(1, [.rw, .access, .delete]), .at(2, [.rw, .insert])), rpoplpush),
+            keys: .two(.at(1, [.rw, .access, .delete]), .at(2, [.rw, .insert])),
+            crossGroup: .moveElement(namesEnds: false), rpoplpush),
     ]
 }

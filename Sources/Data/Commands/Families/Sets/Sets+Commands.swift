@@ -27,33 +27,38 @@ extension Sets {
             keys: .one(.at(1, [.ro, .access])), tips: [.nondeterministicOutput], srandmember),
         CommandSpec(
             "smove", arity: 4, [.write, .fast], [.write, .set, .fast],
-            keys: .two(.at(1, [.rw, .access, .delete]), .at(2, [.rw, .insert])), smove),
+            keys: .two(.at(1, [.rw, .access, .delete]), .at(2, [.rw, .insert])),
+            crossGroup: .moveMember, smove),
         CommandSpec(
             "sscan", arity: -3, [.readonly], [.read, .set, .slow],
             keys: .one(.at(1, [.ro, .access])), tips: [.nondeterministicOutput], sscan),
         CommandSpec(
             "sinter", arity: -2, [.readonly], [.read, .set, .slow],
-            keys: .one(.from(1, to: -1, [.ro, .access])),
+            keys: .one(.from(1, to: -1, [.ro, .access])), crossGroup: .combine(into: nil),
             tips: [.nondeterministicOutputOrder], sinter),
         CommandSpec(
             "sunion", arity: -2, [.readonly], [.read, .set, .slow],
-            keys: .one(.from(1, to: -1, [.ro, .access])),
+            keys: .one(.from(1, to: -1, [.ro, .access])), crossGroup: .combine(into: nil),
             tips: [.nondeterministicOutputOrder], sunion),
         CommandSpec(
             "sdiff", arity: -2, [.readonly], [.read, .set, .slow],
-            keys: .one(.from(1, to: -1, [.ro, .access])),
+            keys: .one(.from(1, to: -1, [.ro, .access])), crossGroup: .combine(into: nil),
             tips: [.nondeterministicOutputOrder], sdiff),
         CommandSpec(
             "sinterstore", arity: -3, [.write, .denyoom], [.write, .set, .slow],
-            keys: .two(.at(1, [.rw, .update]), .from(2, to: -1, [.ro, .access])), sinterstore),
+            keys: .two(.at(1, [.rw, .update]), .from(2, to: -1, [.ro, .access])),
+            crossGroup: .combine(into: .first), sinterstore),
         CommandSpec(
             "sunionstore", arity: -3, [.write, .denyoom], [.write, .set, .slow],
-            keys: .two(.at(1, [.ow, .update]), .from(2, to: -1, [.ro, .access])), sunionstore),
+            keys: .two(.at(1, [.ow, .update]), .from(2, to: -1, [.ro, .access])),
+            crossGroup: .combine(into: .first), sunionstore),
         CommandSpec(
             "sdiffstore", arity: -3, [.write, .denyoom], [.write, .set, .slow],
-            keys: .two(.at(1, [.ow, .update]), .from(2, to: -1, [.ro, .access])), sdiffstore),
+            keys: .two(.at(1, [.ow, .update]), .from(2, to: -1, [.ro, .access])),
+            crossGroup: .combine(into: .first), sdiffstore),
         CommandSpec(
             "sintercard", arity: -3, [.readonly, .movablekeys], [.read, .set, .slow],
-            keys: .one(.counted(at: 1, [.ro, .access])), sintercard),
+            keys: .one(.counted(at: 1, [.ro, .access])), crossGroup: .combine(into: nil), sintercard
+        ),
     ]
 }

@@ -30,7 +30,8 @@ extension SortedSets {
             keys: .one(.at(1, [.ro, .access])), zrevrangebylex),
         CommandSpec(
             "zrangestore", arity: -5, [.write, .denyoom], [.write, .sortedset, .slow],
-            keys: .two(.at(1, [.ow, .update]), .at(2, [.ro, .access])), zrangestore),
+            keys: .two(.at(1, [.ow, .update]), .at(2, [.ro, .access])),
+            crossGroup: .combine(into: .first), zrangestore),
         CommandSpec(
             "zrem", arity: -3, [.write, .fast], [.write, .sortedset, .fast],
             keys: .one(.at(1, [.rw, .delete])), zrem),
@@ -69,34 +70,38 @@ extension SortedSets {
             keys: .one(.at(1, [.rw, .access, .delete])), zpopmax),
         CommandSpec(
             "zunion", arity: -3, [.readonly, .movablekeys], [.read, .sortedset, .slow],
-            keys: .one(.counted(at: 1, [.ro, .access])), zunion),
+            keys: .one(.counted(at: 1, [.ro, .access])), crossGroup: .combine(into: nil), zunion),
         CommandSpec(
             "zinter", arity: -3, [.readonly, .movablekeys], [.read, .sortedset, .slow],
-            keys: .one(.counted(at: 1, [.ro, .access])), zinter),
+            keys: .one(.counted(at: 1, [.ro, .access])), crossGroup: .combine(into: nil), zinter),
         CommandSpec(
             "zdiff", arity: -3, [.readonly, .movablekeys], [.read, .sortedset, .slow],
-            keys: .one(.counted(at: 1, [.ro, .access])), zdiff),
+            keys: .one(.counted(at: 1, [.ro, .access])), crossGroup: .combine(into: nil), zdiff),
         CommandSpec(
             "zintercard", arity: -3, [.readonly, .movablekeys], [.read, .sortedset, .slow],
-            keys: .one(.counted(at: 1, [.ro, .access])), zintercard),
+            keys: .one(.counted(at: 1, [.ro, .access])), crossGroup: .combine(into: nil), zintercard
+        ),
         CommandSpec(
             "zunionstore", arity: -4, [.write, .denyoom, .movablekeys],
             [.write, .sortedset, .slow],
             keys: .two(.at(1, [.ow, .update]), .counted(at: 2, [.ro, .access])),
+            crossGroup: .combine(into: .first),
             zunionstore),
         CommandSpec(
             "zinterstore", arity: -4, [.write, .denyoom, .movablekeys],
             [.write, .sortedset, .slow],
             keys: .two(.at(1, [.ow, .update]), .counted(at: 2, [.ro, .access])),
+            crossGroup: .combine(into: .first),
             zinterstore),
         CommandSpec(
             "zdiffstore", arity: -4, [.write, .denyoom, .movablekeys],
             [.write, .sortedset, .slow],
             keys: .two(.at(1, [.ow, .update]), .counted(at: 2, [.ro, .access])),
+            crossGroup: .combine(into: .first),
             zdiffstore),
         CommandSpec(
             "zmpop", arity: -4, [.write, .movablekeys], [.write, .sortedset, .slow],
-            keys: .one(.counted(at: 1, [.rw, .access, .delete])), zmpop),
+            keys: .one(.counted(at: 1, [.rw, .access, .delete])), crossGroup: .pop, zmpop),
         CommandSpec(
             "zrandmember", arity: -2, [.readonly], [.read, .sortedset, .slow],
             keys: .one(.at(1, [.ro, .access])), tips: [.nondeterministicOutput], zrandmember),

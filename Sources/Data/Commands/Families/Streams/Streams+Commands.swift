@@ -16,7 +16,8 @@ extension Streams {
                 keys: .one(.at(1, [.ro, .access])), xrevrange),
             CommandSpec(
                 "xread", arity: -4, [.readonly, .blocking, .movablekeys],
-                [.read, .stream, .slow, .blocking], keys: .one(.streams(from: 1)), xread),
+                [.read, .stream, .slow, .blocking], keys: .one(.streams(from: 1)),
+                crossGroup: .readStreams, xread),
             CommandSpec(
                 "xdel", arity: -3, [.write, .fast], [.write, .stream, .fast],
                 keys: .one(.at(1, [.rw, .delete])), xdel),
@@ -30,6 +31,7 @@ extension Streams {
             CommandSpec(
                 "xreadgroup", arity: -7, [.write, .blocking, .movablekeys],
                 [.write, .stream, .slow, .blocking], keys: .one(.streams(from: 4)),
+                crossGroup: .readStreams,
                 xreadgroup),
             CommandSpec(
                 "xack", arity: -4, [.write, .fast], [.write, .stream, .fast],

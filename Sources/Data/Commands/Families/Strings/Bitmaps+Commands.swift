@@ -15,7 +15,8 @@ extension Bitmaps {
             keys: .one(.at(1, [.ro, .access])), bitpos),
         CommandSpec(
             "bitop", arity: -4, [.write, .denyoom], [.write, .bitmap, .slow],
-            keys: .two(.at(2, [.ow, .update]), .from(3, to: -1, [.ro, .access])), bitop),
+            keys: .two(.at(2, [.ow, .update]), .from(3, to: -1, [.ro, .access])),
+            crossGroup: .combine(into: .first), bitop),
         CommandSpec(
             "bitfield", arity: -2, [.write, .denyoom], [.write, .bitmap, .slow],
             keys: .one(.ofBitfield), bitfield),

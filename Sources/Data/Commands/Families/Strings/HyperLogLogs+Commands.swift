@@ -6,10 +6,11 @@ extension HyperLogLogs {
             keys: .one(.at(1, [.rw, .insert])), pfadd),
         CommandSpec(
             "pfcount", arity: -2, [.readonly, .mayReplicate], [.read, .hyperloglog, .slow],
-            keys: .one(.ofPfcount), pfcount),
+            keys: .one(.ofPfcount), crossGroup: .combine(into: nil), pfcount),
         CommandSpec(
             "pfmerge", arity: -2, [.write, .denyoom], [.write, .hyperloglog, .slow],
             keys: .two(.at(1, [.rw, .access, .insert]), .from(2, to: -1, [.ro, .access])),
+            crossGroup: .combine(into: .first),
             pfmerge),
     ]
 }

@@ -27,14 +27,17 @@ extension Strings {
             keys: .one(.ofGetex), getex),
         CommandSpec(
             "mget", arity: -2, [.readonly, .fast], [.read, .string, .fast],
-            keys: .one(.from(1, to: -1, [.ro, .access])), tips: [.requestMultiShard], mget),
+            keys: .one(.from(1, to: -1, [.ro, .access])), crossGroup: .collect,
+            tips: [.requestMultiShard], mget),
         CommandSpec(
             "mset", arity: -3, [.write, .denyoom], [.write, .string, .slow],
             keys: .one(.from(1, to: -1, step: 2, [.ow, .update])),
+            crossGroup: .assign(onlyIfAbsent: false),
             tips: [.requestMultiShard, .responseAllSucceeded], mset),
         CommandSpec(
             "msetnx", arity: -3, [.write, .denyoom], [.write, .string, .slow],
             keys: .one(.from(1, to: -1, step: 2, [.ow, .insert])),
+            crossGroup: .assign(onlyIfAbsent: true),
             tips: [.requestMultiShard, .responseMin], msetnx),
         CommandSpec(
             "append", arity: 3, [.write, .denyoom, .fast], [.write, .string, .fast],
@@ -74,7 +77,7 @@ extension Strings {
             keys: .one(.at(1, [.ro, .access])), digest),
         CommandSpec(
             "lcs", arity: -3, [.readonly], [.read, .string, .slow],
-            keys: .one(.from(1, to: 1, [.ro, .access])), lcs),
+            keys: .one(.from(1, to: 1, [.ro, .access])), crossGroup: .combine(into: nil), lcs),
         CommandSpec(
             "setrange", arity: 4, [.write, .denyoom], [.write, .string, .slow],
             keys: .one(.at(1, [.rw, .update])), setrange),
