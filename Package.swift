@@ -73,6 +73,7 @@ let packages: [(url: String, from: Version)] = [
 ]
 
 let deque = Target.Dependency.product(name: "DequeModule", package: "swift-collections")
+let heap = Target.Dependency.product(name: "HeapModule", package: "swift-collections")
 let logging = Target.Dependency.product(name: "Logging", package: "swift-log")
 let arguments = Target.Dependency.product(name: "ArgumentParser", package: "swift-argument-parser")
 // One of its dependencies has a module of the same name as one of ours.
@@ -110,7 +111,7 @@ let targets: [Target] = [
         ]),
 
     pure("Sources/Base/Bytes", ["CSkein"]),
-    pure("Sources/Base/RESP", ["Bytes"]),
+    pure("Sources/Base/RESP", ["Bytes", "CSkein"]),
     pure("Sources/Base/Cluster", ["Bytes"]),
     pure("Sources/Base/Configuration", ["Bytes"]),
 
@@ -164,7 +165,7 @@ let targets: [Target] = [
     // Its product is `skein`, a name that some file systems do not tell from the module `Skein`.
     program(
         "skein-admin", at: "Sources/Programs/skein",
-        ["Server", "Recovery", "Engine", "NodeCore", arguments]),
+        ["Server", "Recovery", "Engine", "NodeCore", "RESP", arguments]),
     .executableTarget(
         name: "skein-gateway", dependencies: ["Skein", hummingbird, arguments],
         path: "Sources/Programs/skein-gateway",
@@ -190,15 +191,16 @@ let targets: [Target] = [
     tests("Unit/ServerTests", ["Server"]),
 
     pure(
-        "Tests/Simulation/Simulator", engine + ["PeerProtocol", "Store", "Cluster", "RESP", deque]),
+        "Tests/Simulation/Simulator",
+        engine + ["PeerProtocol", "Store", "Cluster", "RESP", deque, heap]),
     program("skein-sim", at: "Tests/Simulation/skein-sim", ["Simulator", arguments]),
     tests("Simulation/SimulatorTests", ["Simulator"]),
 
-    tests("Process/ProcessTests", ["WAL"]),
+    tests("Process/ProcessTests", ["WAL", "RESP"]),
     tests("Process/ClientTests", ["Skein"]),
     program(
         "skein-torture", at: "Tests/Process/Torture",
-        ["Simulator", "TestSupport", "Bytes", arguments]),
+        ["Simulator", "TestSupport", "RESP", "Bytes", arguments]),
 ]
 
 // MARK: Parts of the package

@@ -1,4 +1,5 @@
 internal import Bytes
+internal import CSkein
 
 /// A double in the format of redis-server 7.0: printf's `%.17g`, `inf`, `-inf`, `nan`.
 ///
@@ -38,7 +39,10 @@ public struct DoubleText: Sendable {
         if fractionBits > 0, fractionBits <= 60 {
             put(SignificantDigits(magnitude.significandBits53 >> zeros, fractionBits: fractionBits))
         } else {
-            put(SignificantDigits(exact: magnitude))
+            let text = unsafe printed(capacity: 32) {
+                unsafe skein_format_general($0, $1, 17, magnitude)
+            }
+            for byte in text { put(byte) }
         }
     }
 
@@ -91,7 +95,7 @@ private struct SignificantDigits {
     var exponent = 0
 
     /// mantissa / 2^fractionBits, for 1 to 60 bits: ten times the fraction then fits into 64 bits,
-    /// and each digit takes one multiplication. Most scores are such numbers.
+    /// and each digit takes one multiplication. Most scores are such numbers, and printf is several times slower.
     init(_ mantissa: UInt64, fractionBits: Int) {
         let mask: UInt64 = 1 << fractionBits - 1
         var fraction = mantissa & mask
@@ -118,21 +122,6 @@ private struct SignificantDigits {
         }
         let half: UInt64 = 1 << (fractionBits - 1)
         if fraction > half || (fraction == half && values[16] & 1 == 1) { increment() }
-        dropTrailingZeros()
-    }
-
-    init(exact magnitude: Double) {
-        // The largest possible integer is 53 bits * 5^1074: 2547 bits, 767 digits.
-        var limbStorage = InlineArray<41, UInt64>(repeating: 0)
-        var digitStorage = InlineArray<788, UInt8>(repeating: 0)
-        var limbs = limbStorage.mutableSpan
-        var expansion = DecimalExpansion(
-            mantissa: magnitude.significandBits53, exponent: magnitude.exponentOfBits53,
-            limbs: &limbs, digits: digitStorage.mutableSpan)
-        expansion.round(toDigits: 17)
-        exponent = expansion.count - expansion.scale - 1
-        count = min(expansion.count, 17)
-        for i in 0..<count { values[i] = expansion[i] }
         dropTrailingZeros()
     }
 
