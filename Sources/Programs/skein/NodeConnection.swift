@@ -1,4 +1,5 @@
 import Glibc
+import RESP
 
 /// Why a node could not be queried; one line for the operator.
 struct ConnectionError: Error, CustomStringConvertible {
@@ -18,6 +19,19 @@ enum NodeReply {
     case integer(Int)
     case null
     case list([NodeReply])
+
+    /// Throws an error reply.
+    init(_ reply: ParsedReply) throws {
+        switch reply {
+        case .simple(let text): self = .text(text)
+        case .error(let text):
+            throw ConnectionError(text.hasPrefix("ERR ") ? String(text.dropFirst(4)) : text)
+        case .integer(let number): self = .integer(Int(number))
+        case .bulk(let bytes): self = .bytes(bytes)
+        case .null: self = .null
+        case .array(let items): self = .list(try items.map(NodeReply.init))
+        }
+    }
 
     var string: String {
         switch self {
@@ -47,12 +61,11 @@ struct ReplyFields {
 
 /// A connection to a node's client port: one command at a time, in RESP2.
 final class NodeConnection {
-    /// The maximum length of a reply line or bulk string; the replies used here are shorter.
-    private static let replyBytesMax = 1 << 20
+    /// The replies used here are much shorter.
+    private static let replyBytesMax = 64 << 20
 
     private let descriptor: Int32
-    private var input: [UInt8] = []
-    private var position = 0
+    private var parser = ReplyParser()
 
     /// Connects, and sends the password if there is one. Each answer may take `seconds` at most.
     init(host: String, port: Int, password: String?, seconds: Int = 15) throws {
@@ -108,53 +121,23 @@ final class NodeConnection {
     }
 
     private func reply() throws -> NodeReply {
-        let line = try self.line()
-        let rest = String(line.dropFirst())
-        switch line.first {
-        case "+": return .text(rest)
-        case "-": throw ConnectionError(rest.hasPrefix("ERR ") ? String(rest.dropFirst(4)) : rest)
-        case ":": return .integer(Int(rest) ?? 0)
-        case "$":
-            guard let length = Int(rest), length >= 0 else { return .null }
-            guard length <= Self.replyBytesMax else { throw ConnectionError("a reply too large") }
-            while input.count - position < length + 2 { try fill() }
-            let bytes = Array(input[position..<position + length])
-            position += length + 2
-            return .bytes(bytes)
-        case "*":
-            guard let count = Int(rest), count >= 0 else { return .null }
-            guard count <= Self.replyBytesMax else { throw ConnectionError("a reply too large") }
-            var list: [NodeReply] = []
-            for _ in 0..<count { list.append(try reply()) }
-            return .list(list)
-        default: throw ConnectionError("the server there is not a Skein node")
-        }
-    }
-
-    private func line() throws -> String {
+        var chunk = [UInt8](repeating: 0, count: 65536)
         while true {
-            if let end = input[position...].firstIndex(of: 10) {
-                let line = String(decoding: input[position..<max(position, end - 1)], as: UTF8.self)
-                position = end + 1
-                return line
-            }
-            guard input.count - position <= Self.replyBytesMax else {
+            let parsed: ParsedReply?
+            do { parsed = try parser.next() } catch {
                 throw ConnectionError("the server there is not a Skein node")
             }
-            try fill()
+            if let parsed { return try NodeReply(parsed) }
+            guard parser.pendingBytes <= Self.replyBytesMax else {
+                throw ConnectionError("a reply too large")
+            }
+            let count = recv(descriptor, &chunk, chunk.count, 0)
+            if count < 0, errno == EINTR { continue }
+            guard count > 0 else {
+                throw ConnectionError(
+                    count == 0 ? "the node closed the connection" : "the node does not answer")
+            }
+            parser.append(chunk[..<count])
         }
-    }
-
-    private func fill() throws {
-        var chunk = [UInt8](repeating: 0, count: 65536)
-        let count = recv(descriptor, &chunk, chunk.count, 0)
-        if count < 0, errno == EINTR { return }
-        guard count > 0 else {
-            throw ConnectionError(
-                count == 0 ? "the node closed the connection" : "the node does not answer")
-        }
-        input.removeFirst(position)
-        position = 0
-        input += chunk[..<count]
     }
 }

@@ -48,7 +48,7 @@ extension ProcessTests {
                     words.append([0x78])
                 }
                 let reply = try loader.call(bytes: words)
-                guard reply == .simple("OK") else { throw ClientError.notRESP("\(reply)") }
+                guard reply == .simple("OK") else { throw ClientError.unexpected("\(reply)") }
             }
             try expectNoElection(in: cluster, "KEYS * over a million keys") {
                 (leader: NodeProcess) throws in

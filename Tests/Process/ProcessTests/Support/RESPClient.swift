@@ -1,4 +1,5 @@
 import Foundation
+import RESP
 
 enum Reply: Equatable, Sendable {
     case simple(String)
@@ -7,6 +8,17 @@ enum Reply: Equatable, Sendable {
     case bulk([UInt8])
     case null
     case array([Reply])
+
+    init(_ reply: ParsedReply) {
+        switch reply {
+        case .simple(let text): self = .simple(text)
+        case .error(let text): self = .error(text)
+        case .integer(let number): self = .integer(Int(number))
+        case .bulk(let bytes): self = .bulk(bytes)
+        case .null: self = .null
+        case .array(let items): self = .array(items.map(Reply.init))
+        }
+    }
 
     static func text(_ text: String) -> Reply { .bulk(Array(text.utf8)) }
 
@@ -27,14 +39,13 @@ enum ClientError: Error {
     case connect(errno: Int32)
     case closed
     case timedOut
-    case notRESP(String)
+    case unexpected(String)
 }
 
 /// A blocking RESP2 client on one socket. It sends one command at a time, or raw bytes.
 final class RESPClient {
     private let descriptor: Int32
-    private var input: [UInt8] = []
-    private var position = 0
+    private var parser = ReplyParser()
     private let timeout: Duration
 
     init(port: Int, timeout: Duration = .seconds(15)) throws {
@@ -83,58 +94,25 @@ final class RESPClient {
     func endSending() { shutdown(descriptor, Int32(SHUT_WR)) }
 
     func reply() throws -> Reply {
-        let line = try self.line()
-        guard let kind = line.first else { throw ClientError.notRESP("an empty line") }
-        let rest = String(decoding: line.dropFirst(), as: UTF8.self)
-        switch kind {
-        case UInt8(ascii: "+"): return .simple(rest)
-        case UInt8(ascii: "-"): return .error(rest)
-        case UInt8(ascii: ":"): return .integer(Int(rest) ?? 0)
-        case UInt8(ascii: "_"): return .null
-        case UInt8(ascii: "$"):
-            guard let length = Int(rest), length >= 0 else { return .null }
-            return .bulk(Array(try exactly(length + 2).dropLast(2)))
-        case UInt8(ascii: "*"):
-            guard let count = Int(rest), count >= 0 else { return .null }
-            return .array(try (0..<count).map { _ in try reply() })
-        default: throw ClientError.notRESP(String(decoding: line, as: UTF8.self))
+        while true {
+            if let parsed = try parser.next() { return Reply(parsed) }
+            try receiveMore()
         }
     }
 
     /// Reads everything until the server closes the connection.
     func untilClosed() throws -> [UInt8] {
         while true {
-            do { try receiveMore() } catch ClientError.closed { return Array(input[position...]) }
+            do { try receiveMore() } catch ClientError.closed { return Array(parser.unparsed) }
         }
-    }
-
-    private func line() throws -> [UInt8] {
-        while true {
-            if let end = input[position...].firstIndex(of: 10) {
-                let line = input[position..<end - 1]
-                position = end + 1
-                return Array(line)
-            }
-            try receiveMore()
-        }
-    }
-
-    private func exactly(_ count: Int) throws -> ArraySlice<UInt8> {
-        while input.count - position < count { try receiveMore() }
-        defer { position += count }
-        return input[position..<position + count]
     }
 
     private func receiveMore() throws {
-        if position == input.count {
-            input.removeAll(keepingCapacity: true)
-            position = 0
-        }
         var ready = pollfd(fd: descriptor, events: Int16(POLLIN), revents: 0)
         guard poll(&ready, 1, Int32(milliseconds(timeout))) > 0 else { throw ClientError.timedOut }
         let count = withUnsafeTemporaryAllocation(byteCount: 1 << 16, alignment: 1) { space in
             let count = recv(descriptor, space.baseAddress!, space.count, 0)
-            if count > 0 { input.append(contentsOf: space[..<count]) }
+            if count > 0 { parser.append(space[..<count]) }
             return count
         }
         guard count > 0 else { throw ClientError.closed }
