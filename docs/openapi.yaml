@@ -129,13 +129,13 @@ paths:
           description: All succeeded
           content:
             application/json:
-              schema: { $ref: '#/components/schemas/BatchAnswer' }
+              schema: { $ref: '#/components/schemas/BatchReply' }
               example: { succeeded: 3, failed: 0, results: [{ status: 200 }, { status: 200, found: true, value: '1' }, { status: 200, found: false }] }
         '207':
           description: Some succeeded
           content:
             application/json:
-              schema: { $ref: '#/components/schemas/BatchAnswer' }
+              schema: { $ref: '#/components/schemas/BatchReply' }
         '400': { $ref: '#/components/responses/Malformed' }
         '401': { $ref: '#/components/responses/Unauthorized' }
         '403': { $ref: '#/components/responses/Forbidden' }
@@ -172,13 +172,13 @@ paths:
           description: All lines are stored
           content:
             application/json:
-              schema: { $ref: '#/components/schemas/ImportAnswer' }
+              schema: { $ref: '#/components/schemas/ImportReply' }
               example: { succeeded: 2, failed: 0, failures: [] }
         '207':
           description: Some lines are stored
           content:
             application/json:
-              schema: { $ref: '#/components/schemas/ImportAnswer' }
+              schema: { $ref: '#/components/schemas/ImportReply' }
         '400': { $ref: '#/components/responses/Malformed' }
         '401': { $ref: '#/components/responses/Unauthorized' }
         '403': { $ref: '#/components/responses/Forbidden' }
@@ -600,7 +600,7 @@ components:
                 properties:
                   op: { enum: [get, delete] }
                   key: { type: string }
-    BatchAnswer:
+    BatchReply:
       type: object
       required: [succeeded, failed, results]
       properties:
@@ -618,7 +618,7 @@ components:
               found: { type: boolean, description: Whether there was such a key; absent for `set` }
               value: { type: string }
               error: { type: string }
-    ImportAnswer:
+    ImportReply:
       type: object
       required: [succeeded, failed, failures]
       properties:

@@ -36,8 +36,8 @@ def main():
     requires_all = os.environ.get("SKEIN_REQUIRE_ALL") == "1"
     if requires_all:
         options = ["--require-all", *options]
-    if os.environ.get("SKEIN_PATIENCE"):
-        options = ["--patience", os.environ["SKEIN_PATIENCE"], *options]
+    if os.environ.get("SKEIN_SLOWDOWN"):
+        options = ["--slowdown", os.environ["SKEIN_SLOWDOWN"], *options]
     program = os.environ.get("SKEIN_TORTURE") or os.path.join(ROOT, ".build/release/skein-torture")
     command = [program, "--server", SERVER, *options]
     unshare = ["unshare", *([] if os.geteuid() == 0 else ["--map-root-user"]),

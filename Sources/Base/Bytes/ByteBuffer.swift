@@ -88,7 +88,7 @@ public struct ByteBuffer: ~Copyable, @unchecked Sendable {
     mutating func grow(toFit extra: Int, isTight: Bool = false) {
         invariant(extra >= 0, "negative reservation")
         if head > 0, allocated - count >= extra, count <= head {
-            // There is room at the front and little to move, so move instead of growing.
+            // There is space at the front and little to move, so move instead of growing.
             if count > 0 { unsafe memcpy(base!, base! + head, count) }
             tail = count
             head = 0
@@ -113,7 +113,7 @@ public struct ByteBuffer: ~Copyable, @unchecked Sendable {
         allocated = wanted
     }
 
-    /// Makes room for `extra` more bytes without another allocation.
+    /// Frees space for `extra` more bytes without another allocation.
     @inlinable
     public mutating func reserve(_ extra: Int) {
         if allocated - tail < extra { grow(toFit: extra) }

@@ -6,7 +6,7 @@ public struct GroupLoad: Equatable, Sendable {
     public var rate: Int
 
     /// The highest value of each figure. Sums over all groups cannot overflow then.
-    public static let figureMax = 1 << 46
+    public static let valueMax = 1 << 46
     /// What a group with keys takes besides `bytes`, whatever its size: a database has 16 bytes for each slot.
     static let tableBytes = 16 * HashSlot.count
     /// Groups that are much smaller and quieter than this are merely counted.
@@ -17,7 +17,7 @@ public struct GroupLoad: Equatable, Sendable {
         self.rate = rate
     }
 
-    /// The figures of several groups together.
+    /// The metrics of several groups together.
     public init(sumOf parts: [GroupLoad]) {
         bytes = parts.reduce(0) { $0 + $1.bytes }
         rate = parts.reduce(0) { $0 + $1.rate }
@@ -50,7 +50,7 @@ public struct Conditions: Sendable {
     public var filled: Set<UInt16> = []
     /// Groups that have moved a short time ago, and do not move again for their bytes or their load.
     public var resting: Set<UInt32> = []
-    /// Some figures are still to come. Until then replicas move only if they must.
+    /// Some metrics are still to come. Until then replicas move only if they must.
     public var awaitsLoads = false
     /// See `GroupLoad.slight`.
     public var slight = GroupLoad.slight

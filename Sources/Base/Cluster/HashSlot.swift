@@ -43,16 +43,11 @@ public struct HashSlot: Hashable, Comparable, Sendable {
     static func crc16(_ bytes: Span<UInt8>) -> UInt16 {
         var crc: UInt16 = 0
         for i in bytes.indices {
-            // Four bits at a time: sixteen values fit half a cache line, and a command with one
-            // short key need not load a table of 256.
-            crc = crc << 4 ^ nibbles[Int(crc >> 12 ^ UInt16(bytes[i] >> 4))]
-            crc = crc << 4 ^ nibbles[Int(crc >> 12 ^ UInt16(bytes[i] & 15))]
+            // Eight division steps at once. The polynomial has so few terms that this beats a table.
+            var quotient = crc >> 8 ^ UInt16(bytes[i])
+            quotient ^= quotient >> 4
+            crc = crc << 8 ^ quotient << 12 ^ quotient << 5 ^ quotient
         }
         return crc
     }
-
-    private static let nibbles: InlineArray<16, UInt16> = [
-        0x0000, 0x1021, 0x2042, 0x3063, 0x4084, 0x50a5, 0x60c6, 0x70e7,
-        0x8108, 0x9129, 0xa14a, 0xb16b, 0xc18c, 0xd1ad, 0xe1ce, 0xf1ef,
-    ]
 }

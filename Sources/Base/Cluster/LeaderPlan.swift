@@ -1,6 +1,6 @@
 internal import Bytes
 
-/// Which leaderships shall go to other voters, so that the cluster's cost falls (`Burden`).
+/// Which leaderships shall go to other voters, so that the cluster's cost falls (`PlacementCost`).
 ///
 /// A node that is drained gives up all, ahead of its replicas. Then `leader-priority` counts: a node that is preferred
 /// keeps what it leads.
@@ -15,7 +15,7 @@ public struct LeaderPlan {
 
     private struct Leadership {
         let group: UInt32
-        let burden: Burden
+        let cost: PlacementCost
         /// The nodes that could lead the group.
         let voters: [UInt16]
     }
@@ -23,7 +23,7 @@ public struct LeaderPlan {
     private let priorities: [UInt16: Int]
     private let drained: [UInt16]
     private var led: [UInt16: [Leadership]] = [:]
-    private var burdens: [UInt16: Burden] = [:]
+    private var costs: [UInt16: PlacementCost] = [:]
 
     public init(_ map: ClusterMap, _ conditions: Conditions) {
         self.init(
@@ -37,12 +37,13 @@ public struct LeaderPlan {
         for group in groups {
             guard let leader = conditions.leaders[group.id] else { continue }
             let placement = group.placement
-            let burden = Burden(leadership: conditions.loads[group.id] ?? GroupLoad(), mean: mean)
+            let cost = PlacementCost(
+                leadership: conditions.loads[group.id] ?? GroupLoad(), mean: mean)
             // Another leader would send its snapshot from the start.
             let voters = placement.isMoving ? [] : placement.voters
             led[leader, default: []].append(
-                Leadership(group: group.id, burden: burden, voters: voters))
-            burdens[leader, default: Burden()].add(burden)
+                Leadership(group: group.id, cost: cost, voters: voters))
+            costs[leader, default: PlacementCost()].add(cost)
         }
     }
 
@@ -60,8 +61,8 @@ public struct LeaderPlan {
     /// Whether a transfer lowers the cost even if only those happen that were counted.
     public func pays(_ transfer: Transfer) -> Bool {
         if transfer.reason == .nodeGoes { return true }
-        return led[transfer.source]?.first { $0.group == transfer.group }?.burden
-            .gain(from: burden(of: transfer.source), to: burden(of: transfer.target)) != nil
+        return led[transfer.source]?.first { $0.group == transfer.group }?.cost
+            .gain(from: cost(of: transfer.source), to: cost(of: transfer.target)) != nil
     }
 
     /// Counts a transfer as done.
@@ -70,17 +71,17 @@ public struct LeaderPlan {
             let leadership = led[transfer.source]?.remove(at: at)
         else { invariantFailed("a node hands over a group that it does not lead") }
         led[transfer.target, default: []].append(leadership)
-        burdens[transfer.source, default: Burden()].add(leadership.burden, times: -1)
-        burdens[transfer.target, default: Burden()].add(leadership.burden)
+        costs[transfer.source, default: PlacementCost()].add(leadership.cost, times: -1)
+        costs[transfer.target, default: PlacementCost()].add(leadership.cost)
     }
 
-    private func burden(of node: UInt16) -> Burden { burdens[node] ?? Burden() }
+    private func cost(of node: UInt16) -> PlacementCost { costs[node] ?? PlacementCost() }
 
     private func nextOfDrained() -> Transfer? {
         for source in drained {
             for leadership in led[source] ?? [] {
                 let ranked = leadership.voters.compactMap { node in
-                    priorities[node].map { (-$0, burden(of: node).weight, node) }
+                    priorities[node].map { (-$0, cost(of: node).weight, node) }
                 }
                 guard let (_, _, target) = ranked.min(by: <) else { continue }
                 return Transfer(
@@ -92,13 +93,13 @@ public struct LeaderPlan {
 
     /// The best transfer of the most burdened node that has any.
     private func next() -> Transfer? {
-        for (_, source) in burdens.map({ ($0.value.weight, $0.key) }).sorted(by: >) {
+        for (_, source) in costs.map({ ($0.value.weight, $0.key) }).sorted(by: >) {
             guard let priority = priorities[source] else { continue }
-            let own = burden(of: source)
+            let own = cost(of: source)
             var best: (gain: Int, group: UInt32, target: UInt16)?
             for leadership in led[source] ?? [] {
                 for target in leadership.voters where priorities[target] ?? .min >= priority {
-                    guard let gain = leadership.burden.gain(from: own, to: burden(of: target)),
+                    guard let gain = leadership.cost.gain(from: own, to: cost(of: target)),
                         gain > best?.gain ?? 0
                     else { continue }
                     best = (gain, leadership.group, target)
@@ -107,7 +108,7 @@ public struct LeaderPlan {
             guard let best else { continue }
             return Transfer(
                 group: best.group, source: source, target: best.target,
-                reason: own.excess(over: burden(of: best.target)))
+                reason: own.excess(over: cost(of: best.target)))
         }
         return nil
     }

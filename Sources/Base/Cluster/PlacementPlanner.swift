@@ -1,9 +1,9 @@
 internal import Bytes
 
 /// Decides which nodes hold which group: as many as `replicationFactor` says, in different zones if possible, and
-/// every node about as much to carry as the others (`Burden`), as far as its `maxmemory` allows.
+/// every node about as much to carry as the others (`PlacementCost`), as far as its `maxmemory` allows.
 ///
-/// It makes one decision at a time, from the map and the present conditions, and counts moves under way as done. So it
+/// It makes one decision at a time, from the map and the present conditions, and counts moves in progress as done. So it
 /// needs no memory of its own, and another node can take its place at any time.
 public struct PlacementPlanner {
     /// Replicas that one node may be receiving at a time.
@@ -61,10 +61,10 @@ public struct PlacementPlanner {
     private let conditions: Conditions
 
     /// What a replica of each of `groups` weighs.
-    private let weights: [Burden]
+    private let weights: [PlacementCost]
     /// For each node: the positions in `groups` of what it is to hold, and the sum of their weights.
     private var held: [UInt16: [Int]] = [:]
-    private var burdens: [UInt16: Burden] = [:]
+    private var costs: [UInt16: PlacementCost] = [:]
     private var bytesHeld: [UInt16: Int] = [:]
     private var arrivals: [UInt16: Int] = [:]
     private var departures: [UInt16: Int] = [:]
@@ -88,7 +88,9 @@ public struct PlacementPlanner {
         self.replicationFactor = replicationFactor
         self.conditions = conditions
         let mean = conditions.mean(of: groups)
-        weights = groups.map { Burden(replica: conditions.loads[$0.id] ?? GroupLoad(), mean: mean) }
+        weights = groups.map {
+            PlacementCost(replica: conditions.loads[$0.id] ?? GroupLoad(), mean: mean)
+        }
         for (at, group) in groups.enumerated() {
             let placement = group.placement
             for node in placement.target {
@@ -111,7 +113,7 @@ public struct PlacementPlanner {
         PlacementPlanner(map, conditions).next()
     }
 
-    /// What will move once all moves under way have ended, in this order.
+    /// What will move once all moves in progress have ended, in this order.
     public static func plan(
         _ map: ClusterMap, _ conditions: Conditions = Conditions(), atMost most: Int
     ) -> [Step] {
@@ -119,7 +121,7 @@ public struct PlacementPlanner {
         return planner.plan(atMost: most)
     }
 
-    /// The nodes that the next decisions will give more replicas to, once all moves under way have ended.
+    /// The nodes that the next decisions will give more replicas to, once all moves in progress have ended.
     public static func recipients(_ map: ClusterMap, _ conditions: Conditions = Conditions())
         -> Set<UInt16>
     {
@@ -186,17 +188,17 @@ public struct PlacementPlanner {
 
     // MARK: What each node carries
 
-    func burden(of node: UInt16) -> Burden { burdens[node] ?? Burden() }
+    func cost(of node: UInt16) -> PlacementCost { costs[node] ?? PlacementCost() }
 
     private mutating func give(_ at: Int, to node: UInt16) {
         held[node, default: []].append(at)
-        burdens[node, default: Burden()].add(weights[at])
+        costs[node, default: PlacementCost()].add(weights[at])
         bytesHeld[node, default: 0] += size(of: groups[at])
     }
 
     private mutating func take(_ at: Int, from node: UInt16) {
         held[node]?.removeAll { $0 == at }
-        burdens[node]?.add(weights[at], times: -1)
+        costs[node]?.add(weights[at], times: -1)
         bytesHeld[node, default: 0] -= size(of: groups[at])
     }
 
@@ -221,7 +223,7 @@ public struct PlacementPlanner {
 
     /// A node gets replicas up to this share of its limit, in thousandths.
     private static let fillWelcome = 750
-    /// It gives some away beyond this share. The gap keeps a replica from going back and forth, and the rest leaves room for
+    /// It gives some away beyond this share. The gap keeps a replica from going back and forth, and the rest leaves space for
     /// writes until it has moved.
     private static let fillMax = 875
 
@@ -237,7 +239,7 @@ public struct PlacementPlanner {
         return (bytesHeld[node, default: 0] + size) / max(1, limit / 1000)
     }
 
-    private func hasRoom(_ node: UInt16, for size: Int) -> Bool {
+    private func hasCapacity(_ node: UInt16, for size: Int) -> Bool {
         fill(of: node, adding: size) <= Self.fillWelcome
     }
 
@@ -245,7 +247,7 @@ public struct PlacementPlanner {
 
     /// Whether a node takes a replica that its group could do without.
     private func welcomes(_ node: UInt16, _ size: Int) -> Bool {
-        !conditions.filled.contains(node) && hasRoom(node, for: size)
+        !conditions.filled.contains(node) && hasCapacity(node, for: size)
     }
 
     // MARK: Where a replica fits best
@@ -260,7 +262,7 @@ public struct PlacementPlanner {
     private func rank(_ node: UInt16, beside others: [UInt16]) -> (Int, Int, Int, UInt16) {
         (
             isCrowded(node, beside: others) ? 1 : 0, isWitness(node) ? 1 : 0,
-            burden(of: node).weight, node
+            cost(of: node).weight, node
         )
     }
 
@@ -281,7 +283,7 @@ public struct PlacementPlanner {
             let overfill = max(0, fill(of: id, adding: size) - Self.fillMax)
             return (
                 node: node, fit: (overfill, zone, witness),
-                load: (hasRoom(id, for: size) ? 0 : 1, weight, id)
+                load: (hasCapacity(id, for: size) ? 0 : 1, weight, id)
             )
         }
         guard let best = ranked.map(\.fit).min(by: <) else { return nil }
@@ -405,7 +407,7 @@ public struct PlacementPlanner {
 
     /// A move of a node that is short of memory, or else of the most burdened node that has any.
     private func balance() -> Decision? {
-        let nodes = candidates.map { (burden(of: $0.id).weight, $0.id) }.sorted(by: <).map(\.1)
+        let nodes = candidates.map { (cost(of: $0.id).weight, $0.id) }.sorted(by: <).map(\.1)
         let receivers = nodes.filter(canReceive)
         for source in nodes.filter(isShortOfMemory) + nodes.reversed() {
             let moves = (held[source] ?? []).compactMap { move($0, from: source, to: receivers) }
@@ -428,25 +430,26 @@ public struct PlacementPlanner {
     private func move(
         _ at: Int, from source: UInt16, to receivers: [UInt16]
     ) -> Decision? {
-        let (group, own) = (groups[at], burden(of: source))
+        let (group, own) = (groups[at], cost(of: source))
         let placement = group.placement
         guard !placement.isMoving, !splitting.contains(group.id),
             placement.target.count >= replicationFactor,
             placement.target.allSatisfy(candidateIDs.contains)
         else { return nil }
         let size = size(of: group)
-        let makesRoom = size > 0 && isShortOfMemory(source)
+        let freesCapacity = size > 0 && isShortOfMemory(source)
         for node in receivers where !placement.target.contains(node) {
-            guard makesRoom || weights[at].gain(from: own, to: burden(of: node)) != nil else {
+            guard freesCapacity || weights[at].gain(from: own, to: cost(of: node)) != nil else {
                 break
             }
             guard isWitness(node) == isWitness(source), welcomes(node, size) else { continue }
             let others = placement.target.filter { $0 != source }
             let target = (others + [node]).sorted()
-            let reason = makesRoom ? .memory : own.excess(over: burden(of: node))
+            let reason = freesCapacity ? .memory : own.excess(over: cost(of: node))
             // Data that comes and goes in waves must not move a group in and out with each of them.
             let mayHurry =
-                makesRoom || reason == .balance && fill(of: node, adding: size) <= Self.fillMax / 2
+                freesCapacity
+                || reason == .balance && fill(of: node, adding: size) <= Self.fillMax / 2
             guard !isCrowded(node, beside: others) || isCrowded(source, beside: others),
                 mayHurry || !conditions.resting.contains(group.id),
                 canSend(group, to: target)

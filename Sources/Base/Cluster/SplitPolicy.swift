@@ -32,14 +32,14 @@ public struct SplitPolicy: Sendable {
     /// Where a group with these slots shall be split; nil if it shall not.
     ///
     /// - Parameters:
-    ///   - blocks: the figures of each block of `slots`.
+    ///   - blocks: the metrics of each block of `slots`.
     ///   - total: those of all groups together; nil if some are unknown.
     ///   - protected: blocks that must stay with the block below them.
     public func split(
         _ slots: SlotRange, blocks: [GroupLoad], total: GroupLoad?, in map: ClusterMap,
         avoiding protected: Set<Int> = []
     ) -> (slot: HashSlot, reason: Reason)? {
-        invariant(blocks.count == slots.blocks.count, "figures of other slots")
+        invariant(blocks.count == slots.blocks.count, "metrics of other slots")
         guard map.groups.count < groupsMax, blocks.count > 1 else { return nil }
         let (sizes, rates) = (blocks.map(\.bytes), blocks.map(\.rate))
         if bytes > 0,
@@ -70,7 +70,7 @@ public struct SplitPolicy: Sendable {
         return nil
     }
 
-    /// A split that a group's figures call for, and what keys that are used together mean for it.
+    /// A split that a group's metrics call for, and what keys that are used together mean for it.
     public struct Decision: Equatable, Sendable {
         public enum Outcome: Sendable {
             /// It separates no such keys.
@@ -100,18 +100,18 @@ public struct SplitPolicy: Sendable {
         )
     }
 
-    /// The slot that divides the blocks' figures most evenly, if their sum is above a limit and each part gets enough.
+    /// The slot that divides the blocks' metrics most evenly, if their sum is above a limit and each part gets enough.
     private static func middle(
-        of figures: [Int], in slots: SlotRange, avoiding protected: Set<Int>, ifAbove limit: Int
+        of metrics: [Int], in slots: SlotRange, avoiding protected: Set<Int>, ifAbove limit: Int
     )
         -> HashSlot?
     {
-        let sum = figures.reduce(0, +)
+        let sum = metrics.reduce(0, +)
         guard sum > limit else { return nil }
         var below = 0
         var best = (block: 0, smaller: -1)
-        for (block, figure) in zip(slots.blocks.dropFirst(), figures) {
-            below += figure
+        for (block, metric) in zip(slots.blocks.dropFirst(), metrics) {
+            below += metric
             if protected.contains(block) { continue }
             let smaller = min(below, sum - below)
             if smaller > best.smaller { best = (block, smaller) }

@@ -9,12 +9,12 @@ public struct RESPLimits: Sendable, Equatable {
     public var argumentsMax: Int
     /// The maximum length of an inline command or header line, in bytes without the line end.
     public var inlineBytesMax: Int
-    /// Whether the client must still log in. Until then a request has at most `strangerArgumentsMax`
-    /// arguments of `strangerBulkBytesMax` bytes, so that strangers cannot fill the memory.
-    public var isStranger = false
+    /// Whether the client must still log in. Until then a request has at most `unauthenticatedArgumentsMax`
+    /// arguments of `unauthenticatedBulkBytesMax` bytes, so that unauthenticated clients cannot fill the memory.
+    public var isUnauthenticated = false
 
-    static let strangerArgumentsMax = 10
-    static let strangerBulkBytesMax = 16 << 10
+    static let unauthenticatedArgumentsMax = 10
+    static let unauthenticatedBulkBytesMax = 16 << 10
 
     public init(
         bulkBytesMax: Int = 512 << 20, argumentsMax: Int = 1 << 20, inlineBytesMax: Int = 64 << 10

@@ -14,7 +14,7 @@ public enum ProtocolError: Error, Equatable, Sendable {
     /// `$` without a number, or with a number that is negative or above `bulkBytesMax`.
     case invalidBulkLength
     /// More arguments, or a longer one, than a client may send before it has logged in.
-    case strangerCount, strangerBulkLength
+    case unauthenticatedCount, unauthenticatedBulkLength
     /// An argument that does not begin with `$`, but with this byte.
     case expectedBulk(UInt8)
 }
@@ -31,8 +31,8 @@ extension ProtocolError {
             case .bulkLineTooLong: "too big bulk count string"
             case .invalidCount: "invalid multibulk length"
             case .invalidBulkLength: "invalid bulk length"
-            case .strangerCount: "unauthenticated multibulk length"
-            case .strangerBulkLength: "unauthenticated bulk length"
+            case .unauthenticatedCount: "unauthenticated multibulk length"
+            case .unauthenticatedBulkLength: "unauthenticated bulk length"
             case .expectedBulk(let found):
                 "expected '$', got '\(Character(UnicodeScalar(found)))'"
             }

@@ -1,7 +1,7 @@
 internal import Bytes
 
 /// Iterates over the elements of an array reply, as raw bytes. The statistics use it to classify
-/// the replies in a transaction, and listings to read the answers of groups. Skein wrote the reply itself, so bytes that cannot be parsed just
+/// the replies in a transaction, and listings to read the replies of groups. Skein wrote the reply itself, so bytes that cannot be parsed just
 /// end the iteration.
 public struct ReplyElements: ~Escapable {
     private let bytes: Span<UInt8>

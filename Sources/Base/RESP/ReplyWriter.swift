@@ -6,7 +6,7 @@ public import Bytes
 /// Handlers need not check `version` for types that both protocols can express: `map`, `set`,
 /// `double`, `boolean`, `null` choose the format.
 ///
-/// A reply may have a limit (`limitAnswer`). Anything beyond it is omitted, `isCut` becomes true,
+/// A reply may have a limit (`limitReply`). Anything beyond it is omitted, `isCut` becomes true,
 /// and the caller that set the limit discards the rest. Handlers need not check that; they continue
 /// to write, and use `isCut` only to end long loops without side effects early.
 public struct ReplyWriter: ~Copyable {
@@ -29,8 +29,8 @@ public struct ReplyWriter: ~Copyable {
     }
 
     /// Limits the reply that begins now to `limit` bytes. The limit applies until the next call.
-    public mutating func limitAnswer(to limit: Int) {
-        invariant(limit >= 0, "an answer with a negative limit")
+    public mutating func limitReply(to limit: Int) {
+        invariant(limit >= 0, "a reply with a negative limit")
         let (sum, overflow) = bytes.count.addingReportingOverflow(limit)
         end = overflow ? .max : sum
         isCut = false

@@ -87,8 +87,8 @@ public struct RequestParser: ~Copyable {
                 guard let count = count.value, count <= limits.argumentsMax else {
                     return finish(.failed(.invalidCount))
                 }
-                if limits.isStranger, count > RESPLimits.strangerArgumentsMax {
-                    return finish(.failed(.strangerCount))
+                if limits.isUnauthenticated, count > RESPLimits.unauthenticatedArgumentsMax {
+                    return finish(.failed(.unauthenticatedCount))
                 }
                 if count <= 0 { return finish(.empty) }
                 argumentsLeft = Int(count)
@@ -105,8 +105,8 @@ public struct RequestParser: ~Copyable {
                 guard let length = length.value, length >= 0, length <= limits.bulkBytesMax else {
                     return finish(.failed(.invalidBulkLength))
                 }
-                if limits.isStranger, length > RESPLimits.strangerBulkBytesMax {
-                    return finish(.failed(.strangerBulkLength))
+                if limits.isUnauthenticated, length > RESPLimits.unauthenticatedBulkBytesMax {
+                    return finish(.failed(.unauthenticatedBulkLength))
                 }
                 bulkBytes = Int(length)
                 stage = .bulkBody

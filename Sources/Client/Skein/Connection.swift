@@ -67,7 +67,7 @@ final class ReplyHandler: ChannelInboundHandler {
     }
 
     /// A node that lets a command wait for longer is given up.
-    private let patience: TimeAmount
+    private let timeout: TimeAmount
     private var context: ChannelHandlerContext?
     private var input = ByteBuffer()
     private var parser = ReplyParser()
@@ -83,7 +83,7 @@ final class ReplyHandler: ChannelInboundHandler {
     /// Set when the connection has ended.
     private var failure: String?
 
-    init(patience: TimeAmount) { self.patience = patience }
+    init(timeout: TimeAmount) { self.timeout = timeout }
 
     func handlerAdded(context: ChannelHandlerContext) {
         self.context = context
@@ -164,9 +164,9 @@ final class ReplyHandler: ChannelInboundHandler {
     private func fail(_ reason: String) {
         guard failure == nil else { return }
         failure = reason
-        let unanswered = waiting
+        let outstanding = waiting
         waiting.removeAll()
-        for each in unanswered {
+        for each in outstanding {
             each.promise?.succeed(Delivery(replies: replies, failure: reason))
             replies = []
         }
@@ -175,15 +175,15 @@ final class ReplyHandler: ChannelInboundHandler {
     /// Looks now and then whether the oldest command still has no reply.
     private func watch(_ context: ChannelHandlerContext) {
         let loop = NIOLoopBound(self, eventLoop: context.eventLoop)
-        context.eventLoop.scheduleTask(in: patience / 4) {
+        context.eventLoop.scheduleTask(in: timeout / 4) {
             let handler = loop.value
             guard let context = handler.context, handler.failure == nil else { return }
             // A large value may take long on its way to the node, and nothing tells how it gets on.
-            let patience = handler.writes > 0 ? handler.patience * 10 : handler.patience
+            let timeout = handler.writes > 0 ? handler.timeout * 10 : handler.timeout
             if let oldest = handler.waiting.first,
-                max(oldest.sentAt, handler.progressAt) + patience < .now()
+                max(oldest.sentAt, handler.progressAt) + timeout < .now()
             {
-                handler.end(context, "no reply for \(handler.patience.nanoseconds / 1_000_000) ms")
+                handler.end(context, "no reply for \(handler.timeout.nanoseconds / 1_000_000) ms")
             } else {
                 handler.watch(context)
             }

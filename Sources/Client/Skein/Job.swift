@@ -23,7 +23,7 @@ struct Job {
     var number: (session: String, sequence: UInt64)?
     /// Copies sent so far under the present number.
     private var copies = 0
-    /// A copy may have been executed, and its answer is lost.
+    /// A copy may have been executed, and its reply is lost.
     private var isUncertain = false
     /// The server does not know the session any more: the job needs another number.
     private(set) var needsSession = false
@@ -111,7 +111,7 @@ struct Job {
     /// Refusals that say nothing about earlier copies.
     private static let mayFollow: Set = ["OOM", "MISCONF", "EXECABORT"]
 
-    /// The answer to a copy is lost.
+    /// The reply to a copy is lost.
     private mutating func lose(_ reason: String) {
         self.reason = reason
         switch repetition {

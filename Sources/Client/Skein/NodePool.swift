@@ -209,15 +209,15 @@ final class NodePool: Sendable {
 
     private func connect(_ address: NodeAddress) async throws -> Connection {
         let loop = group.next()
-        let patience = configuration.responseTimeout
+        let timeout = configuration.responseTimeout
         let channel = try await ClientBootstrap(group: loop)
-            .connectTimeout(.nanoseconds(min(patience.nanoseconds, 2_000_000_000)))
+            .connectTimeout(.nanoseconds(min(timeout.nanoseconds, 2_000_000_000)))
             .channelOption(ChannelOptions.socketOption(.so_keepalive), value: 1)
             .channelOption(.tcpOption(.tcp_nodelay), value: 1)
             .channelInitializer { channel in
                 channel.eventLoop.makeCompletedFuture {
                     try channel.pipeline.syncOperations.addHandler(
-                        ReplyHandler(patience: .nanoseconds(patience.nanoseconds)))
+                        ReplyHandler(timeout: .nanoseconds(timeout.nanoseconds)))
                 }
             }
             .connect(host: address.host, port: address.port).get()

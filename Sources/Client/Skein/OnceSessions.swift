@@ -1,7 +1,7 @@
 internal import NIOConcurrencyHelpers
 
 /// Sessions of `SKEIN.ONCE`. The server executes a request with the same session and number only once, so a write whose
-/// answer was lost can be sent again.
+/// reply was lost can be sent again.
 ///
 /// A write borrows a session for itself. So a session needs to keep only the replies of one write or pipeline.
 final class OnceSessions: Sendable {

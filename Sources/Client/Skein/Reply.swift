@@ -1,4 +1,4 @@
-/// A server's answer to one command.
+/// A server's reply to one command.
 public enum Reply: Sendable, Hashable {
     case null
     /// A string: any bytes.

@@ -29,7 +29,7 @@ public final class SkeinClient: Service, Sendable {
         /// Whether nodes that the given ones know are used, too. Turn it off if the nodes' own addresses cannot be
         /// reached from here.
         public var discoversNodes = true
-        /// Whether writes are executed once even if an answer is lost. Otherwise such a write fails with
+        /// Whether writes are executed once even if a reply is lost. Otherwise such a write fails with
         /// `SkeinError.unknownOutcome`; that saves the server some memory and time.
         public var writesOnce = true
         /// The name that CLIENT LIST shows.

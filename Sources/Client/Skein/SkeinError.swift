@@ -5,7 +5,7 @@ public enum SkeinError: Error, Sendable, Equatable, CustomStringConvertible {
     case refused(ServerError)
     /// The command was certainly not executed: no node could take it in time. It can be sent again.
     case notExecuted(String)
-    /// The command was executed once or not at all: its answer is lost. Sending it again could execute it twice.
+    /// The command was executed once or not at all: its reply is lost. Sending it again could execute it twice.
     case unknownOutcome(String)
     /// The client was shut down.
     case closed

@@ -1,4 +1,5 @@
 internal import Bytes
+internal import Commands
 
 /// Jobs that wait to share a transaction.
 struct NextBatch {
@@ -18,12 +19,12 @@ extension Coordinator {
     /// How long a job waits for others at most.
     private static let gatheringTime = Interval.milliseconds(3)
     /// How long a batch may take to get its locks.
-    static let batchPatience = Interval.milliseconds(250)
+    static let batchTimeout = Interval.milliseconds(250)
 
     /// Begins a job whose turn has come, alone or with others.
     func admit(_ job: Job) {
-        let now = surroundings.now
-        guard now >= nextBatch.closedUntil, now < job.startedAt + Self.batchPatience,
+        let now = environment.now
+        guard now >= nextBatch.closedUntil, now < job.startedAt + Self.batchTimeout,
             !job.isTransaction, job.once == nil,
             [.assign(onlyIfAbsent: false), .collect, .count].contains(
                 job.commands[0].spec.crossGroup),
@@ -55,7 +56,7 @@ extension Coordinator {
                 members.forEach(attempt)
                 continue
             }
-            let batch = Job(nextNumber(), batching: members, now: surroundings.now)
+            let batch = Job(nextNumber(), batching: members, now: environment.now)
             jobs[batch.number] = batch
             counts.batched += members.count
             attempt(batch)
@@ -65,15 +66,15 @@ extension Coordinator {
     /// Lets the jobs of a batch go on alone. Its attempt must be aborted.
     func dissolve(_ batch: Job) {
         // Batches that fail cost a tenth of the time at most.
-        let wasted = min(surroundings.now - batch.startedAt, Self.batchPatience)
-        nextBatch.closedUntil = surroundings.now + Interval(nanoseconds: 10 * wasted.nanoseconds)
+        let wasted = min(environment.now - batch.startedAt, Self.batchTimeout)
+        nextBatch.closedUntil = environment.now + Interval(nanoseconds: 10 * wasted.nanoseconds)
         jobs[batch.number] = nil
-        batch.phase = .answered
+        batch.phase = .replied
         for job in batch.members { due.append { [unowned self] in attempt(job) } }
     }
 
     /// - Parameter reply: an array with a reply for each job, or an error for all.
-    func answerMembers(of batch: Job, _ reply: Reply) {
+    func respondWithMembers(of batch: Job, _ reply: Reply) {
         let replies = reply.isError ? batch.members.map { _ in reply } : reply.elements
         invariant(replies.count == batch.members.count, "a batch has not one reply for each job")
         for (job, reply) in zip(batch.members, replies) { finish(job, reply) }

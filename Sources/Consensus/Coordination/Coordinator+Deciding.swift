@@ -17,52 +17,53 @@ extension Coordinator {
 
     /// All locks are held, and the reply is known.
     func conclude(_ job: Job, _ attempt: Attempt, _ reply: Reply) {
-        var answer = reply
+        var response = reply
         if let runner = attempt.scripts.take() {
-            answer = runner.announcements + reply
-            workbench.takeBack(runner)
+            response = runner.announcements + reply
+            scratchKeyspace.takeBack(runner)
         }
         guard !job.isAbandoned else {
             abort(attempt)
             return finish(job, .nullArray(job.version))
         }
         guard job.once == nil, !attempt.calls.contains(where: { $0.operation.use.isKept }) else {
-            return decide(job, attempt, reply: reply, answer: answer)
+            return decide(job, attempt, reply: reply, withMessages: response)
         }
         endTurn(of: job)
         // There is nothing to commit. The reply holds unless the attempt was taken for an orphan and lost locks.
-        send(.abort, attempt.id, to: attempt.groups) { [unowned self, answer] answers in
+        send(.abort, attempt.id, to: attempt.groups) { [unowned self, response] replies in
             guard isCurrent(attempt, of: job) else { return }
-            guard answers.allSatisfy({ $0 == .verdict(.done) }) else {
-                return failed(job, attempt, answers)
+            guard replies.allSatisfy({ $0 == .verdict(.done) }) else {
+                return failed(job, attempt, replies)
             }
-            complete(job, answer)
+            complete(job, response)
         }
     }
 
-    /// - Parameter answer: the reply with the messages of scripts.
-    private func decide(_ job: Job, _ attempt: Attempt, reply: Reply, answer: Reply) {
+    /// - Parameter response: the reply with the messages of scripts.
+    private func decide(_ job: Job, _ attempt: Attempt, reply: Reply, withMessages response: Reply)
+    {
         var step = TransactionStep(.decide, attempt.id)
         (step.others, step.once) = (attempt.others, job.once)
         var bytes = ByteBuffer()
         step.encode(into: &bytes)
-        if job.once != nil, reply.count <= ReplicationLimits.keptAnswerBytesMax {
+        if job.once != nil, reply.count <= ReplicationLimits.keptReplyBytesMax {
             bytes.append(reply)
         }
         job.phase = .deciding(attempt)
-        send([(attempt.home, bytes.copyBytes())]) { [unowned self] answers in
+        send([(attempt.home, bytes.copyBytes())]) { [unowned self] replies in
             guard isCurrent(attempt, of: job) else { return }
-            switch answers[0] {
+            switch replies[0] {
             case .verdict(.done):
-                job.phase = .committing(answer)
+                job.phase = .committing(response)
                 endTurn(of: job)
                 commit(attempt.id, home: attempt.home, others: attempt.others) { [unowned self] in
-                    if case .committing = job.phase { complete(job, answer) }
+                    if case .committing = job.phase { complete(job, response) }
                 }
             case .replies(let earlier):
                 abort(attempt)
                 finish(job, Reply(earlier.joined()))
-            case .verdict, .error: failed(job, attempt, answers)
+            case .verdict, .error: failed(job, attempt, replies)
             case .unknown: giveUp(job)
             }
         }
@@ -70,10 +71,10 @@ extension Coordinator {
 
     /// Tells the other groups that a transaction is committed.
     func commit(_ id: TransactionID, home: GroupID, others: [GroupID], then: @escaping () -> Void) {
-        send(.commit, id, to: others) { [unowned self] answers in
+        send(.commit, id, to: others) { [unowned self] replies in
             // Otherwise the decision stays, and the home group's leader repeats this.
             if !others.isEmpty,
-                answers.allSatisfy({ $0 == .verdict(.done) || $0 == .verdict(.gone) })
+                replies.allSatisfy({ $0 == .verdict(.done) || $0 == .verdict(.gone) })
             {
                 send(.forget, id, to: [home])
             }
@@ -92,7 +93,7 @@ extension Coordinator {
         // The groups' leaders find out.
         case .deciding: finish(job, .error(Self.uncertainError))
         case .committing(let reply): finish(job, reply)
-        case .new, .gathering, .waiting, .answered:
+        case .new, .gathering, .waiting, .replied:
             invariantFailed("a transaction is late that does not run")
         }
     }
@@ -104,8 +105,8 @@ extension Coordinator {
     func finish(_ job: Job, _ reply: Reply) {
         invariant(jobs[job.number] != nil, "a transaction is answered twice")
         jobs[job.number] = nil
-        job.phase = .answered
-        if job.isBatch { return answerMembers(of: job, reply) }
+        job.phase = .replied
+        if job.isBatch { return respondWithMembers(of: job, reply) }
         outbox.append(.reply(reply, job: job.number))
         endTurn(of: job)
         leaveLine(job)

@@ -9,9 +9,9 @@ extension Coordinator {
     /// Returns false if the job is no mark, or has tried this for too long.
     func awaitAllGroups(_ job: Job, _ attempt: Attempt) -> Bool {
         guard case .node(.snapshot(.mark)) = job.commands.first?.spec.scope else { return false }
-        job.wholeGroups = Set(surroundings.groups)
-        let limit = job.startedAt + Interval(nanoseconds: surroundings.timeout.nanoseconds / 8)
-        guard surroundings.now < limit else { return false }
+        job.wholeGroups = Set(environment.groups)
+        let limit = job.startedAt + Interval(nanoseconds: environment.timeout.nanoseconds / 8)
+        guard environment.now < limit else { return false }
         attempt.givesWayAt = limit
         watchDeadline(of: job)
         stage(knownLocks(of: job), waits: true, job, attempt) { [unowned self] _ in

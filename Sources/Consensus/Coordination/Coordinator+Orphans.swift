@@ -18,8 +18,8 @@ extension Coordinator {
         switch open.remainder {
         case .decision(let others): commit(open.id, home: group, others: others, then: done)
         case .locks(let home):
-            send(.resolve, open.id, to: [home]) { [unowned self] answers in
-                guard home != group, case .verdict(let verdict) = answers[0] else { return done() }
+            send(.resolve, open.id, to: [home]) { [unowned self] replies in
+                guard home != group, case .verdict(let verdict) = replies[0] else { return done() }
                 // A decision is forgotten only when all groups have committed. Then this abort finds nothing.
                 send(verdict == .done ? .commit : .abort, open.id, to: [group]) { _ in done() }
             }

@@ -13,11 +13,11 @@ extension Coordinator {
     private static let pauseMax: UInt64 = 32
 
     func attempt(_ job: Job) {
-        let attempt = Attempt(nextNumber(), at: job, surroundings)
+        let attempt = Attempt(nextNumber(), at: job, environment)
         job.phase = .staging(attempt)
         watchDeadline(of: job)
         for watch in job.conditions {
-            let groups = Set(watch.words[WatchMark.firstKey...].map(surroundings.group))
+            let groups = Set(watch.words[WatchMark.firstKey...].map(environment.group))
             // Their group was split since.
             if groups.count > 1 { job.isOutdated = true }
             attempt.conditions += groups.map { watch.call(.lock, in: $0) }
@@ -27,7 +27,7 @@ extension Coordinator {
             return follow(.reply(.nullArray(job.version)), job, attempt)
         }
         if job.runsScripts {
-            attempt.scripts = workbench.lendRunner(for: job, seed: random.next())
+            attempt.scripts = scratchKeyspace.lendRunner(for: job, seed: random.next())
             guard attempt.scripts != nil else { return pause(job) }
         }
         if awaitAllGroups(job, attempt) { return }
@@ -40,7 +40,7 @@ extension Coordinator {
         for command in job.commands { keys.formUnion(command.keys.map { command.words[$0] }) }
         for watch in job.conditions { keys.formUnion(watch.words[WatchMark.firstKey...]) }
         let divided = Dictionary(
-            grouping: keys.sorted { $0.lexicographicallyPrecedes($1) }, by: surroundings.group)
+            grouping: keys.sorted { $0.lexicographicallyPrecedes($1) }, by: environment.group)
         return job.wholeGroups.union(divided.keys).sorted().map {
             .locking(job.wholeGroups.contains($0) ? nil : divided[$0], in: $0)
         }
@@ -50,7 +50,8 @@ extension Coordinator {
     func lock(_ locks: ArraySlice<Call>, _ job: Job, _ attempt: Attempt) {
         guard let next = locks.first else {
             let planner = Planner(
-                surroundings: attempt.surroundings, workbench: workbench, scripts: attempt.scripts,
+                environment: attempt.environment, scratchKeyspace: scratchKeyspace,
+                scripts: attempt.scripts,
                 search: job.scriptSearch,
                 home: attempt.home)
             return follow(planner.plan(job), job, attempt)
@@ -120,20 +121,20 @@ extension Coordinator {
             for position in own { calls[position].encode(into: &bytes) }
             steps.append((group, bytes.copyBytes()))
         }
-        send(steps, locks: true) { [unowned self, positions] answers in
+        send(steps, locks: true) { [unowned self, positions] responses in
             guard isCurrent(attempt, of: job) else { return }
             if !waits { attempt.rounds += 1 }
-            attempt.answerBytes += answers.reduce(0) { $0 + $1.byteCount }
-            guard attempt.answerBytes <= StepAnswer.bytesMax else {
+            attempt.replyBytes += responses.reduce(0) { $0 + $1.byteCount }
+            guard attempt.replyBytes <= StepReply.bytesMax else {
                 return failed(job, attempt, [.tooLong])
             }
             var replies = [Reply?](repeating: nil, count: calls.count)
-            for (answer, own) in zip(answers, positions) {
-                let answered = own.filter { calls[$0].operation.use.isAnswered }
-                guard case .replies(let list) = answer, list.count == answered.count else {
-                    return failed(job, attempt, answers)
+            for (response, own) in zip(responses, positions) {
+                let replied = own.filter { calls[$0].operation.use.hasReply }
+                guard case .replies(let list) = response, list.count == replied.count else {
+                    return failed(job, attempt, responses)
                 }
-                for (position, reply) in zip(answered, list) { replies[position] = reply }
+                for (position, reply) in zip(replied, list) { replies[position] = reply }
             }
             then(replies.compactMap { $0 })
         }
@@ -141,7 +142,7 @@ extension Coordinator {
 
     private func step(of attempt: Attempt, in group: GroupID, waits: Bool) -> TransactionStep {
         var step = TransactionStep(.stage, attempt.id)
-        (step.home, step.slotsEnd) = (attempt.home, attempt.surroundings.slotsEnds[group] ?? 0)
+        (step.home, step.slotsEnd) = (attempt.home, attempt.environment.slotsEnds[group] ?? 0)
         if waits { step.options.insert(.waits) }
         if attempt.isShared { step.options.insert(.shares) }
         if !attempt.groups.contains(group) {
@@ -152,10 +153,10 @@ extension Coordinator {
     }
 
     /// Some group has not taken its step: ends the attempt, and makes another one unless there is an error.
-    func failed(_ job: Job, _ attempt: Attempt, _ answers: [StepAnswer]) {
-        abort(attempt, hasStepsInFlight: answers.contains(.unknown))
+    func failed(_ job: Job, _ attempt: Attempt, _ replies: [StepReply]) {
+        abort(attempt, hasStepsInFlight: replies.contains(.unknown))
         if job.isBatch { return dissolve(job) }
-        for case .error(let error) in answers {
+        for case .error(let error) in replies {
             let discarded = Reply("-EXECABORT Transaction discarded because of: ".utf8)
             return finish(job, job.isTransaction ? discarded + error.dropFirst() : error)
         }
@@ -166,13 +167,13 @@ extension Coordinator {
                 job.wholeGroups.insert(call.group)
             }
         }
-        if answers.contains(.verdict(.changed)) {
+        if replies.contains(.verdict(.changed)) {
             job.isOutdated = true
             return self.attempt(job)
         }
         job.failures += 1
         counts.retries += 1
-        if job.failures == 1, answers.contains(.verdict(.locked)) { return self.attempt(job) }
+        if job.failures == 1, replies.contains(.verdict(.locked)) { return self.attempt(job) }
         pause(job)
     }
 
@@ -180,7 +181,7 @@ extension Coordinator {
         endTurn(of: job)
         let longest = min(Self.pauseMax, 2 << UInt64(min(job.failures, 8)))
         job.phase = .pausing(
-            until: surroundings.now + .milliseconds(Int64(1 + random.below(longest))))
+            until: environment.now + .milliseconds(Int64(1 + random.below(longest))))
         watchDeadline(of: job)
     }
 
@@ -188,7 +189,7 @@ extension Coordinator {
     ///
     /// - Parameter hasStepsInFlight: they must not take locks afterwards.
     func abort(_ attempt: Attempt, hasStepsInFlight: Bool = false) {
-        if let runner = attempt.scripts.take() { workbench.takeBack(runner) }
+        if let runner = attempt.scripts.take() { scratchKeyspace.takeBack(runner) }
         send(hasStepsInFlight ? .resolve : .abort, attempt.id, to: attempt.groups)
     }
 }

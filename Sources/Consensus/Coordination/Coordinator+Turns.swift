@@ -6,12 +6,12 @@ internal import Cluster
 extension Coordinator {
     /// Begins a job, or queues it behind the newest one for each of its keys.
     func start(_ job: Job) {
-        (job.startedAt, job.failures) = (surroundings.now, 0)
+        (job.startedAt, job.failures) = (environment.now, 0)
         guard !job.isReadOnly else { return admit(job) }
         for command in job.commands {
             for position in command.keys {
                 let name = command.words[position]
-                let key = surroundings.map.hashSeed.hash(name.span)
+                let key = environment.map.hashSeed.hash(name.span)
                 job.turn.keys.append(key)
                 guard let ahead = newestJobs.updateValue(job, forKey: key), ahead !== job else {
                     continue

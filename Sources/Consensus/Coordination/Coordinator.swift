@@ -24,7 +24,7 @@ public import Scripting
 /// Like the engine, it does no I/O. The node takes `outbox`, reports answers, and calls `proceed`.
 public final class Coordinator {
     /// What the coordinator needs to know of its node.
-    public struct Surroundings {
+    public struct Environment {
         let origin: Origin
         let map: ClusterMap
         let slotsEnds: [GroupID: UInt16]
@@ -50,7 +50,7 @@ public final class Coordinator {
         var groups: [GroupID] { map.groups.map { GroupID($0.id) }.sorted() }
     }
 
-    /// What the node is to do. It reports each answer with the number of the round.
+    /// What the node is to do. It reports each reply with the number of the round.
     public enum Effect {
         /// Log a step. One that `locks` had better not wait for a leader, because other keys stay locked meanwhile.
         case step([UInt8], GroupID, round: UInt32, locks: Bool)
@@ -75,18 +75,18 @@ public final class Coordinator {
 
     private final class Round {
         let groups: [GroupID]
-        var answers: [StepAnswer?]
+        var replies: [StepReply?]
         var missing: Int
         var byteCount = 0
-        let then: ([StepAnswer]) -> Void
+        let then: ([StepReply]) -> Void
 
-        init(_ groups: [GroupID], then: @escaping ([StepAnswer]) -> Void) {
+        init(_ groups: [GroupID], then: @escaping ([StepReply]) -> Void) {
             (self.groups, self.then, missing) = (groups, then, groups.count)
-            answers = Array(repeating: nil, count: groups.count)
+            replies = Array(repeating: nil, count: groups.count)
         }
     }
 
-    public var surroundings: Surroundings
+    public var environment: Environment
     public var outbox: [Effect] = []
     public internal(set) var counts = Counts()
 
@@ -97,7 +97,7 @@ public final class Coordinator {
     var nextBatch = NextBatch()
     /// What is being ended for other coordinators.
     var orphans: Set<Orphan> = []
-    let workbench: Workbench
+    let scratchKeyspace: ScratchKeyspace
     var random: SeededGenerator
     private var rounds: [UInt32: Round] = [:]
     private var lastRound: UInt32 = 0
@@ -109,10 +109,11 @@ public final class Coordinator {
     /// When `tick` must be called at the latest.
     public private(set) var deadline = Instant.distantFuture
 
-    public init(_ surroundings: Surroundings, seed: UInt64, scriptMemory: ScriptMemory) {
-        self.surroundings = surroundings
+    public init(_ environment: Environment, seed: UInt64, scriptMemory: ScriptMemory) {
+        self.environment = environment
         random = SeededGenerator(seed: seed)
-        workbench = Workbench(hash: surroundings.map.hashSeed, scriptMemory: scriptMemory)
+        scratchKeyspace = ScratchKeyspace(
+            hash: environment.map.hashSeed, scriptMemory: scriptMemory)
     }
 
     public var hasWork: Bool { !due.isEmpty || !pausedScripts.isEmpty || !outbox.isEmpty }
@@ -138,27 +139,27 @@ public final class Coordinator {
         return job.number
     }
 
-    /// Takes a group's answer to a step or a peek.
-    public func receive(_ answer: StepAnswer, of group: GroupID, round number: UInt32) {
+    /// Takes a group's reply to a step or a peek.
+    public func receive(_ reply: StepReply, of group: GroupID, round number: UInt32) {
         guard let round = rounds[number] else { return peeked(round: number) }
-        guard let at = round.groups.firstIndex(of: group), round.answers[at] == nil else {
+        guard let at = round.groups.firstIndex(of: group), round.replies[at] == nil else {
             invariantFailed("\(group) answered a step twice, or was not asked")
         }
-        round.byteCount += answer.byteCount
-        round.answers[at] = round.byteCount > StepAnswer.bytesMax ? .tooLong : answer
+        round.byteCount += reply.byteCount
+        round.replies[at] = round.byteCount > StepReply.bytesMax ? .tooLong : reply
         round.missing -= 1
         guard round.missing == 0 else { return }
         rounds[number] = nil
-        due.append { round.then(round.answers.compactMap { $0 }) }
+        due.append { round.then(round.replies.compactMap { $0 }) }
     }
 
-    /// Goes on with all that has its answers. Scripts run for one slice.
+    /// Goes on with all that has its replies. Scripts run for one slice.
     ///
     /// - Parameter receivers: for PUBLISH in scripts.
     public func proceed(receivers: @escaping ReceiverCount) {
-        workbench.beginSlice(receivers: receivers)
-        defer { workbench.endSlice() }
-        for _ in pausedScripts.indices where workbench.instructions > 0 {
+        scratchKeyspace.beginSlice(receivers: receivers)
+        defer { scratchKeyspace.endSlice() }
+        for _ in pausedScripts.indices where scratchKeyspace.instructions > 0 {
             pausedScripts.removeFirst()()
         }
         let work = due
@@ -169,7 +170,7 @@ public final class Coordinator {
 
     /// Ends pauses and waits, and the commands that have been running since `limit` or longer.
     public func tick(givingUpSince limit: Instant) {
-        let (now, timeout) = (surroundings.now, surroundings.timeout)
+        let (now, timeout) = (environment.now, environment.timeout)
         let late = jobs.values.filter { $0.deadline(timeout) <= now }.sorted {
             $0.number < $1.number
         }
@@ -196,7 +197,7 @@ public final class Coordinator {
         deadline = jobs.values.reduce(.distantFuture) { min($0, $1.deadline(timeout)) }
     }
 
-    func watchDeadline(of job: Job) { deadline = min(deadline, job.deadline(surroundings.timeout)) }
+    func watchDeadline(of job: Job) { deadline = min(deadline, job.deadline(environment.timeout)) }
 
     func nextNumber() -> UInt64 {
         lastNumber += 1
@@ -208,10 +209,10 @@ public final class Coordinator {
         return lastRound
     }
 
-    /// Sends steps to their groups, and calls `then` with the answers in the same order.
+    /// Sends steps to their groups, and calls `then` with the replies in the same order.
     func send(
         _ steps: [(group: GroupID, bytes: [UInt8])], locks: Bool = false,
-        then: (([StepAnswer]) -> Void)?
+        then: (([StepReply]) -> Void)?
     ) {
         let round = nextRound()
         for (group, bytes) in steps {
@@ -225,7 +226,7 @@ public final class Coordinator {
     /// The same for a step that has nothing but the transaction's id.
     func send(
         _ action: TransactionStep.Action, _ id: TransactionID, to groups: [GroupID],
-        then: (([StepAnswer]) -> Void)? = nil
+        then: (([StepReply]) -> Void)? = nil
     ) {
         var step = ByteBuffer()
         TransactionStep(action, id).encode(into: &step)
@@ -235,13 +236,13 @@ public final class Coordinator {
 
     /// - Parameter awaited: the jobs whose replies the node waits for.
     public func checkInvariants(awaited: Int) {
-        let answered = outbox.count { if case .reply = $0 { true } else { false } }
+        let replied = outbox.count { if case .reply = $0 { true } else { false } }
         invariant(
-            jobs.values.count { !$0.isBatch } + answered == awaited,
-            "a command over several groups is lost")
+            jobs.values.count { !$0.isBatch } + replied == awaited,
+            "a cross-group command is lost")
         for job in jobs.values {
             invariant(
-                deadline <= job.deadline(surroundings.timeout),
+                deadline <= job.deadline(environment.timeout),
                 "nobody looks at a transaction's time")
         }
         invariant(

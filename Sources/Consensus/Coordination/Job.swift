@@ -23,7 +23,7 @@ final class Job {
         case pausing(until: Instant)
         /// A blocking command has found nothing.
         case waiting
-        case answered
+        case replied
     }
 
     let number: UInt64
@@ -119,11 +119,11 @@ final class Job {
 
     func deadline(_ timeout: Interval) -> Instant {
         switch phase {
-        case .new, .answered: .distantFuture
+        case .new, .replied: .distantFuture
         case .waiting: waitsUntil ?? .distantFuture
         case .pausing(let until): min(until, startedAt + timeout)
         case .gathering(let until): until
-        case .staging where isBatch: startedAt + min(timeout, Coordinator.batchPatience)
+        case .staging where isBatch: startedAt + min(timeout, Coordinator.batchTimeout)
         case .staging(let attempt): min(attempt.givesWayAt, startedAt + timeout)
         case .queued, .deciding, .committing: startedAt + timeout
         }
@@ -136,7 +136,7 @@ final class Attempt {
     let home: GroupID
     let isShared: Bool
     /// As of its beginning. A group that was split since refuses its steps.
-    let surroundings: Coordinator.Surroundings
+    let environment: Coordinator.Environment
     /// The groups that were sent a stage.
     var groups: [GroupID] = []
     /// Everything that they were asked for.
@@ -144,18 +144,18 @@ final class Attempt {
     /// Goes with the next round.
     var conditions: [Call] = []
     var scripts: ScriptRunner?
-    /// Of all answers so far.
-    var answerBytes = 0
+    /// Of all replies so far.
+    var replyBytes = 0
     /// The rounds that were answered.
     var rounds = 0
     /// When it stops waiting in several groups at once: see `Coordinator+Mark`.
     var givesWayAt = Instant.distantFuture
 
-    init(_ number: UInt64, at job: Job, _ surroundings: Coordinator.Surroundings) {
-        id = TransactionID(origin: surroundings.origin, number: number)
-        home = job.firstKey.map(surroundings.group) ?? surroundings.groups[0]
+    init(_ number: UInt64, at job: Job, _ environment: Coordinator.Environment) {
+        id = TransactionID(origin: environment.origin, number: number)
+        home = job.firstKey.map(environment.group) ?? environment.groups[0]
         isShared = job.isReadOnly
-        self.surroundings = surroundings
+        self.environment = environment
     }
 
     var others: [GroupID] { groups.filter { $0 != home } }

@@ -54,7 +54,7 @@ extension Coordinator {
 
     /// A blocking command has found nothing.
     func wait(_ job: Job) {
-        guard let until = job.waitsUntil, surroundings.now < until else {
+        guard let until = job.waitsUntil, environment.now < until else {
             return finish(job, job.unserved ?? .nullArray(job.version))
         }
         (job.phase, job.hasWaited) = (.waiting, true)
@@ -98,7 +98,7 @@ extension Coordinator {
         for (key, command) in zip(line.keys, line.subject.peeks) {
             outbox.append(
                 .peek(
-                    command, surroundings.group(of: key), round: round,
+                    command, environment.group(of: key), round: round,
                     database: line.subject.database))
         }
     }

@@ -57,7 +57,7 @@ public struct ForwardRefusedFrame: Equatable, Sendable {
     }
 }
 
-/// The meaning of an answer.
+/// The meaning of a reply.
 public enum ReplyStatus: UInt8, Sendable {
     /// The reply's bytes follow; it is complete.
     case complete = 0
@@ -67,11 +67,11 @@ public enum ReplyStatus: UInt8, Sendable {
     case evicted = 2
     /// Certainly not executed, because the group does not own the slot. Route the command again.
     case moved = 3
-    /// Executed, but the answer is too long to send to a client, whose connection is closed.
+    /// Executed, but the reply is too long to send to a client, whose connection is closed.
     case tooLong = 4
     /// Not executed, because the previous command of its client is missing. Send both again.
     case skipped = 5
-    /// There is nothing for a blocking command: its client waits. The answer follows.
+    /// There is nothing for a blocking command: its client waits. The reply follows.
     case waits = 6
     /// The wait of a blocking command has ended as its node wished. The client got nothing.
     case unserved = 7
@@ -80,7 +80,7 @@ public enum ReplyStatus: UInt8, Sendable {
     case returned = 8
 }
 
-/// One answer within a reply frame.
+/// One reply within a reply frame.
 public struct ReplyRecord: ~Escapable {
     public let sequence: UInt64
     public let status: ReplyStatus
@@ -88,7 +88,7 @@ public struct ReplyRecord: ~Escapable {
     public let offset: Int
     public let bytes: Span<UInt8>
 
-    /// Reads the next answer.
+    /// Reads the next reply.
     @_lifetime(copy reader)
     public init(from reader: inout ByteReader) throws(DecodeError) {
         sequence = try reader.readVarint()
@@ -100,10 +100,10 @@ public struct ReplyRecord: ~Escapable {
         bytes = try reader.readLengthPrefixed()
     }
 
-    /// The most bytes that an answer adds to the reply itself.
+    /// The most bytes that a reply adds to the reply itself.
     public static let overheadBytesMax = 10 + 1 + 10 + 5
 
-    /// Appends an answer to a reply frame's body.
+    /// Appends a reply to a reply frame's body.
     public static func encode(
         sequence: UInt64, status: ReplyStatus, offset: Int = 0, bytes: Span<UInt8>,
         into buffer: inout ByteBuffer

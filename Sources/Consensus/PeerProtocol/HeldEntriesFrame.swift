@@ -1,6 +1,6 @@
 public import Bytes
 
-/// A leader's answer to a witness that wants to cut its log: how far the nodes with keys have the committed entries on their
+/// A leader's reply to a witness that wants to cut its log: how far the nodes with keys have the committed entries on their
 /// disks. Follows the group in its frame.
 public struct HeldEntriesFrame: Equatable, Sendable {
     /// Every member with keys has the entries up to here.

@@ -104,7 +104,7 @@ public struct Hello: Equatable, Sendable {
     public var knownGaps: [Gap]
     /// While bootstrapping: the store ids of all members' empty directories.
     public var admitted: [Admitted]
-    /// How full the log's disk is: 0 enough room, 1 growth is refused, 2 the log cannot continue.
+    /// How full the log's disk is: 0 enough space, 1 growth is refused, 2 the log cannot continue.
     public var logSpace: UInt8
     /// A random number of this process. If two processes of one directory report the same `boot`,
     /// they were started on two copies of it.

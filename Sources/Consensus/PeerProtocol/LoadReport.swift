@@ -46,8 +46,8 @@ public struct LoadReport: Equatable, Sendable {
         bytes.append(littleEndian: group)
         bytes.append(varint: term)
         bytes.append(littleEndian: lastSlot.raw)
-        bytes.append(varint: UInt64(min(load.bytes, GroupLoad.figureMax)))
-        bytes.append(varint: UInt64(min(load.rate, GroupLoad.figureMax)))
+        bytes.append(varint: UInt64(min(load.bytes, GroupLoad.valueMax)))
+        bytes.append(varint: UInt64(min(load.rate, GroupLoad.valueMax)))
         bytes.append(notice?.kind.rawValue ?? 0)
         guard let notice else { return }
         let keys = Array(notice.keys.utf8.prefix(Notice.keysBytesMax))
@@ -62,7 +62,7 @@ public struct LoadReport: Equatable, Sendable {
         let bytes: UInt64 = try reader.readVarint()
         let rate: UInt64 = try reader.readVarint()
         guard group > 0, slot < UInt16(HashSlot.count),
-            max(bytes, rate) <= UInt64(GroupLoad.figureMax)
+            max(bytes, rate) <= UInt64(GroupLoad.valueMax)
         else { throw .invalid("load of a group") }
         lastSlot = HashSlot(slot)
         load = GroupLoad(bytes: Int(bytes), rate: Int(rate))

@@ -10,8 +10,8 @@ public enum Expulsion: UInt8, Sendable {
     case rolledBack = 2
 }
 
-/// Body of a `farewell` frame: `u8 reason | u64 u64 cluster id`. Ends the link.
-public struct Farewell: Equatable, Sendable {
+/// Body of a `removalNotice` frame: `u8 reason | u64 u64 cluster id`. Ends the link.
+public struct RemovalNotice: Equatable, Sendable {
     public var reason: Expulsion
     public var cluster0: UInt64
     public var cluster1: UInt64

@@ -36,9 +36,9 @@ public enum PeerFrameKind: UInt8, Sendable {
     case fragment = 6
     /// How far the fragments of a large command are applied; see `FragmentHeader`.
     case fragmentApplied = 7
-    /// Answers to logged commands.
+    /// Replies to logged commands.
     case reply = 8
-    /// Answers to reads.
+    /// Replies to reads.
     case readReply = 9
     /// The receiver does not lead the group in that term, or the stream has a gap; see
     /// `ForwardRefusedFrame`.
@@ -50,25 +50,25 @@ public enum PeerFrameKind: UInt8, Sendable {
     case snapshotProgress = 12
     /// Coordinates who may write a snapshot; see `SnapshotTurn`.
     case snapshotTurn = 13
-    /// A replica's digest of its state at an audit entry, for its leader.
-    case auditDigest = 14
-    /// The receiver's state differs from the majority's, according to the audit at an index.
+    /// A replica's digest of its state at a consistency check entry, for its leader.
+    case checkDigest = 14
+    /// The receiver's state differs from the majority's, according to the consistency check at an index.
     case diverged = 15
     /// A follower asks up to which index it must have applied the log before it may answer the
     /// reads that have arrived.
     case readIndex = 16
-    /// The leader's answer to `readIndex`.
+    /// The leader's reply to `readIndex`.
     case readIndexReply = 17
     /// The cluster map. Sent to a new member that does not know it yet, and to every peer when a
     /// link begins.
     case welcome = 18
-    /// The receiver is no longer a member; see `Farewell`.
-    case farewell = 19
+    /// The receiver is no longer a member; see `RemovalNotice`.
+    case removalNotice = 19
     /// An operator's request to the leader of a group; see `OperatorRequest`.
     case request = 20
     /// News for the leader of a group about clients that wait in blocking commands.
     case waiterNews = 21
-    /// Answers to blocking commands whose clients wait.
+    /// Replies to blocking commands whose clients wait.
     case waiterReply = 22
     /// A piece of the stream of messages and subscriptions: varint number of the stream, varint
     /// number of the frame in it, then bytes of `PublishedRecord`.

@@ -35,7 +35,7 @@ public struct ReadIndexFrame: Equatable, Sendable {
     }
 }
 
-/// The leader's answer. Follows the group in its frame.
+/// The leader's reply. Follows the group in its frame.
 public struct ReadIndexReplyFrame: Equatable, Sendable {
     /// The number of the question.
     public var number: UInt64

@@ -23,7 +23,7 @@ public enum EntryKind: UInt8, Sendable {
     case configuration = 9
     /// Splits the group's slot range.
     case split = 10
-    /// Announces a split: the group takes no new transactions over several groups until then. Or cancels that.
+    /// Announces a split: the group takes no new cross-group transactions until then. Or cancels that.
     case closing = 11
     /// Reserved.
     case commit = 12
@@ -32,7 +32,7 @@ public enum EntryKind: UInt8, Sendable {
     /// Changes the group's members (`GroupMembers`). Only the core proposes it.
     case membership = 14
     /// Makes all replicas take a digest of some slots, for comparison.
-    case audit = 15
+    case consistencyCheck = 15
     /// Founds the cluster again: it lost its majority for good and continues from one of its
     /// members.
     case refoundation = 16

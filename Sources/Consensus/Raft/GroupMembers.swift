@@ -14,7 +14,7 @@ public import Bytes
 ///   new leader can continue the change. Quorums stay as before.
 /// - *Joint*: every decision needs a majority of the old voters (`outgoing`) and one of the new
 ///   voters (`voters`).
-/// - *Settled*: no change is under way; `voters` alone decide.
+/// - *Settled*: no change is in progress; `voters` alone decide.
 ///
 /// Two successive memberships in a log always have a set of voters in common, and both need its
 /// majority. A change of learners alone takes one step, since learners count in no quorum.
@@ -62,7 +62,7 @@ public struct GroupMembers: Equatable, Sendable {
     public var isUnknown: Bool { voters.isEmpty }
     /// Whether two sets of voters decide together.
     public var isJoint: Bool { !outgoing.isEmpty }
-    /// Whether a change is under way.
+    /// Whether a change is in progress.
     public var isChanging: Bool { isJoint || wish != nil }
 
     /// All members, ascending.

@@ -28,7 +28,7 @@ public enum Limits {
     /// arithmetic on terms from overflowing.
     public static let termMax: Term = 1 << 62
 
-    /// Voters of one group; there may be twice as many while a change is under way. Kept small because
+    /// Voters of one group; there may be twice as many while a change is in progress. Kept small because
     /// quorum arithmetic walks arrays. A change that would exceed it is refused.
     public static let votersMax = 15
 

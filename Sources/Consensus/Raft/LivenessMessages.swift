@@ -32,7 +32,7 @@ public struct LivenessPing: Equatable, Sendable {
     }
 }
 
-/// "Heard, and promised": the answer to one ping. See `PairLiveness` for what is promised.
+/// "Heard, and promised": the reply to one ping. See `PairLiveness` for what is promised.
 public struct LivenessPong: Equatable, Sendable {
     /// The answering node.
     public var sender: NodeID

@@ -1,6 +1,6 @@
 public import Bytes
 
-/// All that sleeping replicas rely on about a peer. It stays equal while the peer keeps pinging and answering, or
+/// All that quiescent replicas rely on about a peer. It stays equal while the peer keeps pinging and answering, or
 /// keeps silent.
 public struct PeerHealth: Equatable, Sendable {
     private let peer: NodeID

@@ -51,7 +51,7 @@ struct Progress: Sendable {
     var repliedAt: Instant?
     /// Whether messages can reach the follower, as far as the host said.
     var linkUp: Bool
-    /// The fetch of old entries under way for this follower.
+    /// The fetch of old entries in progress for this follower.
     var fetch: UInt64?
     /// After a failed fetch: do not try again before this.
     var fetchNotBefore: Instant?
@@ -104,8 +104,8 @@ struct Progress: Sendable {
     /// Whether everything that the follower acknowledged counts, so that it may vote by its log.
     var vouchesForLog: Bool { recovery?.isOver ?? true }
 
-    /// Whether the window has room for another append.
-    func hasRoom(bytesMax: Int) -> Bool {
+    /// Whether the window has space for another append.
+    func hasCapacity(bytesMax: Int) -> Bool {
         inflightBytes < bytesMax && inflight.count < Limits.inflightMessagesMax
     }
 
@@ -140,8 +140,8 @@ struct Progress: Sendable {
         }
     }
 
-    /// Treats everything in flight as lost and begins again after what is durable. A search under
-    /// way continues where it is.
+    /// Treats everything in flight as lost and begins again after what is durable. A search in
+    /// progress continues where it is.
     mutating func restart() {
         if state == .replicate {
             state = .probe

@@ -139,7 +139,7 @@ extension RaftCore {
         next.since = log.lastIndex + 1
         var payload = ByteBuffer()
         next.encode(into: &payload)
-        // Never refused for lack of room: the change may be what makes room.
+        // Never refused for lack of space: the change may be what frees space.
         let index = append(.membership, payload.readable)
         invariant(index == next.since, "members of another entry")
         history.append(next)

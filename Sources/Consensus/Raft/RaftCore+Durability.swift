@@ -18,7 +18,7 @@ struct Durability: Sendable {
     var hardStateTicket: IOTicket = 0
     /// Entries up to here, as they are in the log now, are durable.
     var index: LogIndex
-    /// Appends under way, in the order of their tickets.
+    /// Appends in progress, in the order of their tickets.
     var appends = Deque<PendingAppend>()
 
     struct PendingAppend: Sendable {
@@ -40,7 +40,7 @@ struct Durability: Sendable {
         index = lastIndex
     }
 
-    /// Removes the entries from `from` on: completions still under way for them no longer count.
+    /// Removes the entries from `from` on: completions still in progress for them no longer count.
     mutating func truncate(from: LogIndex) {
         index = min(index, from - 1)
         for position in appends.indices {

@@ -139,7 +139,7 @@ extension RaftCore {
         return now < contact + configuration.electionTimeout
     }
 
-    /// Whether an election is under way in which this replica voted for somebody else. Votes count
+    /// Whether an election is in progress in which this replica voted for somebody else. Votes count
     /// only when they are durable: with slow disks, every new candidate would otherwise end an
     /// election before it can succeed.
     private func isElecting(otherThan sender: NodeID, now: Instant) -> Bool {

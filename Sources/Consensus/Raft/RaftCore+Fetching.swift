@@ -75,7 +75,7 @@ struct Staging: ~Copyable, Sendable {
 
 extension RaftCore {
     /// Requests committed entries that are no longer in memory, for the applier. The host gets the
-    /// answer itself and also passes it to `fetched`, to verify it. Returns the id of the fetch.
+    /// reply itself and also passes it to `fetched`, to verify it. Returns the id of the fetch.
     ///
     /// Entries in memory are never requested, even if committed. They may have replaced others in
     /// this very turn, and the disk holds the old ones until the turn's operations are written.
@@ -94,7 +94,7 @@ extension RaftCore {
         return lastFetch
     }
 
-    /// Requests the next entries for a lagging follower, unless a fetch for it is under way.
+    /// Requests the next entries for a lagging follower, unless a fetch for it is in progress.
     mutating func fetchEntries(for position: Int, now: Instant, effects: inout RaftEffects) {
         let next = progress[position].next
         invariant(next >= log.firstIndex, "a fetch from before the log's start")
@@ -109,7 +109,7 @@ extension RaftCore {
                 maxBytes: Limits.fetchBytesMax))
     }
 
-    /// Takes entries that were read back from disk. For `.apply` it only verifies them. An answer
+    /// Takes entries that were read back from disk. For `.apply` it only verifies them. A reply
     /// about entries that were compacted in the meantime is dropped. A failed read is reported to
     /// `fetchFailed`; it never counts as "no entries" (S6 f).
     ///
@@ -122,7 +122,7 @@ extension RaftCore {
             if fetch.from >= log.firstIndex { try verify(fetch, records) }
             return
         }
-        // An answer that arrives after this leadership ended is useless.
+        // A reply that arrives after this leadership ended is useless.
         guard role == .leader, let position = position(of: follower),
             progress[position].fetch == fetch.id
         else { return }

@@ -25,7 +25,7 @@ extension RaftCore {
             senderTerm > term || followed == nil || followed?.leader == sender,
             "two leaders in term \(term): \(sender) and another one")
         // The append contradicts entries committed here. Either its leader was deposed before they
-        // were committed: then it needs no answer. Its term can still be this one, because
+        // were committed: then it needs no reply. Its term can still be this one, because
         // installing a snapshot need not raise the term. Or acknowledged entries were lost.
         let showsLoss = run.contradicted.map { isProofOfLoss($0, append) } ?? false
         if run.contradicted != nil {

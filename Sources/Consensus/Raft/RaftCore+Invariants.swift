@@ -23,7 +23,7 @@ extension RaftCore {
         invariant(durability.submittedTerm <= term, "a written term above the term")
         var previous: IOTicket = durability.ticket
         for append in durability.appends {
-            invariant(append.ticket > previous, "appends under way out of order")
+            invariant(append.ticket > previous, "appends in progress out of order")
             invariant(append.last <= durability.submittedIndex, "a completion past the log")
             previous = append.ticket
         }

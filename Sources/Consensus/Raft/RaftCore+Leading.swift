@@ -45,7 +45,7 @@ extension RaftCore {
         change = nil
         uncommittedBytes = log.recordBytes(from: commit + 1)
         // The first entry of the term, which commits what earlier terms left (paper, section 8). It
-        // is never refused for lack of room.
+        // is never refused for lack of space.
         termStartIndex = append(.noop, ByteBuffer().readable)
     }
 
@@ -221,7 +221,7 @@ extension RaftCore {
             progress[position].needSnapshot()
         case .replicate:
             while progress[position].next <= log.lastIndex,
-                progress[position].hasRoom(bytesMax: configuration.inflightBytesMax),
+                progress[position].hasCapacity(bytesMax: configuration.inflightBytesMax),
                 sendEntries(to: position, now: now, effects: &effects)
             {
                 isTold = true

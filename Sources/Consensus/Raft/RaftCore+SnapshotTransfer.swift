@@ -7,7 +7,7 @@ public import Bytes
 // `snapshotFloor(of:)` or later, taking one first if there is none. Then it must report the
 // outcome: `snapshotInstalled` with the index that the follower named (also if the follower had
 // more already), or `snapshotFailed`. Both are void when the leadership ends. While a transfer is
-// under way the log should keep the entries after the snapshot being sent; otherwise the follower
+// in progress the log should keep the entries after the snapshot being sent; otherwise the follower
 // needs the next snapshot at once (S14 h). `followers` tells who is in state `snapshot`.
 //
 // Such a follower remains a full member: it follows this leader, its promises count in the lease

@@ -166,7 +166,7 @@ extension RaftCore {
         }
         if needsSnapshot || !isLogWhole || !mayCampaign {
             // This replica must not campaign. Any leader will contact it.
-            if let leader = standingLeader(now: now, liveness: liveness) {
+            if let leader = currentLeader(now: now, liveness: liveness) {
                 if self.leader == nil { stand(by: leader, now: now, effects: &effects) }
             } else {
                 setLeader(nil, effects: &effects)
@@ -193,7 +193,7 @@ extension RaftCore {
         now: Instant, liveness: PairLiveness, effects: inout RaftEffects
     ) {
         guard now >= electionDeadline else { return }
-        if let leader = standingLeader(now: now, liveness: liveness) {
+        if let leader = currentLeader(now: now, liveness: liveness) {
             // The leader's node is back and nobody else leads: follow it again, and ask whether it
             // still leads.
             setRole(.follower, effects: &effects)
@@ -205,7 +205,7 @@ extension RaftCore {
 
     /// The leader that this replica last followed in this term, if it is up and has neither
     /// restarted nor given up the term.
-    private func standingLeader(now: Instant, liveness: PairLiveness) -> NodeID? {
+    private func currentLeader(now: Instant, liveness: PairLiveness) -> NodeID? {
         guard let followed, !followed.gone, !leaderRestarted(liveness: liveness),
             liveness.isUp(followed.leader, now: now)
         else { return nil }

@@ -39,7 +39,7 @@ internal import DequeModule
 ///  R1  `commit <= log.lastIndex`. Entries up to `commit` are never truncated and `commit` never
 ///      decreases, except on a replica that was overtaken (`RaftCore+Overtaking.swift`).
 ///  R2  `durableIndex <= submittedIndex <= log.lastIndex`. A truncation lowers the first two at
-///      once and clamps the completions still under way, so the completion of a replaced entry
+///      once and clamps the completions still in progress, so the completion of a replaced entry
 ///      never counts (S6 a, b).
 ///  R3  A term has at most one leader. Seeing a second one ends the process (NuRaft 531).
 ///  R4  A leader commits only entries of its own term by counting replicas (paper, 5.4.2).
@@ -209,7 +209,7 @@ public struct RaftCore: ~Copyable {
         var resendAt: Instant?
     }
 
-    /// A membership change under way, as its leader sees it.
+    /// A membership change in progress, as its leader sees it.
     struct Change: Sendable {
         /// When to give up if the new voters have not caught up.
         var deadline: Instant
@@ -280,7 +280,7 @@ public struct RaftCore: ~Copyable {
     /// Everything up to here is durable at this node.
     public var durableIndex: LogIndex { durability.index }
     public var isLeader: Bool { role == .leader }
-    /// Whether a leadership transfer is under way.
+    /// Whether a leadership transfer is in progress.
     public var isTransferring: Bool { transfer != nil }
     /// Whether this leader has committed an entry of its own term. Before that it does not know
     /// what is committed, and serves no reads (S3).

@@ -73,7 +73,7 @@ public enum Proposal: Equatable, Sendable {
     case appended(LogIndex)
     /// Certainly not executed: this replica does not lead.
     case notLeader
-    /// Certainly not executed: a leadership transfer is under way. Hold the proposal and try again
+    /// Certainly not executed: a leadership transfer is in progress. Hold the proposal and try again
     /// when the leader has changed or the transfer has failed.
     case transferring
     /// Certainly not executed: too many bytes are waiting for their commit.
@@ -88,7 +88,7 @@ public enum ChangeRefusal: Error, Equatable, Sendable {
     case notReady
     /// Leadership is being transferred: ask the next leader.
     case transferring
-    /// Another change is under way.
+    /// Another change is in progress.
     case changing
     /// The group would have no voters.
     case noVoters
@@ -161,7 +161,7 @@ public struct RaftEffects: Sendable {
     /// Followers that need a snapshot because this leader's log no longer holds what they lack.
     /// Each is named once per need, which ends with `RaftCore.snapshotInstalled`,
     /// `RaftCore.snapshotFailed` or this leadership. If a follower is named again while a transfer
-    /// to it is under way, that transfer should go on.
+    /// to it is in progress, that transfer should go on.
     public var snapshotsWanted: [NodeID] = []
     /// The role or the term changed, so the reads and proposals of the old leadership are void.
     /// Handle this before anything else in the turn.
@@ -177,7 +177,7 @@ public struct RaftEffects: Sendable {
     /// The members in force or the committed ones changed: see `RaftCore.members` and
     /// `committedMembers`.
     public var membersChanged = false
-    /// The membership change that this leader had under way is over. Nothing is reported if the
+    /// The membership change that this leader had in progress is over. Nothing is reported if the
     /// leadership ends first: the next leader continues the change.
     public var changeEnded: ChangeOutcome?
     /// The cluster has committed other entries than this replica (`RaftCore.isOvertaken`), so its

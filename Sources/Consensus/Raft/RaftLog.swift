@@ -107,7 +107,7 @@ public struct RaftLog: ~Copyable, Sendable {
     mutating func append(term: Term, kind: EntryKind, payload: Span<UInt8>) -> LogIndex {
         let index = lastIndex + 1
         terms.append(index: index, term: term)
-        makeRoom(EntryRecord.headerBytes + payload.count, for: index)
+        ensureCapacity(EntryRecord.headerBytes + payload.count, for: index)
         memoryBytes += chunks[chunks.count - 1].append(term: term, kind: kind, payload: payload)
         lastIndex = index
         return index
@@ -124,13 +124,13 @@ public struct RaftLog: ~Copyable, Sendable {
     }
 
     private mutating func store(record: Span<UInt8>, index: LogIndex) {
-        makeRoom(record.count, for: index)
+        ensureCapacity(record.count, for: index)
         chunks[chunks.count - 1].append(record: record)
         memoryBytes += record.count
     }
 
     /// Begins a new chunk if `bytes` more would make the newest one too long.
-    private mutating func makeRoom(_ bytes: Int, for index: LogIndex) {
+    private mutating func ensureCapacity(_ bytes: Int, for index: LogIndex) {
         if chunks.count > 0 {
             let used = chunks[chunks.count - 1].byteCount
             if used + bytes <= chunkBytes { return }

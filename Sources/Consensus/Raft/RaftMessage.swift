@@ -62,7 +62,7 @@ public struct RaftMessage: Sendable, Equatable {
         }
     }
 
-    /// The answer to one or several appends.
+    /// The reply to one or several appends.
     public struct AppendReply: Sendable, Equatable {
         /// Refused: the log does not contain the entry at `previousIndex` with `previousTerm`.
         public var rejected: Bool

@@ -4,14 +4,14 @@ internal import Bytes
 /// are part of the log's meaning: all replicas must have the same.
 public enum ReplicationLimits {
     /// How long a witness leads without a node with keys that takes its entries, before it lets another witness try.
-    static let witnessPatience = Interval.seconds(1)
+    static let witnessTimeout = Interval.seconds(1)
     /// Bytes of replies that the deduplication table keeps for one origin. The oldest are dropped
     /// first; the client then gets -UNCERTAIN.
-    public static let keptReplyBytesMax = 4 << 20
+    public static let keptBytesPerOriginMax = 4 << 20
     /// The longest answer to a logged command that replicas keep in case the command is repeated.
-    /// Only the command's origin produces longer answers at all. A repeated command whose answer
+    /// Only the command's origin produces longer replies at all. A repeated command whose reply
     /// was longer is told that it was executed (-UNCERTAIN, or -ONCEDONE under SKEIN.ONCE).
-    public static let keptAnswerBytesMax = 64 << 10
+    public static let keptReplyBytesMax = 64 << 10
     /// Bytes of large commands in reassembly, all origins together; beyond it, the oldest is given
     /// up (-TRYAGAIN). A single larger command is refused by the node that its client is connected
     /// to (`NodeLimits.largeCommandBytes`).
@@ -21,15 +21,15 @@ public enum ReplicationLimits {
     /// Input bytes that earn another `applyBytesPerTurn`: a turn may apply half as much as it
     /// receives.
     public static let applyInputStep = 48 << 10
-    /// Bytes that an answer may always take, however much clients hold: nobody is disconnected for
-    /// a small answer.
-    public static let answerRoomMin = 1 << 20
+    /// Bytes that a reply may always take, however much clients hold: nobody is disconnected for
+    /// a small reply.
+    public static let replyLimitMin = 1 << 20
     /// Committed entries that a replica may still have to apply while clients' reads are placed
     /// among writes. On a replica that lags more, reads wait for the writes before them instead.
     public static let placedReadLagMax: UInt64 = 256
-    /// Bytes of answers that are produced before they are delivered; the last answer may exceed it.
+    /// Bytes of replies that are produced before they are delivered; the last reply may exceed it.
     /// The reads behind it are executed in the next turn.
-    public static let answerBytesAtOnce = 8 << 20
+    public static let replyBytesAtOnce = 8 << 20
     /// Due keys that one expiry entry may delete, so that it is applied quickly.
     public static let expirePerEntry = 200
     /// Bytes that an entry takes in the log besides its payload: headers, and its share of a
@@ -62,13 +62,13 @@ public enum ReplicationLimits {
     static let waiterRunBytes = 40
     /// Bytes of commands and waiters in one entry. With its headers it still fits into a record.
     static let entryBytesMax = 58 << 10
-    /// Bytes that transactions over several groups keep in one group until they end. Beyond it, they try again. One that needs
+    /// Bytes that cross-group transactions keep in one group until they end. Beyond it, they try again. One that needs
     /// more than half of it gets an error.
     static let stagedBytesMax = 512 << 20
     /// Elements and pieces of 64 bytes in a value that a script's coordinator gets a copy of. It must ask about larger ones.
     static let copiedEffortMax = 64
     /// Commands that wait for locks in one group, and their bytes. That is two of the deepest pipelines. Beyond it, their
-    /// origins send everything again until there is room.
+    /// origins send everything again until there is space.
     static let lockQueueCommandsMax = 8192
     static let lockQueueBytesMax = 8 << 20
     /// Returned commands of one origin that a group remembers, the newest ones.

@@ -6,14 +6,14 @@ internal import CLZ4
 enum Compression {
     /// Appends `chunk` compressed. If that would save nothing, appends nothing and returns false.
     static func compress(_ chunk: Span<UInt8>, into bytes: inout ByteBuffer) -> Bool {
-        let room = chunk.count - 1
-        guard room > 0 else { return false }
-        let written = unsafe bytes.withUnsafeTail(minimum: room) { free in
+        let headroom = chunk.count - 1
+        guard headroom > 0 else { return false }
+        let written = unsafe bytes.withUnsafeTail(minimum: headroom) { free in
             unsafe chunk.withUnsafeBufferPointer { raw in
                 let written = unsafe LZ4_compress_default(
                     UnsafeRawPointer(raw.baseAddress!).assumingMemoryBound(to: CChar.self),
                     free.baseAddress!.assumingMemoryBound(to: CChar.self), Int32(raw.count),
-                    Int32(room))
+                    Int32(headroom))
                 // 0: the result does not fit.
                 return Int(written)
             }

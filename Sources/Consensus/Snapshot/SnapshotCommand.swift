@@ -12,7 +12,7 @@ public import Bytes
 ///     send     read                         -> read | damaged or unreadable, and read(nil)
 ///
 /// `failed`, `damaged`, `loadFailed`, `unreadable` and `abandoned` end the work: commands still
-/// under way for it are ignored. So are commands about an id that has no such work under way.
+/// in progress for it are ignored. So are commands about an id that has no such work in progress.
 public enum SnapshotCommand: Sendable {
     /// Begins a snapshot of this node's own state.
     case begin(SnapshotHeader)
@@ -22,7 +22,7 @@ public enum SnapshotCommand: Sendable {
     case chunk(SnapshotID, SharedBytes)
     /// Ends the stream and makes the file durable.
     case finish(SnapshotID)
-    /// Stops writing, receiving or loading `id`, whichever is under way, and removes unfinished
+    /// Stops writing, receiving or loading `id`, whichever is in progress, and removes unfinished
     /// files. Always answered by `abandoned`; until that arrives, events of the abandoned work may
     /// still come.
     case abandon(SnapshotID)

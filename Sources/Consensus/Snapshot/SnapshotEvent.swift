@@ -2,7 +2,7 @@ public import Bytes
 
 /// The results of the engine's snapshot commands. Texts are for the operator, in one line.
 public enum SnapshotEvent: Sendable {
-    /// Number of chunks since `begin` that are written to the file's cache, which makes room for
+    /// Number of chunks since `begin` that are written to the file's cache, which frees space for
     /// more.
     case written(SnapshotID, chunks: Int)
     /// The snapshot is whole and on stable storage, and survives any crash from now on. For own and

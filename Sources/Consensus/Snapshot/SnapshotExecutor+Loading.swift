@@ -20,7 +20,7 @@ final class SnapshotLoading {
 extension SnapshotExecutor where Files: ~Copyable {
     mutating func load(_ id: SnapshotID, _ report: (SnapshotEvent) -> Void) {
         endLoading(id)
-        guard loadings.count < SnapshotLimits.underWayMax else {
+        guard loadings.count < SnapshotLimits.inProgressMax else {
             report(.unreadable(id, "too many snapshots are being loaded", isLoad: true))
             return
         }

@@ -57,7 +57,7 @@ extension SnapshotExecutor where Files: ~Copyable {
         if let known = receivings.first(where: { $0.id == id }) { return known }
         guard offset == 0 else { return nil }
         do throws(SnapshotFileError) {
-            guard receivings.count < SnapshotLimits.underWayMax else {
+            guard receivings.count < SnapshotLimits.inProgressMax else {
                 throw SnapshotFileError("too many snapshots are being received")
             }
             let file = try files.create(id.incomingName, isReadSoon: true)

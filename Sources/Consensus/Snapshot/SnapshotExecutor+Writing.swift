@@ -11,7 +11,7 @@ extension SnapshotExecutor where Files: ~Copyable {
     mutating func begin(_ header: SnapshotHeader, _ report: (SnapshotEvent) -> Void) {
         let id = header.id
         forgetUnfinished(id)
-        guard writings.count < SnapshotLimits.underWayMax else {
+        guard writings.count < SnapshotLimits.inProgressMax else {
             report(.failed(id, "too many snapshots are being written"))
             return
         }

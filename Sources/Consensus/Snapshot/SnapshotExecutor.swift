@@ -7,7 +7,7 @@ internal import Bytes
 /// affects what was already durable.
 public struct SnapshotExecutor<Files: SnapshotFiles & ~Copyable>: ~Copyable {
     var files: Files
-    /// Work under way, at most `underWayMax` of each kind. Arrays, because there are only a few.
+    /// Work in progress, at most `inProgressMax` of each kind. Arrays, because there are only a few.
     var writings: [SnapshotWriting] = []
     var receivings: [SnapshotReceiving] = []
     var loadings: [SnapshotLoading] = []

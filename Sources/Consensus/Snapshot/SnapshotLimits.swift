@@ -17,12 +17,12 @@ public enum SnapshotLimits {
     /// Bytes of chunks and pieces that may wait for the snapshot thread. Beyond the limit a chunk
     /// ends its snapshot with `failed`, and a peer's piece is dropped and requested again.
     public static let queuedBytesMax = 64 << 20
-    /// If this many commands wait, reads for followers get an empty answer, because their results
+    /// If this many commands wait, reads for followers get an empty reply, because their results
     /// also take up memory.
     public static let queuedReadsMax = 1024
     /// How many snapshots may be written, received or loaded at the same time, counted per kind
     /// (each keeps a file open). The next one is refused with `failed` or `loadFailed`.
-    public static let underWayMax = 64
+    public static let inProgressMax = 64
     /// Files kept open for sending. Beyond the limit the least recently used one is closed.
     static let openReadsMax = 16
 }

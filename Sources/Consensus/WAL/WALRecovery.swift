@@ -233,7 +233,7 @@ struct LogReplay: ~Copyable {
     }
 
     /// Finds files that are much longer than their contents. That includes the newest one: the next
-    /// run opens a segment of its own, and repeated starts on a full disk must find room for it.
+    /// run opens a segment of its own, and repeated starts on a full disk must find space for it.
     func trims(_ source: borrowing some WALSource & ~Copyable) throws(WALError)
         -> [RecoveredLog.Trim]
     {

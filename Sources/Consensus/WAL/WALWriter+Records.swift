@@ -55,7 +55,7 @@ extension WALWriter {
     /// `index`, the whole log is dropped and the next entry is `index + 1`.
     ///
     /// The new start may lie before the current one only if nothing of the log is kept: that is for
-    /// a history that was abandoned. The results of reads of its entries (`fetch`) still under way
+    /// a history that was abandoned. The results of reads of its entries (`fetch`) still in progress
     /// must not be used then. Syncs in every appendfsync mode. Once this is durable, `takeReleased`
     /// returns the segments that nobody needs any more.
     public mutating func start(

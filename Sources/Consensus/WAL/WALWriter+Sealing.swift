@@ -103,7 +103,7 @@ extension WALWriter {
             groups: zip(indexes.groups, groups).map { Checkpoint.Group($0, $1.hardState) })
     }
 
-    /// Opens the next segment with room for `length` bytes; writes its header over the front of the
+    /// Opens the next segment with space for `length` bytes; writes its header over the front of the
     /// pending buffer.
     private mutating func open(toFit length: Int) -> WALBatch.Opening {
         let previousEnd = segment == 0 ? run.previousEnd : offset

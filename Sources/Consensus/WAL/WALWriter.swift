@@ -8,7 +8,7 @@ public import Raft
 /// host executes the batches in order and reports back through `durable(upTo:)`.
 ///
 /// Invariants: batches are numbered without gaps; `durableBatch < nextBatch`; `offset` is a multiple
-/// of a sector; the pending buffer starts with room for the headers; `groups` and `indexes.groups`
+/// of a sector; the pending buffer starts with space for the headers; `groups` and `indexes.groups`
 /// run in parallel.
 public struct WALWriter: ~Copyable {
     /// Where and with which secrets a run of the process continues the log.
@@ -57,7 +57,7 @@ public struct WALWriter: ~Copyable {
         var bytes: Int
     }
 
-    /// Room at the front of the pending buffer for the batch header, and for a segment header if
+    /// Space at the front of the pending buffer for the batch header, and for a segment header if
     /// the batch opens a segment.
     static let reserved = SegmentHeader.size + BatchHeader.size
 

@@ -141,7 +141,7 @@ public final class ChangeFeed {
         if speculation == nil { allNamedAt = index } else { speculation?.namesAll = true }
     }
 
-    /// From now on changes within a trial count for the verdicts. All proposed writes must be applied.
+    /// From now on changes within a speculative execution count for the verdicts. All proposed writes must be applied.
     public func beginSpeculation() { speculation = Speculation() }
 
     /// The batch is rolled back, and proposed in entries up to `index`.
@@ -155,9 +155,9 @@ public final class ChangeFeed {
 
     /// - Parameter isTrial: the change will be rolled back.
     @inline(never)
-    func noteChange(of key: Span<UInt8>, in database: Int, isTrial: Bool) {
+    func noteChange(of key: Span<UInt8>, in database: Int, isSpeculative: Bool) {
         let digest = Self.digest(hash.hash(key), in: database)
-        if !isTrial {
+        if !isSpeculative {
             let entry = entry
             update(digest) { $0.changedAt = max($0.changedAt, entry) }
         } else if isTracked(digest) {
@@ -165,11 +165,11 @@ public final class ChangeFeed {
         }
     }
 
-    func noteFlush(of database: Int, isTrial: Bool) {
-        if isTrial { speculation?.namesAll = true } else { flushedAt[database] = entry }
+    func noteFlush(of database: Int, isSpeculative: Bool) {
+        if isSpeculative { speculation?.namesAll = true } else { flushedAt[database] = entry }
     }
 
-    func noteSwap(of database: Int, isTrial: Bool) {
-        if isTrial { speculation?.namesAll = true } else { swappedAt[database] = entry }
+    func noteSwap(of database: Int, isSpeculative: Bool) {
+        if isSpeculative { speculation?.namesAll = true } else { swappedAt[database] = entry }
     }
 }

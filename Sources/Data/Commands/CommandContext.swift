@@ -156,7 +156,7 @@ public struct CommandContext: ~Copyable {
     /// A random key that is alive, by rank in content order; nil if there is none.
     ///
     /// A key that is past due is skipped, because another key can be returned without knowing
-    /// whether this one is alive. Only the answer that there is no key depends on it, so `pastDue`
+    /// whether this one is alive. Only the reply that there is no key depends on it, so `pastDue`
     /// is set then.
     ///
     /// O(segments of a table), unless many keys in a row are dead.

@@ -89,7 +89,7 @@ public struct CommandSpec: Sendable {
         context.pastDue = false
         if context.mode == .apply {
             CrashContext.note(command: name)
-            if context.keyspace.isInTrial, isWrite, !context.maySpeculate(self, request) {
+            if context.keyspace.isSpeculating, isWrite, !context.maySpeculate(self, request) {
                 return .done
             }
         }

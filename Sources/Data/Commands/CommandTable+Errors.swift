@@ -63,10 +63,10 @@ extension CommandTable {
         var position = 1
         while position < request.count, listed < textBytesMax {
             let argument = request[position]
-            let room = textBytesMax - listed
+            let headroom = textBytesMax - listed
             reply.errorText("'")
             let shown = clipped(argument)
-            let piece = shown.extracting(0..<min(shown.count, room))
+            let piece = shown.extracting(0..<min(shown.count, headroom))
             reply.errorText(piece)
             reply.errorText("' ")
             listed += piece.count + 3

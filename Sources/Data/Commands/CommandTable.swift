@@ -8,7 +8,7 @@ public import RESP
 /// reports for `COMMAND INFO name`. Add the rows of a new family to `families` below. Nothing else
 /// is needed: routing, arity checks, COMMAND and its errors use the row. A command without keys also
 /// gets a case in `EveryGroupCommand`, or one in `NodeCommand` instead of a handler: the compiler
-/// then asks the engine for its answer.
+/// then asks the engine for its reply.
 public enum CommandTable {
     /// All commands and subcommands; each container comes right before its subcommands.
     public static let all: [CommandSpec] = build(families.flatMap { $0 })

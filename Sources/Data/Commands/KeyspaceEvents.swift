@@ -68,7 +68,9 @@ extension CommandContext {
 
     @inline(__always)
     func noteChange(of key: Span<UInt8>, in database: Int) {
-        if let changes { changes.noteChange(of: key, in: database, isTrial: keyspace.isInTrial) }
+        if let changes {
+            changes.noteChange(of: key, in: database, isSpeculative: keyspace.isSpeculating)
+        }
     }
 
     /// Call this before a key is set that may be missing.

@@ -1,5 +1,5 @@
 /// The commands that a client's node answers itself. `Engine.executeOnNode` switches over them
-/// without a default, so the compiler tells when one has no answer.
+/// without a default, so the compiler tells when one has no reply.
 public enum NodeCommand: Sendable {
     case ping, echo, time, hello, auth, select, reset, quit
     case readonly, readwrite
@@ -90,7 +90,7 @@ public enum EveryGroupCommand: Sendable {
     case replicas
     case scripts(ScriptsCommand)
 
-    /// The subcommands of SCRIPT and FUNCTION, by the answer that they want.
+    /// The subcommands of SCRIPT and FUNCTION, by the reply that they want.
     public enum ScriptsCommand: Sendable {
         /// A change, which all groups make alike.
         case change

@@ -52,7 +52,7 @@ extension CommandContext {
     ///
     /// - Parameter elements: evaluated only during speculative execution.
     mutating func mayChange(_ elements: @autoclosure () -> Int, ofKey key: Span<UInt8>) -> Bool {
-        guard keyspace.isInTrial, allocation.available < .max else { return true }
+        guard keyspace.isSpeculating, allocation.available < .max else { return true }
         var bytes = elements() * SpeculationMeter.bytesPerElement
         if allocation.speculation.copiedBytes + bytes > copyAllowance / 2 {
             let name = key.copied
@@ -71,7 +71,7 @@ extension CommandContext {
 
     /// The same for replacing a value of so many logical bytes, which is not freed before the rollback.
     mutating func mayKeepForRollback(_ bytes: Int, ofKey key: Span<UInt8>) -> Bool {
-        guard keyspace.isInTrial, allocation.available < .max else { return true }
+        guard keyspace.isSpeculating, allocation.available < .max else { return true }
         return mayCopy(
             allocation.speculation.uncopiedBytes.updateValue(0, forKey: key.copied) ?? bytes)
     }

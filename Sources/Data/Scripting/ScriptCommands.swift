@@ -56,7 +56,7 @@ struct ScriptCommands: ~Copyable {
     /// What became of a command.
     private enum Result {
         case refused
-        case answered
+        case replied
         /// A write that succeeded, and belongs to the effects.
         case wrote
         /// A message, which leaves with the effects.
@@ -81,7 +81,7 @@ struct ScriptCommands: ~Copyable {
         reply.bytes.removeAll(keepingCapacityUpTo: 64 << 10)
         reply.version = version
         cost = 0
-        reply.limitAnswer(to: replyBytesMax)
+        reply.limitReply(to: replyBytesMax)
         let seed = nextSeed(context)
         let start = effects.begin(
             database: database, version: version, seed: seed, isInScript: true)
@@ -117,7 +117,7 @@ struct ScriptCommands: ~Copyable {
         case .refused: return SKEIN_REFUSED
         case .needsTime: return SKEIN_STOP
         case .waits: return SKEIN_WAIT
-        case .answered, .wrote, .published: return SKEIN_REPLY
+        case .replied, .wrote, .published: return SKEIN_REPLY
         }
     }
 
@@ -144,7 +144,7 @@ struct ScriptCommands: ~Copyable {
         switch result {
         case .needsTime, .waits: return result
         case .refused: calls.countRejected(spec)
-        case .answered, .wrote, .published:
+        case .replied, .wrote, .published:
             calls.count(spec, hasFailed: isError)
             if call.isMonitored { calls.trace(request, database: database) }
         }
@@ -154,13 +154,13 @@ struct ScriptCommands: ~Copyable {
     private mutating func execute(
         _ spec: CommandSpec, _ request: Request, seed: UInt64, _ context: inout CommandContext
     ) -> Result {
-        if case .node(let command) = spec.scope { return answerHere(command, request, context) }
+        if case .node(let command) = spec.scope { return serveHere(command, request, context) }
         if spec.awaits == .stream, spec.mayWait(request) {
             reply.openError("ERR ")
             reply.errorText(request[0])
             reply.errorText(" command is not allowed with BLOCK option from scripts")
             reply.closeError()
-            return .answered
+            return .replied
         }
         call.observer?(request, spec)
         if let remote = call.remote, remote.isRemote(request, spec) { return ask(remote, request) }
@@ -170,18 +170,18 @@ struct ScriptCommands: ~Copyable {
             if spec.isWrite { stopReason = "ERR The reply of a write is too long for a script" }
             return refuse("The reply is too long for a script")
         }
-        return spec.isWrite && !isError ? .wrote : .answered
+        return spec.isWrite && !isError ? .wrote : .replied
     }
 
     private mutating func ask(_ remote: RemoteCalls, _ request: Request) -> Result {
-        guard let answer = remote.reply.take() else {
+        guard let response = remote.reply.take() else {
             remote.question = RemoteCalls.Question(
                 command: request.copied, database: database, version: reply.version,
                 ignoresMaxMemory: ignoresMaxMemory)
             return .waits
         }
-        reply.bytes.append(answer)
-        return .answered
+        reply.bytes.append(response)
+        return .replied
     }
 
     /// A seed from the generator that the caller gave to the run.
@@ -264,7 +264,7 @@ struct ScriptCommands: ~Copyable {
     }
 
     /// Answers a command that concerns the connection or the node. SELECT changes only the script's database.
-    private mutating func answerHere(
+    private mutating func serveHere(
         _ command: NodeCommand, _ request: Request, _ context: borrowing CommandContext
     ) -> Result {
         switch command {
@@ -293,6 +293,6 @@ struct ScriptCommands: ~Copyable {
             reply.ok()
         default: return refuse("This Redis command is not allowed from script")
         }
-        return .answered
+        return .replied
     }
 }

@@ -104,7 +104,7 @@ struct DropQueue: ~Copyable {
     /// Whether the value is large enough to be freed in slices.
     static func isLarge(_ item: Item) -> Bool {
         switch item.form {
-        // The trial keeps the bytes of an editable string. A reference that lingered here would force a copy of them.
+        // The speculative execution keeps the bytes of an editable string. A reference that lingered here would force a copy of them.
         case .buffer, .shared: item.heapBytes >= stringBytesMin && item.editableBytes == nil
         default: item.isTree && item.elementCount >= elementsMin
         }

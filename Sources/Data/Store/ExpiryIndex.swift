@@ -58,7 +58,7 @@ struct ExpiryIndex: ~Copyable {
     /// Adds an item whose block has an expiry field.
     mutating func insert(_ open: OpenItem, expiry: Int64) {
         let item = open.item
-        invariant(item.hasExpiry, "an item without room for an expiry")
+        invariant(item.hasExpiry, "an item without space for an expiry")
         open.expiry = expiry
         if unsafe count == chunks.count << Self.chunkBits {
             unsafe chunks.append(.allocate(capacity: Self.chunkCount))

@@ -15,7 +15,7 @@ struct SharedSlice {
     /// Whether the item's `heapBytes` includes the bytes; only one of several slices of the same
     /// bytes does.
     var isCharged = true
-    /// Whether only a trial shares the bytes, so that they may change in place: see `StringUndoLog`.
+    /// Whether only a speculative execution shares the bytes, so that they may change in place: see `StringUndoLog`.
     var isEditable = false
 
     /// A slice of all of `owner`.
@@ -42,7 +42,8 @@ struct SharedSlice {
 
     /// The same slice for an image, without the charge.
     func uncharged() -> SharedSlice {
-        invariant(!isEditable, "an image shares a string that a trial changes in place")
+        invariant(
+            !isEditable, "an image shares a string that a speculative execution changes in place")
         var slice = self
         slice.isCharged = false
         return slice
@@ -327,8 +328,8 @@ extension OpenItem {
 
     /// Moves this item's value to a new item without a key; the value here becomes the integer 0.
     func movingValue() -> OpenItem {
-        let room = item.form == .embedded ? Int(item.payload) : 0
-        let mover = OpenItem(key: Span(), room: room, hasExpiry: false)
+        let headroom = item.form == .embedded ? Int(item.payload) : 0
+        let mover = OpenItem(key: Span(), headroom: headroom, hasExpiry: false)
         mover.takeValue(of: self)
         return mover
     }

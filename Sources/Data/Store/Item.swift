@@ -59,13 +59,13 @@ struct Item: Equatable {
     static let embeddedBytesMax = 1024
 
     /// Allocates a block that holds the integer 0.
-    fileprivate init(key: Span<UInt8>, room: Int, hasExpiry: Bool) {
+    fileprivate init(key: Span<UInt8>, headroom: Int, hasExpiry: Bool) {
         invariant(key.count <= Int(UInt32.max), "a key of more than 4 GB")
-        invariant(room <= Self.embeddedBytesMax, "too much room behind a key")
+        invariant(headroom <= Self.embeddedBytesMax, "too much space behind a key")
         let front = Self.headerBytes + (hasExpiry ? Self.expiryBytes : 0) + key.count
         // Use the space that the heap adds by rounding up for the value.
-        let block = Self.block(front: front, room: room)
-        let capacity = max(room, min(block - front, Self.embeddedBytesMax))
+        let block = Self.block(front: front, headroom: headroom)
+        let capacity = max(headroom, min(block - front, Self.embeddedBytesMax))
         let base = UnsafeMutableRawPointer.allocate(byteCount: block, alignment: 8)
         unsafe base.storeBytes(
             of: Header(
@@ -81,7 +81,9 @@ struct Item: Equatable {
         }
     }
 
-    fileprivate static func block(front: Int, room: Int) -> Int { (front + room + 7) / 16 * 16 + 8 }
+    fileprivate static func block(front: Int, headroom: Int) -> Int {
+        (front + headroom + 7) / 16 * 16 + 8
+    }
 
     /// Restores an item from its `address`.
     init(address: UInt) {
@@ -107,7 +109,7 @@ struct Item: Equatable {
     fileprivate var valueOffset: Int { keyOffset + keyCount }
 
     /// Heap bytes of this block, without other blocks of the value.
-    var blockBytes: Int { HeapBlock.bytes(Self.block(front: valueOffset, room: capacity)) }
+    var blockBytes: Int { HeapBlock.bytes(Self.block(front: valueOffset, headroom: capacity)) }
 
     /// The key's bytes; valid as long as the item.
     var key: Span<UInt8> {
@@ -177,8 +179,8 @@ struct OpenItem {
     let item: Item
 
     /// A new item in no table, holding the integer 0. The caller sets the expiry itself.
-    init(key: Span<UInt8>, room: Int, hasExpiry: Bool) {
-        item = Item(key: key, room: room, hasExpiry: hasExpiry)
+    init(key: Span<UInt8>, headroom: Int, hasExpiry: Bool) {
+        item = Item(key: key, headroom: headroom, hasExpiry: hasExpiry)
     }
 
     init(_ item: Item, _: ChangePermit) { self.item = item }
@@ -232,7 +234,7 @@ struct OpenItem {
     func appendEmbedded(_ more: Span<UInt8>) {
         let count = Int(item.payload)
         invariant(
-            item.form == .embedded && count + more.count <= item.capacity, "no room to append")
+            item.form == .embedded && count + more.count <= item.capacity, "no space to append")
         guard !more.isEmpty else { return }
         let target = unsafe item.base + item.valueOffset + count
         unsafe more.withUnsafeBufferPointer {
@@ -251,7 +253,7 @@ struct OpenItem {
                 $0.append(repeating: 0, count: count - present)
             }
         }
-        invariant(count <= item.capacity, "no room for zeros")
+        invariant(count <= item.capacity, "no space for zeros")
         let target = unsafe item.base + item.valueOffset + present
         unsafe target.initializeMemory(as: UInt8.self, repeating: 0, count: count - present)
         replacePayload(UInt64(count))
@@ -262,7 +264,7 @@ struct OpenItem {
         invariant(
             item.form == .embedded || item.form == .buffer || item.editableBytes != nil,
             "a change of a string that is not its own")
-        // Safe because embedded strings and buffers have a single owner, and a trial undoes its changes.
+        // Safe because embedded strings and buffers have a single owner, and a speculative execution undoes its changes.
         return unsafe item.stringBytes.withUnsafeBufferPointer { bytes in
             var span = unsafe MutableSpan(
                 _unsafeElements: UnsafeMutableBufferPointer(mutating: bytes))
@@ -286,11 +288,11 @@ struct OpenItem {
         }
     }
 
-    /// Moves the key and value to a new block with space for `room` value bytes, with or without an
+    /// Moves the key and value to a new block with space for `headroom` value bytes, with or without an
     /// expiry field, which the caller sets. The old block is freed.
-    func rebuilt(room: Int, hasExpiry: Bool) -> OpenItem {
-        let kept = item.form == .embedded ? max(room, Int(item.payload)) : room
-        let successor = OpenItem(key: item.key, room: kept, hasExpiry: hasExpiry)
+    func rebuilt(headroom: Int, hasExpiry: Bool) -> OpenItem {
+        let kept = item.form == .embedded ? max(headroom, Int(item.payload)) : headroom
+        let successor = OpenItem(key: item.key, headroom: kept, hasExpiry: hasExpiry)
         successor.takeValue(of: self)
         successor.item.accessed = item.accessed
         unsafe item.base.deallocate()
@@ -299,7 +301,7 @@ struct OpenItem {
 
     /// Lets a pass move the item's own block. The caller updates what refers to it.
     func moved(_ pass: inout Defragmentation) -> OpenItem {
-        let bytes = Item.block(front: item.valueOffset, room: item.capacity)
+        let bytes = Item.block(front: item.valueOffset, headroom: item.capacity)
         let block = unsafe pass.move(item.base, bytes: bytes)
         return OpenItem(part: Item(address: UInt(bitPattern: block)))
     }

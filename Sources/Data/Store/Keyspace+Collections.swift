@@ -73,7 +73,7 @@ extension Keyspace {
         _ place: CollectionPlace, at key: Span<UInt8>, in database: Int
     ) -> KeyHandle {
         let site = site(of: key, in: database)
-        let item = core.put(key, at: site, room: 0, expiry: .remove, now: logTime) {
+        let item = core.put(key, at: site, headroom: 0, expiry: .remove, now: logTime) {
             place.move(to: $0, core, site)
         }
         return KeyHandle(item: item, site: site, version: core.state.version)

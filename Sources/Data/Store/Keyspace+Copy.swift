@@ -11,9 +11,9 @@ extension Keyspace {
         invariant(
             database != handle.site.database || ContentOrder.compare(source.key, name) != .equal,
             "copied a key to itself")
-        let room = source.form == .embedded ? source.embeddedBytes.count : 0
+        let headroom = source.form == .embedded ? source.embeddedBytes.count : 0
         let expiry: ExpiryChange = source.hasExpiry ? .set(source.expiry) : .remove
-        core.put(name, at: target, room: room, expiry: expiry, now: logTime) {
+        core.put(name, at: target, headroom: headroom, expiry: expiry, now: logTime) {
             $0.copyValue(of: source)
         }
     }

@@ -7,7 +7,7 @@ extension Keyspace {
     ///
     /// What this takes does not depend on the number of keys. `reclaim` divides the index of names afterwards.
     public mutating func split(at slot: HashSlot) -> Keyspace {
-        invariant(!isInTrial, "a keyspace is split in a trial")
+        invariant(!isSpeculating, "a keyspace is split during speculative execution")
         invariant(ranges.count == 1, "the slots of a keyspace that is split have gaps")
         let range = ranges[0]
         invariant(range.first < slot && slot <= range.last, "a split that leaves one part empty")

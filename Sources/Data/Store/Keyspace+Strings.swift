@@ -68,8 +68,8 @@ extension Keyspace {
         let site = site(of: key, in: database)
         let number = form == .compact ? IntegerText.parse(value) : nil
         let isEmbedded = number == nil && value.count <= Item.embeddedBytesMax
-        let room = isEmbedded ? value.count : 0
-        core.put(key, at: site, room: room, expiry: expiry, now: logTime) { open in
+        let headroom = isEmbedded ? value.count : 0
+        core.put(key, at: site, headroom: headroom, expiry: expiry, now: logTime) { open in
             if let number {
                 open.setInteger(number)
             } else if isEmbedded {
@@ -87,7 +87,7 @@ extension Keyspace {
     public mutating func set(
         _ key: Span<UInt8>, in database: Int, to number: Int64, expiry: ExpiryChange
     ) {
-        core.put(key, at: site(of: key, in: database), room: 0, expiry: expiry, now: logTime) {
+        core.put(key, at: site(of: key, in: database), headroom: 0, expiry: expiry, now: logTime) {
             $0.setInteger(number)
         }
     }
@@ -126,7 +126,7 @@ extension Keyspace {
         let end = offset + bytes.count
         let item = grow(handle, by: max(0, end - count))
         if let shared = item.editableBytes {
-            core.state.trial.undoLog.save(offset..<end, of: shared)
+            core.state.speculation.undoLog.save(offset..<end, of: shared)
         }
         core.change(item, at: handle.site) { open in
             open.extendWithZeros(to: max(end, count))
@@ -138,14 +138,14 @@ extension Keyspace {
     /// Changes the bytes of a string key in place, after adding zeros until there are `count`. All
     /// handles are stale afterwards.
     ///
-    /// - Parameter written: all ranges that `body` may change. Evaluated only in a trial.
+    /// - Parameter written: all ranges that `body` may change. Evaluated only during speculative execution.
     public mutating func edit<R>(
         _ handle: KeyHandle, atLeast count: Int, writing written: @autoclosure () -> [Range<Int>],
         _ body: (inout MutableSpan<UInt8>) -> R
     ) -> R {
         let item = grow(handle, by: max(0, count - string(handle).count))
         if let shared = item.editableBytes {
-            for range in written() { core.state.trial.undoLog.save(range, of: shared) }
+            for range in written() { core.state.speculation.undoLog.save(range, of: shared) }
         }
         return core.change(item, at: handle.site) { open in
             open.extendWithZeros(to: count)
@@ -153,7 +153,7 @@ extension Keyspace {
         }
     }
 
-    /// Gives the string its own raw bytes with room for `extra` more. Always sets `isRaw`: that
+    /// Gives the string its own raw bytes with space for `extra` more. Always sets `isRaw`: that
     /// must not depend on whether an image has turned a buffer into a slice.
     private mutating func grow(_ handle: KeyHandle, by extra: Int) -> Item {
         let item = item(of: handle)
@@ -171,9 +171,9 @@ extension Keyspace {
         let count = form == .integer ? digits.span.count : item.stringBytes.count
         let wanted = count + extra
         guard wanted > Item.embeddedBytesMax else {
-            let room = min(wanted + wanted / 2, Item.embeddedBytesMax)
+            let headroom = min(wanted + wanted / 2, Item.embeddedBytesMax)
             let fits = wanted <= item.capacity
-            let moved = core.adjust(item, handle.site, atLeast: fits ? 0 : room, expiry: .keep)
+            let moved = core.adjust(item, handle.site, atLeast: fits ? 0 : headroom, expiry: .keep)
             core.change(moved, at: handle.site) { open in
                 if open.item.form == .integer { open.setEmbedded(digits.span) }
                 open.isRaw = true

@@ -35,7 +35,7 @@ public struct Keyspace: ~Copyable {
         }
     }
 
-    /// Only `reset`, `pretend` and the end of a trial set it back.
+    /// Only `reset`, `pretend` and the end of a speculative execution set it back.
     var time: Int64 = 0
 
     /// How far log time is ahead of the time of day, in milliseconds: 0 unless clocks were changed.
@@ -225,7 +225,7 @@ public struct Keyspace: ~Copyable {
         for database in 0..<Self.databaseCount {
             core.state.databases[database].adoptNames(budget: &names, order: order)
         }
-        return core.reclaim(budget: budget) || hasChores
+        return core.reclaim(budget: budget) || hasPendingCleanup
     }
 
     /// Frees about so many bytes of removed data, if there are that many. Call it before allocating as
@@ -238,7 +238,7 @@ public struct Keyspace: ~Copyable {
     }
 
     /// Whether `reclaim` has something to do.
-    public var hasChores: Bool {
+    public var hasPendingCleanup: Bool {
         for database in 0..<Self.databaseCount
         where !core.state.databases[database].inheritedNames.isEmpty { return true }
         return hasGarbage

@@ -5,8 +5,8 @@ struct ChangePermit {
     fileprivate init() {}
 }
 
-// All changes of keys go through these functions. Each first lets the image and the trial keep what they
-// need (`ImageState`, `Trial`), and afterwards updates the database's memory accounting. Tables and `OpenItem`
+// All changes of keys go through these functions. Each first lets the image and the speculative execution keep what they
+// need (`ImageState`, `Speculation`), and afterwards updates the database's memory accounting. Tables and `OpenItem`
 // require a `ChangePermit`, which can only be created here.
 extension KeyspaceCore {
     /// Opens an item for a change in place.
@@ -22,11 +22,11 @@ extension KeyspaceCore {
         _ open: OpenItem, _ site: Keyspace.Site, _ keeping: ImageState.Keeping
     ) {
         let before = open.item.heapBytes
-        if !state.trial.isActive {
+        if !state.speculation.isActive {
             state.image.keep(open, site, keeping)
         } else {
             if state.image.isActive { state.image.keep(open, site, .shared) }
-            state.trial.keep(open, site, keeping)
+            state.speculation.keep(open, site, keeping)
         }
         state.databases[site.database].charge(open.item.heapBytes - before, slot: site.slot)
     }
@@ -45,8 +45,8 @@ extension KeyspaceCore {
 
     /// Accounts for nodes that were copied because a current or former image owns the old ones.
     func chargeCopies(_ bytes: Int) {
-        if state.trial.isActive {
-            state.trial.copiedBytes += bytes
+        if state.speculation.isActive {
+            state.speculation.copiedBytes += bytes
         } else if state.image.isActive {
             state.image.bytes += bytes
         } else {
@@ -59,7 +59,9 @@ extension KeyspaceCore {
         state.version &+= 1
         if state.isKeeping {
             if state.image.isActive { state.image.keepAbsence(open.item.key, site) }
-            if state.trial.isActive { state.trial.kept.keepAbsence(open.item.key, site) }
+            if state.speculation.isActive {
+                state.speculation.kept.keepAbsence(open.item.key, site)
+            }
         }
         state.databases[site.database].insert(
             open.item, slot: site.slot, hash: site.hash, ChangePermit())
@@ -86,12 +88,12 @@ extension KeyspaceCore {
             item.timedHash.times, slot: site.slot)
     }
 
-    /// Sets the value of a new or existing key: `fill` stores it, with `room` bytes available after
+    /// Sets the value of a new or existing key: `fill` stores it, with `headroom` bytes available after
     /// the key. An existing key may be dead at `now`.
     @inline(__always)
     @discardableResult
     func put(
-        _ key: Span<UInt8>, at site: Keyspace.Site, room: Int, expiry: ExpiryChange, now: Int64,
+        _ key: Span<UInt8>, at site: Keyspace.Site, headroom: Int, expiry: ExpiryChange, now: Int64,
         _ fill: (OpenItem) -> Void
     ) -> Item {
         countAccess(at: site)
@@ -100,7 +102,7 @@ extension KeyspaceCore {
         else {
             var time: Int64?
             if case .set(let given) = expiry { time = given }
-            let open = OpenItem(key: key, room: room, hasExpiry: time != nil)
+            let open = OpenItem(key: key, headroom: headroom, hasExpiry: time != nil)
             fill(open)
             open.item.accessed = Keyspace.second(of: now)
             add(open, at: site, expiry: time)
@@ -111,7 +113,7 @@ extension KeyspaceCore {
             state.expired += 1
             if case .keep = expiry { expiry = .remove }
         }
-        let vacant = vacate(old, site, room: room, expiry: expiry)
+        let vacant = vacate(old, site, headroom: headroom, expiry: expiry)
         let before = vacant.item.heapBytes
         fill(vacant)
         enrol(vacant, at: site)
@@ -120,9 +122,9 @@ extension KeyspaceCore {
         return vacant.item
     }
 
-    /// Removes an item's value, and prepares the room and expiry for a new one.
+    /// Removes an item's value, and prepares the space and expiry for a new one.
     private func vacate(
-        _ old: Item, _ site: Keyspace.Site, room: Int, expiry: ExpiryChange
+        _ old: Item, _ site: Keyspace.Site, headroom: Int, expiry: ExpiryChange
     ) -> OpenItem {
         let open = OpenItem(old, ChangePermit())
         dismiss(old, at: site)
@@ -137,22 +139,22 @@ extension KeyspaceCore {
             state.databases[site.database].charge(old.heapBytes - before, slot: site.slot)
         }
         // Replace a block that is much larger than needed.
-        let isTooLarge = old.capacity > 64 && room < old.capacity / 4
-        return adjust(open, site, atLeast: room, mustMove: isTooLarge, expiry: expiry)
+        let isTooLarge = old.capacity > 64 && headroom < old.capacity / 4
+        return adjust(open, site, atLeast: headroom, mustMove: isTooLarge, expiry: expiry)
     }
 
-    /// Changes an item's expiry and gives it room for at least `room` value bytes, without changing
+    /// Changes an item's expiry and gives it space for at least `headroom` value bytes, without changing
     /// the value. The item may move, and then all handles are stale.
     @discardableResult
     func adjust(
-        _ item: Item, _ site: Keyspace.Site, atLeast room: Int = 0, mustMove: Bool = false,
+        _ item: Item, _ site: Keyspace.Site, atLeast headroom: Int = 0, mustMove: Bool = false,
         expiry: ExpiryChange
     ) -> Item {
-        adjust(open(item, site), site, atLeast: room, mustMove: mustMove, expiry: expiry).item
+        adjust(open(item, site), site, atLeast: headroom, mustMove: mustMove, expiry: expiry).item
     }
 
     private func adjust(
-        _ old: OpenItem, _ site: Keyspace.Site, atLeast room: Int, mustMove: Bool,
+        _ old: OpenItem, _ site: Keyspace.Site, atLeast headroom: Int, mustMove: Bool,
         expiry: ExpiryChange
     ) -> OpenItem {
         let wasExpiring = old.item.hasExpiry
@@ -164,8 +166,8 @@ extension KeyspaceCore {
             }
         let willExpire = time != nil
         var open = old
-        if mustMove || room > old.item.capacity || willExpire != wasExpiring {
-            open = move(old, site, room: room, willExpire: willExpire)
+        if mustMove || headroom > old.item.capacity || willExpire != wasExpiring {
+            open = move(old, site, headroom: headroom, willExpire: willExpire)
         }
         guard let time else { return open }
         if wasExpiring {
@@ -177,7 +179,7 @@ extension KeyspaceCore {
     }
 
     private func move(
-        _ old: OpenItem, _ site: Keyspace.Site, room: Int, willExpire: Bool
+        _ old: OpenItem, _ site: Keyspace.Site, headroom: Int, willExpire: Bool
     ) -> OpenItem {
         state.version &+= 1
         let wasExpiring = old.item.hasExpiry
@@ -187,7 +189,7 @@ extension KeyspaceCore {
         }
         let before = old.item.blockBytes
         let oldItem = old.item
-        let open = old.rebuilt(room: room, hasExpiry: willExpire)
+        let open = old.rebuilt(headroom: headroom, hasExpiry: willExpire)
         state.databases[site.database].replace(
             oldItem, with: open.item, slot: site.slot, hash: site.hash, ChangePermit())
         state.databases[site.database].charge(open.item.blockBytes - before, slot: site.slot)
@@ -204,7 +206,7 @@ extension KeyspaceCore {
         now: Int64
     ) {
         let expiry: ExpiryChange = item.hasExpiry ? .set(item.expiry) : .remove
-        let room = item.form == .embedded ? item.embeddedBytes.count : 0
+        let headroom = item.form == .embedded ? item.embeddedBytes.count : 0
         // The image keeps the old key with a shared value; the new key takes the value itself.
         let open = open(item, site)
         let before = item.heapBytes
@@ -212,7 +214,7 @@ extension KeyspaceCore {
         let moved = open.movingValue()
         state.databases[site.database].charge(item.heapBytes - before, slot: site.slot)
         remove(item, at: site)
-        put(name, at: target, room: room, expiry: expiry, now: now) {
+        put(name, at: target, headroom: headroom, expiry: expiry, now: now) {
             $0.takeValue(of: moved)
         }
         moved.destroy()
@@ -232,14 +234,14 @@ extension KeyspaceCore {
         state.dropQueue.dispose(of: open)
     }
 
-    /// Offers a removed item to the image and the trial. Returns false if neither takes it.
+    /// Offers a removed item to the image and the speculative execution. Returns false if neither takes it.
     private func take(_ open: OpenItem, _ site: Keyspace.Site) -> Bool {
-        guard state.trial.isActive else { return state.image.take(open, site) }
+        guard state.speculation.isActive else { return state.image.take(open, site) }
         if state.image.isActive { state.image.keep(open, site, .shared) }
-        return state.trial.kept.take(open, site)
+        return state.speculation.kept.take(open, site)
     }
 
-    /// Puts a key back as it was before a trial; `old` is nil if it did not exist.
+    /// Puts a key back as it was before a speculative execution; `old` is nil if it did not exist.
     func restore(_ old: OpenItem?, _ key: Span<UInt8>, at site: Keyspace.Site) {
         let place = site.database
         if let tried = state.databases[place].find(key, slot: site.slot, hash: site.hash) {
@@ -274,8 +276,8 @@ extension KeyspaceCore {
         let empty = Database(isOrdered: state.databases[database].isOrdered)
         let old = state.databases.exchange(empty, at: database)
         let isLent = state.image.needsDatabase(database)
-        if state.trial.isActive, state.trial.takes(database, isLent: isLent) {
-            state.dropQueue.retire(state.trial.kept.exchange(old, database))
+        if state.speculation.isActive, state.speculation.takes(database, isLent: isLent) {
+            state.dropQueue.retire(state.speculation.kept.exchange(old, database))
         } else {
             state.dropQueue.retire(state.image.exchange(old, database))
         }
@@ -288,7 +290,7 @@ extension KeyspaceCore {
         let second = state.databases.exchange(first, at: other)
         _ = state.databases.exchange(second, at: one)
         state.image.swapDatabases(one, other)
-        state.trial.kept.swapDatabases(one, other)
+        state.speculation.kept.swapDatabases(one, other)
     }
 
     /// Frees at most `budget` blocks of removed data. Returns whether any are left.

@@ -9,8 +9,8 @@ struct KeyspaceState: ~Copyable {
     var databases: DatabaseArray
     var dropQueue = DropQueue()
     var image = ImageState()
-    var trial = Trial()
-    /// Whether an image or a trial must keep the old states of keys that change.
+    var speculation = Speculation()
+    /// Whether an image or a speculative execution must keep the old states of keys that change.
     var isKeeping = false
     /// Incremented whenever items move or are removed, so that stale handles are detected.
     var version: UInt64 = 0
@@ -51,7 +51,7 @@ struct KeyspaceCore {
 
     /// Heap bytes of everything. O(1).
     var heapBytes: Int {
-        var sum = state.dropQueue.bytes + state.image.bytes + state.trial.bytes
+        var sum = state.dropQueue.bytes + state.image.bytes + state.speculation.bytes
         for database in 0..<Keyspace.databaseCount {
             sum += state.databases[database].heapBytes
         }

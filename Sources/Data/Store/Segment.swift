@@ -205,8 +205,8 @@ struct Segment: Equatable {
         while middle < count, hash(at: middle) & bit == 0 { middle += 1 }
         func half(_ start: Int, _ end: Int) -> Segment {
             let size = end - start
-            let room = min(size + size / 4 + 1, Self.countMax)
-            let half = Segment(capacity: max(size, room), depth: depth + 1)
+            let headroom = min(size + size / 4 + 1, Self.countMax)
+            let half = Segment(capacity: max(size, headroom), depth: depth + 1)
             half.append(self, from: start, upTo: end)
             return half
         }

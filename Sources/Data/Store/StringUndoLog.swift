@@ -1,17 +1,17 @@
 internal import Bytes
 
-/// The old contents of long strings that a trial changes in place, so that SETBIT on a large string costs no copy of it.
+/// The old contents of long strings that a speculative execution changes in place, so that SETBIT on a large string costs no copy of it.
 ///
-/// When a trial keeps a string that nothing else refers to, the key and the kept copy share its bytes, and the key's slice
-/// is *editable*. Nobody reads the kept copy before the trial ends, and by then this log has restored the bytes.
+/// When a speculative execution keeps a string that nothing else refers to, the key and the kept copy share its bytes, and the key's slice
+/// is *editable*. Nobody reads the kept copy before the speculative execution ends, and by then this log has restored the bytes.
 struct StringUndoLog: ~Copyable {
-    /// The strings with their lengths and capacities before the trial, in bytes.
+    /// The strings with their lengths and capacities before the speculative execution, in bytes.
     private var strings: [(bytes: SharedBytes, count: Int, capacity: Int)] = []
     /// What was overwritten, oldest first. The old bytes are in `overwritten`, in the same order.
     private var patches: [(bytes: SharedBytes, range: Range<Int>)] = []
     private var overwritten = ByteBuffer()
 
-    /// Lets a string that the trial has just begun to share be changed in place.
+    /// Lets a string that the speculative execution has just begun to share be changed in place.
     mutating func track(_ open: OpenItem) {
         let slice = unsafe open.item.box(of: SharedSlice.self)
         unsafe slice.pointee.isEditable = true

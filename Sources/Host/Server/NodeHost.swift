@@ -232,13 +232,13 @@ public final class NodeHost {
     /// restored.
     private func tellReserve(isWhole: Bool) {
         if isWhole, secondsWithoutReserve > 1 {
-            say(.notice, "disk-reserve-whole bytes=\(reserve.bytes)")
+            say(.notice, "disk-reserve-restored bytes=\(reserve.bytes)")
         }
         secondsWithoutReserve = isWhole ? 0 : secondsWithoutReserve + 1
         guard secondsWithoutReserve == 2 else { return }
         say(
             .warning,
-            "disk-reserve-gone bytes=\(reserve.bytes) free=\(directory.freeBytes ?? 0) reason=\"the disk is full, or was at the start\""
+            "disk-reserve-released bytes=\(reserve.bytes) free=\(directory.freeBytes ?? 0) reason=\"the disk is full, or was at the start\""
         )
     }
 

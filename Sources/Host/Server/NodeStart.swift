@@ -226,7 +226,7 @@ extension NodeHost {
         _ configuration: Configuration, _ log: Logger
     ) -> Configuration {
         var configuration = configuration
-        switch DescriptorLimit.makeRoom(forClients: configuration.maxclients) {
+        switch DescriptorLimit.ensureCapacity(forClients: configuration.maxclients) {
         case .sufficient: break
         case .raised(let files): log.info("open-files-raised limit=\(files)")
         case .insufficient(let files, let clients):

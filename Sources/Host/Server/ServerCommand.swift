@@ -74,7 +74,7 @@ public enum ServerCommand {
     private static func serve(_ configuration: Configuration, file: String) throws -> Int32 {
         SignalWatcher.ignoreBrokenPipes()
         // libuv uses half of its pool for name lookups: with the default of four threads, one name
-        // without an answer would hold up all others. The pool has no other work, and its threads
+        // without a reply would hold up all others. The pool has no other work, and its threads
         // start with the first lookup.
         setenv("UV_THREADPOOL_SIZE", "\(ServerLimits.lookupThreads)", 0)
         let timerError = skein_preemption_start()

@@ -11,7 +11,7 @@ enum ServerLimits {
     /// Peers with a large value sent 4 MB a turn, which took a follower up to 45 ms.
     static let readBytesPerTurn = 256 * 1024
     /// Time for a closed session's client to take its queued output; then the connection is cut.
-    static let farewellTime = Interval.seconds(10)
+    static let lingerTime = Interval.seconds(10)
     /// Connections at the cluster port without a greeting; beyond this the oldest is closed. A peer
     /// needs two.
     static let greetingsMax = 128
@@ -43,7 +43,7 @@ enum ServerLimits {
     /// Time for the rest of the shutdown after the log is closed.
     static let partingTime = Interval.milliseconds(300)
     /// A gateway that ran for longer than this is started again at once.
-    static let gatewayTrialTime = Interval.seconds(10)
+    static let gatewayProbationTime = Interval.seconds(10)
     /// The time between two starts of a gateway that ends soon: at first a tenth of a second, then
     /// twice the time before, at most five seconds.
     static func longerGatewayPause(after pause: Interval) -> Interval {
@@ -55,7 +55,7 @@ enum ServerLimits {
     /// that lets more of the log go. That is 192 MiB with the default `wal-max-size`. A snapshot
     /// that needs more fails on a full disk and is retried.
     static let reserveSegments = 3
-    /// The reserve takes at most a sixteenth of the file system, so that a small one has room for
+    /// The reserve takes at most a sixteenth of the file system, so that a small one has space for
     /// data.
     static let reserveShare = 16
     /// Diagnostic log lines written per second; further ones are only counted.

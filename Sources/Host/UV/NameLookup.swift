@@ -1,25 +1,25 @@
 internal import CLibuv
 internal import Glibc
 
-/// A name lookup by the system's resolver, with the answer on the loop thread.
+/// A name lookup by the system's resolver, with the reply on the loop thread.
 ///
 /// It runs in a thread of libuv's pool. A running lookup cannot be interrupted; `cancel` only makes
-/// sure that its answer is ignored.
+/// sure that its reply is ignored.
 public final class NameLookup {
     private let request: UnsafeMutablePointer<uv_getaddrinfo_t>
     private let host: String
     private let port: UInt16
-    private var onAnswer: ((Result<[Address], UVError>) -> Void)?
+    private var onReply: ((Result<[Address], UVError>) -> Void)?
 
     /// Looks up the addresses of `host`, which may also be a numeric address.
     public init(
         _ loop: Loop, host: String, port: UInt16,
-        onAnswer: @escaping (Result<[Address], UVError>) -> Void
+        onReply: @escaping (Result<[Address], UVError>) -> Void
     ) throws(UVError) {
         request = .allocate(capacity: 1)
         self.host = host
         self.port = port
-        self.onAnswer = onAnswer
+        self.onReply = onReply
         var hints = addrinfo()
         hints.ai_socktype = Int32(SOCK_STREAM.rawValue)
         request.pointee.data = Unmanaged.passRetained(self).toOpaque()
@@ -32,18 +32,18 @@ public final class NameLookup {
 
     deinit { request.deallocate() }
 
-    /// Ignores the answer.
+    /// Ignores the reply.
     public func cancel() {
-        onAnswer = nil
+        onReply = nil
         uv_cancel(UnsafeMutableRawPointer(request).assumingMemoryBound(to: uv_req_t.self))
     }
 
-    fileprivate func answered(status: Int32, first: UnsafeMutablePointer<addrinfo>?) {
+    fileprivate func replied(status: Int32, first: UnsafeMutablePointer<addrinfo>?) {
         defer { uv_freeaddrinfo(first) }
-        guard let onAnswer else { return }
-        self.onAnswer = nil
+        guard let onReply else { return }
+        self.onReply = nil
         guard status == 0 else {
-            onAnswer(.failure(UVError(code: status, operation: "look up \(host)")))
+            onReply(.failure(UVError(code: status, operation: "look up \(host)")))
             return
         }
         var addresses: [Address] = []
@@ -59,7 +59,7 @@ public final class NameLookup {
             }
             if let address = Address(storage) { addresses.append(address.with(port: port)) }
         }
-        onAnswer(.success(addresses))
+        onReply(.success(addresses))
     }
 }
 
@@ -68,5 +68,5 @@ public final class NameLookup {
     _ first: UnsafeMutablePointer<addrinfo>?
 ) {
     Unmanaged<NameLookup>.fromOpaque(request!.pointee.data).takeRetainedValue()
-        .answered(status: status, first: first)
+        .replied(status: status, first: first)
 }

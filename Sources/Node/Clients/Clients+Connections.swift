@@ -5,12 +5,12 @@ public import NodeCore
 internal import RESP
 public import Routing
 
-/// Clients: their connections, their bytes, and what becomes of those who hold too much.
+/// Connection lifecycle, input and output buffers, and per-client limits.
 extension Clients {
-    /// Accepts a client connection. Returns nil when there are `maxclients` already: the host then
-    /// answers `-ERR max number of clients reached` and closes the connection.
+    /// Accepts a client connection. Returns nil at `maxclients`: the host then replies `-ERR max number of clients
+    /// reached` and closes the connection.
     ///
-    /// - Parameter isInClusterMode: whether the client came to `redirect-port`.
+    /// - Parameter isInClusterMode: whether the client connected to `redirect-port`.
     public mutating func open(
         address: String, local: String, descriptor: Int32, isInClusterMode: Bool = false,
         _ context: inout NodeContext
@@ -34,7 +34,7 @@ extension Clients {
         if let index = sessions.index(of: session) {
             if case .elements(let group, let number) = sessions[index].pipeline.wait {
                 router.routes[group].abandonWait(number)
-                // Until the leader hears of it, it may give the client an element.
+                // Until the leader is told, it may still pop an element for this client.
                 context.hasMoreWork = true
             }
             if let job = sessions[index].pipeline.job {
@@ -51,7 +51,7 @@ extension Clients {
             context.clientMemory.account(&sessions[index])
             if sessions[index].subscriptions != nil {
                 unsubscribeAll(index)
-                // Nothing else may cause a turn in which the other nodes hear of it.
+                // Force a turn, so that the other nodes learn of the unsubscription.
                 context.hasMoreWork = true
             }
         }
@@ -59,8 +59,7 @@ extension Clients {
         sessions.remove(session)
     }
 
-    /// Free space at the end of the session's input for the host to read into. The host then calls
-    /// `received`.
+    /// Free space at the end of the session's input for the host to read into. The host then calls `Engine.received`.
     @unsafe
     public mutating func inputTail(of session: SessionID, minimum: Int)
         -> UnsafeMutableRawBufferPointer
@@ -78,8 +77,8 @@ extension Clients {
         return index
     }
 
-    /// The client closed its side of the connection. The engine executes and answers what it sent,
-    /// then tells the host to close the session.
+    /// The client half-closed the connection. The engine serves the commands already received, then tells the host to
+    /// close the session.
     public mutating func inputEnded(
         _ session: SessionID, _ router: inout Router, _ context: inout NodeContext
     ) {
@@ -89,9 +88,10 @@ extension Clients {
         closeIfDone(index, &context)
     }
 
-    /// Closes the connections of a node that has just lost its place in the cluster, and will get no more answers. Otherwise
-    /// clients would wait here for ever, and those of Sentinels would not look for another master. Clients of `redirect-port`
-    /// are sent on instead, and the operator who removes the node sees how that ends.
+    /// Closes client connections once this node is removed from the cluster and will get no more replies. Otherwise
+    /// clients would wait forever, and Sentinel clients would not look for another master. Clients of `redirect-port`
+    /// are redirected instead, unless blocked or subscribed, and the operator who removes the node stays connected to
+    /// see the result.
     mutating func dismissClients(_ context: borrowing NodeContext) {
         guard context.cluster.isExpelled, !hasDismissedClients else { return }
         hasDismissedClients = true
@@ -162,8 +162,7 @@ extension Clients {
         closeIfDone(index, &context)
     }
 
-    /// Lets a session continue that was held because of its unsent output, once there is room
-    /// again.
+    /// Lifts backpressure once the session's unsent output is within its allowance again.
     private mutating func outputShrank(_ index: Int, _ context: inout NodeContext) {
         context.clientMemory.account(&sessions[index])
         if sessions[index].unsentBytes == 0 {
@@ -221,7 +220,7 @@ extension Clients {
         dispatcher.drop(&sessions[index], reason: .outputLimit, &context)
     }
 
-    /// Enforces the soft limit for clients that have stopped reading: no event comes from these.
+    /// Enforces the soft limit for clients that have stopped reading, and so trigger no write events.
     public mutating func boundSilentOutput(_ context: inout NodeContext) {
         for index in sessions.openIndices
         where sessions[index].flow.softLimitSince != nil && !sessions[index].isClosing {
@@ -229,7 +228,7 @@ extension Clients {
         }
     }
 
-    /// Enforces `timeout`: closes clients that were silent for that long and wait for nothing.
+    /// Enforces `timeout`: closes idle clients, except blocked clients, subscribers and monitors.
     public mutating func closeIdle(_ context: borrowing NodeContext) {
         guard context.configuration.timeoutSeconds > 0 else { return }
         let limit = context.now.boot - .seconds(Int64(context.configuration.timeoutSeconds))
@@ -243,10 +242,10 @@ extension Clients {
         }
     }
 
-    /// Stops reading from a session that cannot continue and has enough input buffered.
+    /// Backpressure: stops reading from a session that cannot continue and has enough input buffered.
     ///
-    /// A client that waits for an element is read on, up to `client-query-buffer-limit`, as in Redis. The end of its
-    /// connection arrives behind its requests, and until that is seen it would be given elements.
+    /// As in Redis, a blocked client's socket is still read, up to `client-query-buffer-limit`. EOF arrives behind its
+    /// requests, and until EOF is seen, elements could be popped for a client that is gone.
     mutating func pauseOrResume(_ index: Int, _ router: borrowing Router) {
         let waits =
             sessions[index].pipeline.wait != .nothing
@@ -267,8 +266,8 @@ extension Clients {
         }
     }
 
-    /// Confirms the turn's replies that relied on leases. If one has expired, drops them; the sessions then queue these reads
-    /// instead.
+    /// Confirms the turn's lease reads. If a lease has expired, discards their replies and rewinds the input, so that
+    /// the sessions queue the reads instead.
     public mutating func endLeaseReads(leasesHold holds: Bool, _ context: inout NodeContext) {
         context.diagnostics.commands.endTurn(now: context.now.boot, leasesHold: holds)
         defer { dispatcher.waiting.leaseReadsSettled() }
@@ -305,7 +304,7 @@ extension Clients {
         }
     }
 
-    /// Closes clients, the largest first, until all together are within the limit.
+    /// Enforces `maxmemory-clients`: evicts clients, largest first, until their total memory is within the limit.
     mutating func boundClientMemory(_ context: inout NodeContext) {
         while context.clientMemory.isOverLimit {
             var largest: Int?

@@ -7,10 +7,10 @@ internal import Raft
 internal import Replication
 public import Routing
 
-/// What the split of a group, and locks, mean for clients. They notice nothing but a delay.
+/// Retries commands that ran into a group split or a lock. Clients notice only a delay.
 extension Clients {
-    /// Keeps a command that its group did not execute. Returns false if it is not to be sent
-    /// again by itself: the parts of a gathered one are asked for again together.
+    /// Keeps a command that its group did not execute, for a retry. Returns false if it is not retried individually:
+    /// the parts of a gathered command are retried together.
     mutating func keepMoved(
         _ group: GroupID, _ queue: OriginQueue, _ sequence: UInt64, isReturned: Bool,
         _ reply: Span<UInt8>, _ router: inout Router, _ context: inout NodeContext
@@ -31,25 +31,25 @@ extension Clients {
         }
         let client = queue == .waiters ? router.routes[group].blocked[sequence] : nil
         let large = queue == .writes ? router.routes[group].takeLarge(sequence) : nil
-        let item = router.routes[group].answer(
+        let item = router.routes[group].respond(
             queue, sequence, waitLimit: context.configuration.queueWaitLimit, now: context.now.boot)
         guard let item else { return false }
         router.moved.add(
             MovedCommands.Command(
                 group: group, item: item,
-                // Reads between writes stay there: in the log.
+                // A read between writes keeps its position by going through the log.
                 queue: queue == .placedReads || isReturned
                     ? .writes : queue == .followerReads ? .reads : queue,
                 isReturned: isReturned,
                 bytes: bytes, client: client, large: large))
-        sessions[index].pipeline.underWay.end(group)
-        sessions[index].pipeline.underWay.begin(.writes, .undetermined)
+        sessions[index].pipeline.inProgress.end(group)
+        sessions[index].pipeline.inProgress.begin(.writes, .undetermined)
         sessions[index].pipeline.moved += 1
         context.diagnostics.count(.movedCommands)
         return true
     }
 
-    /// Sends commands to the groups that have their keys now, as far as this node knows these.
+    /// Resends moved commands to the groups that now own their keys, according to this node's map.
     public mutating func followSplits(_ router: inout Router, _ context: inout NodeContext) {
         if !router.splitGroups.isEmpty {
             let split = router.takeSplitGroups()
@@ -60,24 +60,24 @@ extension Clients {
         for session in router.moved.clients { resend(session, &router, &context) }
     }
 
-    /// What the client watches may belong to other groups now.
+    /// Invalidates the client's WATCH if a group that owns a watched key was split.
     private mutating func regroup(_ index: Int, _ split: [GroupID]) {
         if !sessions[index].watched.groups.isDisjoint(with: split) {
-            // EXEC will say that they have changed, and the client tries again.
+            // EXEC reports the keys as changed, and the client retries.
             var watched = WatchedKeys()
             watched.isBroken = true
             sessions[index].watched = watched
         }
     }
 
-    /// Sends a client's commands again if nothing else of it is under way, as far as they may be under way together.
+    /// Resends a client's moved commands once it has no others in flight, as many as may be pipelined together.
     private mutating func resend(
         _ session: SessionID, _ router: inout Router, _ context: inout NodeContext
     ) {
         guard let index = sessions.index(of: session) else {
             return router.moved.removeAll(of: session)
         }
-        guard sessions[index].pipeline.moved == sessions[index].pipeline.underWay.count else {
+        guard sessions[index].pipeline.moved == sessions[index].pipeline.inProgress.count else {
             return
         }
         var isFirst = true
@@ -89,7 +89,7 @@ extension Clients {
             let goesAlone = owner == nil || moved.large != nil
             if !isFirst,
                 goesAlone
-                    || !sessions[index].pipeline.underWay.accepts(
+                    || !sessions[index].pipeline.inProgress.accepts(
                         moved.queue, owner ?? .undetermined)
             {
                 return
@@ -106,7 +106,7 @@ extension Clients {
         }
     }
 
-    /// Nil if the command needs the coordinator.
+    /// The group to resend the command to; nil if it needs the coordinator.
     private func nextGroup(
         of moved: MovedCommands.Command, _ router: borrowing Router,
         _ context: borrowing NodeContext
@@ -145,7 +145,7 @@ extension Clients {
         if let end = moved.client?.end { _ = endCoordinatedWait(index, end, &router, &context) }
     }
 
-    /// Whether this node's map is as new as the split that the command met.
+    /// Whether this node's map already reflects the split that the command ran into.
     private func isRoutable(
         _ moved: MovedCommands.Command, _ router: borrowing Router, _ context: borrowing NodeContext
     ) -> Bool {
@@ -162,8 +162,8 @@ extension Clients {
         _ moved: MovedCommands.Command, _ command: borrowing LoggedCommand, to owner: GroupID,
         _ index: Int, _ router: inout Router, _ context: borrowing NodeContext
     ) {
-        sessions[index].pipeline.underWay.end(.undetermined)
-        sessions[index].pipeline.underWay.begin(moved.queue, owner)
+        sessions[index].pipeline.inProgress.end(.undetermined)
+        sessions[index].pipeline.inProgress.begin(moved.queue, owner)
         if let client = moved.client {
             let number = router.routes[owner].block(client, now: context.now.boot)
             sessions[index].pipeline.waitMoved(to: owner, number)
@@ -179,15 +179,15 @@ extension Clients {
         }
         let number = router.routes[owner].resend(
             moved.item, command.kind, to: moved.queue,
-            after: sessions[index].pipeline.underWay.last(in: moved.queue, of: owner),
+            after: sessions[index].pipeline.inProgress.last(in: moved.queue, of: owner),
             flags: command.flags, database: Int(command.database),
             slotsEnd: command.slotsEnd > 0
                 ? router.slotsEnd(for: command.kind, in: owner, context) : 0,
             arguments: command.arguments.copied)
-        sessions[index].pipeline.underWay.queued(number, for: owner)
+        sessions[index].pipeline.inProgress.queued(number, for: owner)
     }
 
-    /// Answers commands that no newer map has come for.
+    /// Times out moved commands that are still waiting for a newer map.
     mutating func expireMoved(
         since limit: Instant, _ router: inout Router, _ context: inout NodeContext
     ) {
@@ -215,8 +215,8 @@ extension Clients {
         return since + context.configuration.requestTimeout < context.now.boot
     }
 
-    /// Whether a gathered command may end, or be repeated. It waits for a newer map if a group had other slots than this node
-    /// knows.
+    /// Whether a gathered command may finish or be retried now. If a group's slots differed from this node's map, the
+    /// command waits for a newer map.
     func mayFinishGather(_ index: Int, _ router: inout Router, _ context: borrowing NodeContext)
         -> Bool
     {
@@ -228,7 +228,7 @@ extension Clients {
         return false
     }
 
-    /// Repeats a gathered command, because a group was split meanwhile.
+    /// Retries a gathered command, because a group was split while it was in flight.
     mutating func askAgain(
         _ index: Int, _ gather: Gather, _ router: inout Router, _ replicas: borrowing LocalReplicas,
         _ context: inout NodeContext

@@ -9,7 +9,7 @@ public import Routing
 
 /// Replies to the commands of this node's clients, from its own replicas, from peers and from the coordinator.
 extension Clients {
-    /// Delivers an answer to the session that waits for it.
+    /// Delivers a reply to the session that waits for it.
     public mutating func deliver(
         _ group: GroupID, _ queue: OriginQueue, sequence: UInt64, status: ReplyStatus,
         reply: Span<UInt8>, _ router: inout Router, _ replicas: borrowing LocalReplicas,
@@ -42,14 +42,14 @@ extension Clients {
         let ahead = Announcement.bytes(aheadOf: reply)
         guard
             let (index, ticket) = receiver(
-                group, queue, sequence: sequence, status: status, answer: reply, ahead, &router,
+                group, queue, sequence: sequence, status: status, reply: reply, ahead, &router,
                 &context)
         else { return }
-        sessions[index].answer(reply.extracting(ahead..<reply.count), to: ticket)
+        sessions[index].respond(reply.extracting(ahead..<reply.count), to: ticket)
         context.clientMemory.account(&sessions[index])
     }
 
-    /// Delivers a long answer, which is not copied if the session has no other output.
+    /// Delivers a large reply, without copying it if the session has no other output.
     public mutating func deliver(
         _ group: GroupID, _ queue: OriginQueue, sequence: UInt64, moving reply: inout ByteBuffer,
         _ router: inout Router, _ context: inout NodeContext
@@ -57,83 +57,84 @@ extension Clients {
         let ahead = Announcement.bytes(aheadOf: reply.readable)
         guard
             let (index, ticket) = receiver(
-                group, queue, sequence: sequence, status: .complete, answer: reply.readable, ahead,
+                group, queue, sequence: sequence, status: .complete, reply: reply.readable, ahead,
                 &router, &context)
         else { return }
         if ahead > 0 { reply.consume(ahead) }
-        sessions[index].answer(moving: &reply, to: ticket)
+        sessions[index].respond(moving: &reply, to: ticket)
         context.clientMemory.account(&sessions[index])
     }
 
-    /// Finds the session that an answer must still be written to, and updates everything else that
-    /// depends on the answer. Returns nil when there is nothing left to write.
+    /// Finds the session that a reply must still be written to, and updates everything else that
+    /// depends on the reply. Returns nil when there is nothing left to write.
     ///
-    /// - Parameter ahead: how many bytes of the answer are calls and messages of scripts, in front of the reply.
+    /// - Parameter ahead: the length in bytes of the script calls and messages (`Announcement`) that precede the reply.
     private mutating func receiver(
         _ group: GroupID, _ queue: OriginQueue, sequence: UInt64, status: ReplyStatus,
-        answer: Span<UInt8>, _ ahead: Int, _ router: inout Router, _ context: inout NodeContext
+        reply: Span<UInt8>, _ ahead: Int, _ router: inout Router, _ context: inout NodeContext
     ) -> (index: Int, ticket: UInt32)? {
         if router.followsMovedRead(group, queue, sequence),
-            keepMoved(group, queue, sequence, isReturned: true, answer, &router, &context)
+            keepMoved(group, queue, sequence, isReturned: true, reply, &router, &context)
         {
             return nil
         }
-        let item = router.routes[group].answer(
+        let item = router.routes[group].respond(
             queue, sequence, waitLimit: context.configuration.queueWaitLimit, now: context.now.boot)
         guard let item else {
-            // This answer came before: both the leader and this node's own log deliver it.
+            // A duplicate: both the leader and this node's own log deliver the reply.
             context.diagnostics.commands.stepForOthers()
             return nil
         }
         if let round = item.session.round {
-            router.answer(round: round, of: group, status, answer, context)
+            router.respond(round: round, of: group, status, reply, context)
             return nil
         }
         return receiver(
-            of: item, group, status: status == .returned ? .moved : status, answer: answer, ahead,
+            of: item, group, status: status == .returned ? .moved : status, reply: reply, ahead,
             &context)
     }
 
-    /// The same for a command that has left its queue.
+    /// Like the overload above, for a command that is already dequeued.
     mutating func receiver(
-        of item: CommandQueue.Item, _ group: GroupID, status: ReplyStatus, answer: Span<UInt8>,
+        of item: CommandQueue.Item, _ group: GroupID, status: ReplyStatus,
+        reply response: Span<UInt8>,
         _ ahead: Int, _ context: inout NodeContext
     ) -> (index: Int, ticket: UInt32)? {
         let index = sessions.index(of: item.session)
-        let reply = answer.extracting(ahead..<answer.count)
+        let reply = response.extracting(ahead..<response.count)
         if ahead > 0 {
             var transaction: TransactionQueue?
             if let index { transaction = sessions[index].pipeline.completing }
-            dispatcher.announce(answer.extracting(0..<ahead), within: transaction, &context)
+            dispatcher.announce(response.extracting(0..<ahead), within: transaction, &context)
         }
         if let index, status == .tooLong {
-            dispatcher.drop(&sessions[index], reason: .longAnswer, &context)
+            dispatcher.drop(&sessions[index], reason: .longReply, &context)
             return nil
         }
         if let index, sessions[index].pipeline.gather != nil {
             deliverPart(group, index, status: status, reply: reply, &context)
             return nil
         }
-        if let index { sessions[index].pipeline.underWay.end(group) }
+        if let index { sessions[index].pipeline.inProgress.end(group) }
         let error: String? =
             switch status {
             case .complete, .tooLong: nil
             case .evicted: "UNCERTAIN The command was executed at most once, its reply is lost"
             case .moved, .returned: "TRYAGAIN The slot moved, the command was not executed"
-            case .piece, .skipped, .waits, .unserved: invariantFailed("no answer was delivered")
+            case .piece, .skipped, .waits, .unserved: invariantFailed("no reply was delivered")
             }
         let kind =
             error.map { context.diagnostics.commands.judge(error: $0) }
             ?? context.diagnostics.commands.judge(reply)
         guard let index else {
             // The client is gone, but its command was executed.
-            context.diagnostics.commands.answered(
+            context.diagnostics.commands.replied(
                 item.command, kind, since: item.queuedAt, now: context.now.boot)
             return nil
         }
-        // Large commands and transactions begin alone, so only the oldest command can be one.
+        // Large commands and transactions start with nothing else in flight, so they are always the oldest.
         let isOldest = item.ticket == sessions[index].pipeline.order.next
-        context.diagnostics.commands.answered(
+        context.diagnostics.commands.replied(
             item.command, kind,
             since: (isOldest ? sessions[index].pipeline.startedAt.take() : nil) ?? item.queuedAt,
             now: context.now.boot)
@@ -144,7 +145,7 @@ extension Clients {
         sessions.markFlushing(index)
         sessions.markReady(index)
         guard let error else { return (index, item.ticket) }
-        sessions[index].answer(error: error, to: item.ticket)
+        sessions[index].respond(error: error, to: item.ticket)
         return nil
     }
 
@@ -162,7 +163,7 @@ extension Clients {
         if sessions[index].pipeline.gather?.remaining == 0 { sessions.markReady(index) }
     }
 
-    /// Lets the coordinator go on, and delivers the replies of its jobs that have ended.
+    /// Advances the coordinator, and delivers the replies of its finished jobs.
     public mutating func runCoordinator(
         _ router: inout Router, _ replicas: borrowing LocalReplicas, _ context: inout NodeContext
     ) {
@@ -170,25 +171,25 @@ extension Clients {
         let replies = router.runCoordinator(replicas, &context) {
             subscriptions.countReceivers(of: $0, $1)
         }
-        for (item, answer) in replies {
-            let ahead = Announcement.bytes(aheadOf: answer.span)
+        for (item, reply) in replies {
+            let ahead = Announcement.bytes(aheadOf: reply.span)
             guard
                 let (index, ticket) = receiver(
-                    of: item, .undetermined, status: .complete, answer: answer.span, ahead, &context
+                    of: item, .undetermined, status: .complete, reply: reply.span, ahead, &context
                 )
             else { continue }
             sessions[index].pipeline.job = nil
-            sessions[index].answer(answer.span.extracting(ahead..<answer.count), to: ticket)
+            sessions[index].respond(reply.span.extracting(ahead..<reply.count), to: ticket)
             context.clientMemory.account(&sessions[index])
         }
     }
 }
 
-/// Commands that wait longer than `request-timeout` get an error that says what is known.
+/// Commands that wait longer than `request-timeout` get an error that says whether they may have been executed.
 ///
 /// - `-CLUSTERDOWN`: the command never left this node, or was only a read. It was not executed, and
 ///   never will be.
-/// - `-UNCERTAIN`: the command was sent to a leader, and no answer came. It may have been executed.
+/// - `-UNCERTAIN`: the command was sent to a leader, and no reply came. It may have been executed.
 /// - `-TRYAGAIN`: a read waited in the log of a live leader, usually for a locked key.
 extension Clients {
     static let downError = Router.downError
@@ -199,9 +200,9 @@ extension Clients {
         _ router: inout Router, _ replicas: inout LocalReplicas, _ context: inout NodeContext
     ) {
         var limit = context.now.boot - context.configuration.requestTimeout
-        // Answers that came while this process was suspended have yet to be read.
+        // Replies that came while this process was suspended have yet to be read.
         if limit < resumedAt { limit = Instant(nanoseconds: .min) }
-        for group in router.routes.awake {
+        for group in router.routes.active {
             expireWaiting(for: group, since: limit, &router, &replicas, &context)
         }
         let refused = dispatcher.waiting.retryBlocked(
@@ -211,7 +212,7 @@ extension Clients {
         router.tickCoordinator(givingUpSince: limit, &context)
     }
 
-    /// Answers commands that have waited for a group since `limit` or longer.
+    /// Times out the commands that have waited for a group since `limit` or longer.
     private mutating func expireWaiting(
         for group: GroupID, since limit: Instant, _ router: inout Router,
         _ replicas: inout LocalReplicas, _ context: inout NodeContext
@@ -247,7 +248,7 @@ extension Clients {
         expireWaiting(for: group, since: context.now.boot, &router, &replicas, &context)
     }
 
-    /// Fails the reads that this node's replica was to execute. They are few: it has been on its way out for a while.
+    /// Fails the reads that were queued for a dropped replica. There are few, since its removal began a while ago.
     public mutating func replicaDropped(
         _ group: GroupID, _ router: inout Router, _ context: inout NodeContext
     ) {
@@ -261,7 +262,7 @@ extension Clients {
     private static let droppedError =
         "TRYAGAIN The group's data has moved to other nodes, the command was not executed"
 
-    /// Whether a command of the table cannot have had any effect, wherever it is now.
+    /// Whether the command with this table id has no side effects, so that a timeout leaves nothing uncertain.
     static func isRead(_ command: UInt16) -> Bool {
         guard command != CommandStatistics.none else { return false }
         let spec = CommandTable.all[Int(command)]
@@ -269,7 +270,7 @@ extension Clients {
         return spec.flags.contains(.readonly) && spec.script == nil
     }
 
-    /// Whether the command is an EXEC of which replicas execute only reads.
+    /// Whether the command is an EXEC whose replicated commands are all reads.
     private func isReadOnlyTransaction(_ item: CommandQueue.Item) -> Bool {
         guard item.command == Dispatcher.execID, let index = sessions.index(of: item.session),
             item.ticket == sessions[index].pipeline.order.next
@@ -277,12 +278,12 @@ extension Clients {
         // The node's own commands are not counted, and run only after a reply.
         return sessions[index].pipeline.executing.allSatisfy {
             $0 == CommandStatistics.none || Self.isRead($0)
-                || LoggedTransaction.isAnswerable(CommandTable.all[Int($0)])
+                || LoggedTransaction.isServable(CommandTable.all[Int($0)])
         }
     }
 
-    /// The error for a command that was sent to the log and got no reply. Reads go there when they meet a lock, or
-    /// stand between pipelined writes.
+    /// The timeout error for a command that was sent to the log. Reads go through the log when they hit a lock, or sit
+    /// between pipelined writes.
     private func timeoutError(
         ofLogged item: CommandQueue.Item, in group: GroupID, _ router: borrowing Router,
         _ context: borrowing NodeContext
@@ -311,7 +312,7 @@ extension Clients {
         refuse(session, ticket, of: group, error, command: command, since: since, &context)
     }
 
-    /// Answers a command that is under way with an error.
+    /// Fails an in-flight command with an error.
     mutating func refuse(
         _ session: SessionID, _ ticket: UInt32, of group: GroupID, _ error: String, command: UInt16,
         since: Instant, _ context: inout NodeContext
@@ -321,13 +322,13 @@ extension Clients {
             sessions[index].pipeline.gathered(Array("-\(error)\r\n".utf8), of: group)
         } else {
             let isOldest = ticket == sessions[index].pipeline.order.next
-            context.diagnostics.commands.answered(
+            context.diagnostics.commands.replied(
                 command, context.diagnostics.commands.judge(error: error),
                 since: (isOldest ? sessions[index].pipeline.startedAt.take() : nil) ?? since,
                 now: context.now.boot)
             if isOldest { sessions[index].pipeline.executing = [] }
-            sessions[index].pipeline.underWay.end(group)
-            sessions[index].answer(error: error, to: ticket)
+            sessions[index].pipeline.inProgress.end(group)
+            sessions[index].respond(error: error, to: ticket)
         }
         sessions.markFlushing(index)
         sessions.markReady(index)

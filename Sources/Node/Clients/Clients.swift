@@ -5,22 +5,22 @@ public import Peers
 public import Raft
 public import Routing
 
-/// The connections of clients: parsing, authentication, MULTI queues, the order of replies, subscriptions, cluster mode and
-/// Sentinel.
+/// Client connections: parsing, authentication, MULTI queues, reply ordering, subscriptions, cluster mode and Sentinel.
 ///
-/// A command's path is `execute`, `Dispatcher.executeOne`, then a reply in place or a queue of the `Router`. Its reply comes back
-/// through `deliver`. Sessions are named by their index in `sessions` within a call, and by `SessionID` between calls.
+/// A command goes through `execute` and `Dispatcher.executeOne`, and is then either served in place or queued in the
+/// `Router`. A queued command's reply comes back through `deliver`. Sessions are identified by their index in
+/// `sessions` within a call, and by `SessionID` between calls.
 public struct Clients: ~Copyable {
     public internal(set) var sessions = SessionTable()
-    public var dispatcher: Dispatcher
+    var dispatcher: Dispatcher
     var begunScans = BegunScans()
-    /// The node that SENTINEL named last.
+    /// The master as of the last `announceMaster`.
     var announcedMaster: SentinelView.Place?
-    /// When the host last called much too late: the process or the machine may have been suspended.
+    /// When the node last resumed after a long stall: the process or the machine may have been suspended.
     public var resumedAt = Instant(nanoseconds: .min)
     /// See `dismissClients`.
     var hasDismissedClients = false
-    /// The sessions that get messages, while these are delivered.
+    /// Scratch list for `deliverPushes`: the sessions that received a push.
     var pushed: [Int] = []
     /// Sessions whose sockets the host must stop reading, or read again.
     var toPause: [SessionID] = []
@@ -35,10 +35,10 @@ public struct Clients: ~Copyable {
     /// Whether some session may be able to continue.
     public var hasReady: Bool { !sessions.ready.isEmpty }
 
-    /// Exchanges the list of these sessions for an empty one. A copy would cost an allocation per turn.
+    /// Swaps the list of ready sessions with an empty one. A copy would cost an allocation per turn.
     public mutating func swapReady(with list: inout [SessionID]) { swap(&list, &sessions.ready) }
 
-    /// Prepares a session of that list to continue. Returns its index; nil if it is gone.
+    /// Prepares a ready session to continue. Returns its index; nil if it is gone.
     public mutating func resume(
         _ session: SessionID, _ router: inout Router, _ replicas: borrowing LocalReplicas,
         _ context: inout NodeContext
@@ -49,13 +49,13 @@ public struct Clients: ~Copyable {
         return index
     }
 
-    /// Lets a session continue that waited for something other than a reply.
+    /// Wakes a session that was waiting for something other than a reply.
     public mutating func wake(_ session: SessionID) {
         if let index = sessions.index(of: session) { sessions.markReady(index) }
     }
 
-    /// Executes a session's input until it has to wait. Returns true if it stops at a command about the node or all groups,
-    /// which the engine executes. The caller ends with `endRun`.
+    /// Executes a session's input until it has to wait. Returns true if it stops at a command about the node or all
+    /// groups, which the engine executes. The caller must then call `endRun`.
     ///
     /// - Parameter mayRead: false once the turn's leases have been checked.
     public mutating func execute(
@@ -94,7 +94,7 @@ public struct Clients: ~Copyable {
                 }
             case .read(let session, let read, let group):
                 if let index = sessions.index(of: session) {
-                    sessions[index].pipeline.underWay.releaseReads(of: group, last: read)
+                    sessions[index].pipeline.inProgress.releaseReads(of: group, last: read)
                 }
             }
         }
@@ -107,7 +107,7 @@ public struct Clients: ~Copyable {
     ) { dispatcher.bus.linkUp(peer, &peers, context) }
     public mutating func linkDown(_ peer: NodeID) { dispatcher.bus.linkDown(peer) }
 
-    /// Takes a `published` or `listening` frame.
+    /// Handles a `published` or `listening` frame. Throws if the frame is malformed.
     public mutating func receive(
         _ kind: PeerFrameKind, _ body: Span<UInt8>, from peer: NodeID, _ peers: inout Peers,
         _ context: borrowing NodeContext
@@ -122,19 +122,19 @@ public struct Clients: ~Copyable {
     /// The subscriptions of all nodes.
     public var subscriptions: PubSub { dispatcher.bus.pubsub }
 
-    /// Comes before the group applies entries: has it record keyspace events if anybody listens.
+    /// Call before the group applies entries: enables recording of keyspace events if there are subscribers.
     public func beforeApplying(
         _ group: GroupID, _ replicas: inout LocalReplicas, _ context: borrowing NodeContext
     ) { dispatcher.bus.listenToChanges(of: group, &replicas, context) }
 
-    /// Publishes the events of these entries.
+    /// Publishes the keyspace events of the entries that the group has just applied.
     public mutating func afterApplying(
         _ group: GroupID, _ replicas: borrowing LocalReplicas, _ context: inout NodeContext
     ) { dispatcher.bus.publishEvents(of: group, replicas, &context) }
 
     // MARK: Turns
 
-    /// Ends the waits whose time is over.
+    /// Handles timeouts and retries that are due.
     public mutating func tick(
         _ router: inout Router, _ replicas: inout LocalReplicas, _ peers: inout Peers,
         _ context: inout NodeContext
@@ -174,7 +174,7 @@ public struct Clients: ~Copyable {
         source.removeAll(keepingCapacity: true)
     }
 
-    /// Whether another turn has work at once.
+    /// Whether another turn should run immediately.
     public func hasWork(_ peers: borrowing Peers) -> Bool {
         hasReady || dispatcher.bus.hasWork(peers)
     }
@@ -200,7 +200,7 @@ public struct Clients: ~Copyable {
             held += sessions[index].flow.countedBytes
             guard !sessions[index].isClosing else { continue }
             let owed =
-                sessions[index].pipeline.underWay.count
+                sessions[index].pipeline.inProgress.count
                 + (sessions[index].pipeline.gather?.remaining ?? 0)
             invariant(
                 awaited[sessions[index].id] ?? 0 == owed,

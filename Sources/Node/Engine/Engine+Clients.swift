@@ -9,7 +9,7 @@ extension Engine {
     /// Accepts a client connection. Returns nil when there are `maxclients` already: the host then replies
     /// `-ERR max number of clients reached` and closes the connection.
     ///
-    /// - Parameter isInClusterMode: whether the client came to `redirect-port`.
+    /// - Parameter isInClusterMode: whether the client connected to `redirect-port`.
     public mutating func open(
         address: String, local: String, descriptor: Int32, isInClusterMode: Bool = false,
         now: ClockReading
@@ -53,8 +53,8 @@ extension Engine {
         clients.boundInput(index, &context)
     }
 
-    /// The client closed its side of the connection. The engine executes what it sent and replies, then tells the host to close
-    /// the session.
+    /// The client closed its side of the connection. The engine executes what it sent and replies, then tells the host
+    /// to close the session.
     public mutating func inputEnded(_ session: SessionID, now: ClockReading) {
         begin(now)
         clients.inputEnded(session, &router, &context)

@@ -10,7 +10,7 @@ internal import Replication
 internal import Routing
 public import Snapshot
 
-/// What tests and tools look at.
+/// Read-only state for tests and tools.
 extension Engine {
     /// The cluster's version, as far as this node knows; nil without a cluster.
     public var clusterVersion: UInt32? { membership.map?.clusterVersion }
@@ -18,7 +18,7 @@ extension Engine {
     /// The cluster's id as `master_replid` of INFO shows it; nil without a cluster.
     public var replicationID: String? { membership.map.map(PublicID.replicationID) }
 
-    /// How often the nodes, and anything else, have changed in this node's map.
+    /// The map's change counters: for its nodes, and for everything else.
     public var mapEpochs: (nodes: UInt64, rest: UInt64) {
         (membership.map?.epoch ?? 0, membership.map?.revision ?? 0)
     }
@@ -26,13 +26,13 @@ extension Engine {
     /// Whether this node has any replica.
     public var hasReplicas: Bool { !groups.replicas.ids.isEmpty }
 
-    /// Whether it leads a group with keys.
+    /// Whether this node leads a data group.
     public var leadsKeys: Bool {
         groups.replicas.ids.data.contains { groups.replicas[$0].isLeader }
     }
 
-    /// The groups with keys whose replicas here do not sleep.
-    public var awakeGroups: Int { groups.replicas.awake.data.count }
+    /// The number of data groups whose local replicas are not quiescent.
+    public var activeGroups: Int { groups.replicas.active.data.count }
 
     /// Bytes of all keys on this node, including garbage that is not freed yet.
     public var keyBytes: Int { groups.keyBytes() }
@@ -45,7 +45,7 @@ extension Engine {
         }
     }
 
-    /// Where the map says that each group is, and is to be.
+    /// For each group, its voters according to the map, and the target voters if it is moving.
     public var placements: [String] {
         (membership.map?.groups ?? []).map {
             "g\($0.id) on \($0.placement.voters)"
@@ -58,7 +58,7 @@ extension Engine {
         guard let map = membership.map, hasItsGroups,
             map.groups.allSatisfy({ !$0.placement.isMoving })
         else { return false }
-        // Only the system group's leader knows all that.
+        // Only the system group's leader has the information to plan moves.
         let plans = groups.replicas.leader(of: .system, context).map { $0 == membership.id } ?? true
         return (!plans || !membership.hasUrgentMove(map, groups.replicas, peers, context))
             && groups.replicas.ids.data.allSatisfy {
@@ -93,7 +93,7 @@ extension Engine {
         public var appliedTerm: Term
         /// What a leader knows of its followers; empty on other nodes.
         public var followers: [FollowerStatus]
-        /// The voters in force.
+        /// The current voters.
         public var voters: [NodeID]
         /// The old voters during a membership change, whose majority is needed, too; otherwise
         /// empty.
@@ -103,7 +103,7 @@ extension Engine {
         public var isChanging: Bool
         /// It leads and has committed an entry of its term.
         public var hasCommittedInTerm: Bool
-        /// The slots whose keys its state has; nil in the system group, and before anything is applied.
+        /// The slots that its state owns; nil in the system group, and before anything is applied.
         public var slots: ClosedRange<UInt16>?
     }
 
@@ -146,8 +146,8 @@ extension Engine {
         groups.replicas.contains(group) ? groups.replicas[group].stateHash() : nil
     }
 
-    /// How often reads were taken back because a lease had expired by the end of the turn: once per
-    /// session, and once per group for the reads of a peer.
+    /// How often reads were rolled back because a lease had expired by the end of the turn. Counted once per session,
+    /// and once per group for a peer's reads.
     public var leaseReadsTakenBack: Int { context.diagnostics.counts[.leaseReadsTakenBack] }
 
     /// Commands that reached this node's replicas a second time and were not executed again.
@@ -163,7 +163,7 @@ extension Engine {
         groups.replicas.ids.reduce(0) { $0 + groups.replicas[$1].skippedCommands }
     }
 
-    /// Whether transactions over several groups have left locks or decisions in this node's replicas.
+    /// Whether cross-group transactions have left locks or decisions in this node's replicas.
     public var hasOpenTransactions: Bool {
         groups.replicas.ids.contains { groups.replicas[$0].hasTransactions }
     }
@@ -171,8 +171,7 @@ extension Engine {
     /// Whether this node's log may lack entries that it acknowledged. The node does not vote then.
     public var mayLackEntries: Bool { context.cluster.mayLackEntries }
 
-    /// Whether the log was cut because of damage, and the peers have not yet restored what was
-    /// lost.
+    /// Whether the log was truncated because of corruption, and the peers have not yet restored the lost entries.
     public var isUnderRepair: Bool { !groups.groupsUnderRepair.isEmpty }
 
     /// The groups that are under repair.
@@ -185,7 +184,7 @@ extension Engine {
     ///
     /// - Parameters:
     ///   - walksLogs: false skips the logs in memory.
-    ///   - walksKeys: false skips the keys, and the groups that sleep.
+    ///   - walksKeys: false skips the keys and the quiescent groups.
     public func checkInvariants(walksLogs: Bool = true, walksKeys: Bool = true) {
         groups.checkInvariants(walksLogs: walksLogs, walksKeys: walksKeys)
         router.checkInvariants(includesQuiescent: walksKeys, groups.replicas)

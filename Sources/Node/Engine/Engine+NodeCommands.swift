@@ -5,8 +5,8 @@ internal import Groups
 internal import NodeCore
 internal import RESP
 
-/// Commands about the connection, the node or all groups, each of which goes to the part that owns it. They are rare, so they are
-/// copied, and may look at all of the engine.
+/// Dispatches commands about the connection, the node or all groups to the part that owns them. They are rare, so their
+/// requests are copied, and they may access the whole engine.
 extension Engine {
     /// Executes the request at which the session has stopped. Returns true if the session can continue at once.
     mutating func executeNodeCommand(_ index: Int) -> Bool {
@@ -143,14 +143,14 @@ extension Engine {
 
     // MARK: Within transactions
 
-    /// Runs the node's own commands of the session's transaction, if the group has replied to the others.
+    /// Runs the node-local commands of the session's transaction, once the reply to its other commands has arrived.
     mutating func finishTransaction(_ index: Int) {
         guard let (transaction, groupReply) = clients.takeRepliedTransaction(index) else { return }
         let whole = complete(transaction, index, groupReply: groupReply)
         clients.finishTransaction(index, with: whole.readable)
     }
 
-    /// Merges the replies of the node's own commands into the group's reply.
+    /// Runs the node-local commands, and merges their replies into `groupReply`.
     private mutating func complete(
         _ transaction: TransactionQueue, _ index: Int, groupReply: [UInt8]
     ) -> ByteBuffer {
@@ -164,7 +164,7 @@ extension Engine {
                 guard case .node(let command) = spec.scope,
                     case .done(let kind)? = executeOnNode(index, command, request, spec)
                 else { invariantFailed("\(spec.name) waits within a transaction") }
-                context.diagnostics.commands.answeredWithin(tableID, kind)
+                context.diagnostics.commands.repliedWithin(tableID, kind)
             } else if let element {
                 clients.appendElement(element, index)
             } else {

@@ -87,9 +87,9 @@ extension Engine {
         case .hello:
             try membership.receive(try Hello(decoding: frame.body), over: index, &peers, &context)
         case .welcome: try membership.receiveWelcome(frame.body, link: index, &peers, &context)
-        case .farewell:
-            membership.receiveFarewell(
-                try Farewell(decoding: frame.body), link: index, &peers, &context)
+        case .removalNotice:
+            membership.receiveRemovalNotice(
+                try RemovalNotice(decoding: frame.body), link: index, &peers, &context)
         case .refused:
             peers.refused(by: index, reason: frame.body.text, &context)
             peers.links.closeAfterFlush(index)
@@ -185,7 +185,7 @@ extension Engine {
     /// All nodes of the cluster, including those that are leaving; empty before genesis.
     public var memberIDs: [NodeID] { membership.map?.members.map { NodeID($0.id) } ?? [] }
 
-    /// Equal on all nodes of the cluster; nil before genesis.
+    /// A token derived from the cluster id, the same on all nodes; nil before genesis.
     public var clusterToken: UInt64? { membership.map?.clusterID.high }
 
     /// The `initial-cluster` with which the cluster was founded; nil before that, and once nodes have joined or left.

@@ -8,59 +8,60 @@ internal import Raft
 internal import Replication
 internal import Routing
 
-/// Takes replies to their origins: from this node's replicas to its clients and to peers, and from peers to its clients.
+/// Delivers replies to their origins: from this node's replicas to its clients and peers, and from peers to its
+/// clients.
 extension Engine {
-    /// Delivers what a replica has replied: to this node's sessions and, as leader, to the other origins.
+    /// Delivers a replica's replies to this node's sessions and, if it leads, to the other origins.
     mutating func distributeReplies(of group: GroupID) {
-        var answers = Answers()
-        swap(&answers, &spareAnswers)
-        groups.replicas[group].takeAnswers(&answers)
+        var replies = ReplyBatch()
+        swap(&replies, &spareReplies)
+        groups.replicas[group].takeReplies(&replies)
         let (isLeader, own) = (groups.replicas[group].isLeader, context.origin)
         // Bytes that were removed from the front.
         var gone = 0
-        for at in answers.list.indices {
-            let answer = answers.list[at]
-            let (start, end) = (answer.start - gone, answer.start - gone + answer.count)
+        for at in replies.list.indices {
+            let reply = replies.list[at]
+            let (start, end) = (reply.start - gone, reply.start - gone + reply.count)
             invariant(start >= 0, "a reply's bytes went with the one before it")
-            if answer.origin != own {
+            if reply.origin != own {
                 context.diagnostics.commands.stepForOthers()
                 guard isLeader else { continue }
             }
-            if answer.count >= EngineLimits.movedAnswerBytes, answer.status == .complete {
-                var long = answers.bytes.takeOut(start..<end)
+            if reply.count >= EngineLimits.movedReplyBytes, reply.status == .complete {
+                var long = replies.bytes.takeOut(start..<end)
                 gone += end
-                deliver(answer, moving: &long, of: group)
-            } else if answer.origin == own {
+                deliver(reply, moving: &long, of: group)
+            } else if reply.origin == own {
                 clients.deliver(
-                    group, answer.queue, sequence: answer.sequence, status: answer.status,
-                    reply: answers.bytes.readable.extracting(start..<end), &router, groups.replicas,
+                    group, reply.queue, sequence: reply.sequence, status: reply.status,
+                    reply: replies.bytes.readable.extracting(start..<end), &router, groups.replicas,
                     &context)
             } else {
                 peers.reply(
-                    Self.frame(for: answer.queue), of: group, sequence: answer.sequence,
-                    order: answer.order,
-                    status: answer.status, answers.bytes.readable.extracting(start..<end),
-                    to: answer.origin)
+                    Self.frame(for: reply.queue), of: group, sequence: reply.sequence,
+                    order: reply.order,
+                    status: reply.status, replies.bytes.readable.extracting(start..<end),
+                    to: reply.origin)
             }
         }
-        for at in answers.fragments.indices { acknowledge(answers.fragments[at], of: group) }
-        answers.removeAll()
-        swap(&answers, &spareAnswers)
+        for at in replies.fragments.indices { acknowledge(replies.fragments[at], of: group) }
+        replies.removeAll()
+        swap(&replies, &spareReplies)
     }
 
     /// Delivers a long reply without copying it.
     private mutating func deliver(
-        _ answer: Answer, moving bytes: inout ByteBuffer, of group: GroupID
+        _ reply: CommandReply, moving bytes: inout ByteBuffer, of group: GroupID
     ) {
-        if answer.origin == context.origin {
+        if reply.origin == context.origin {
             return clients.deliver(
-                group, answer.queue, sequence: answer.sequence, moving: &bytes, &router, &context)
+                group, reply.queue, sequence: reply.sequence, moving: &bytes, &router, &context)
         }
-        context.clientMemory.addPeerAnswer(bytes.count)
+        context.clientMemory.addPeerReply(bytes.count)
         peers.reply(
-            Self.frame(for: answer.queue), of: group, sequence: answer.sequence,
-            order: answer.order, moving: &bytes,
-            to: answer.origin)
+            Self.frame(for: reply.queue), of: group, sequence: reply.sequence,
+            order: reply.order, moving: &bytes,
+            to: reply.origin)
     }
 
     private static func frame(for queue: OriginQueue) -> PeerFrameKind {

@@ -17,8 +17,8 @@ internal import Store
 extension Engine {
     /// Ends the turn: its events become one log batch, one write per peer and one write per session.
     ///
-    /// - Parameter now: read after the last event of the turn was processed. The leases that the turn's reads relied on must
-    ///   still hold at this time.
+    /// - Parameter now: read after the last event of the turn was processed. The leases that the turn's reads relied on
+    ///   must still hold at this time.
     public mutating func endTurn(now: ClockReading) {
         context.now = now
         let leasesHold = groups.confirmLeases(&peers, &context)
@@ -41,7 +41,7 @@ extension Engine {
     /// - Parameter used: processor time of the loop's thread since the previous call.
     public mutating func turnEnded(at now: Instant, used: Interval) {
         context.diagnostics.turnEnded(at: now, used: used)
-        for group in groups.replicas.awake where groups.replicas[group].timesReplies {
+        for group in groups.replicas.active where groups.replicas[group].timesReplies {
             groups.replicas[group].sent(now: now)
         }
     }
@@ -51,7 +51,7 @@ extension Engine {
     /// Applies committed entries, delivers replies, and lets sessions continue.
     mutating func settle(mayRead: Bool = true) {
         handleGroupEvents()
-        let active = groups.replicas.awake
+        let active = groups.replicas.active
         // Groups may have quiesced since.
         let first = groups.applyAllowance.first < active.count ? groups.applyAllowance.first : 0
         for offset in 0..<active.count {
@@ -71,6 +71,8 @@ extension Engine {
     }
 
     private mutating func settle(group: GroupID) {
+        // First, because a deposed leader abandons its script here, and listeners cannot be attached while one runs.
+        groups.takeRaftEvents(of: group, &peers, &context)
         clients.beforeApplying(group, &groups.replicas, context)
         let hasApplied = groups.settle(group, &peers, &context)
         handleGroupEvents()
@@ -81,13 +83,14 @@ extension Engine {
                 router.watchTransactions(context)
             }
         }
-        if groups.replicas[group].hasAnswers { distributeReplies(of: group) }
+        if groups.replicas[group].hasReplies { distributeReplies(of: group) }
     }
 
     /// Continues the sessions that are ready, for example because they got a reply.
     private mutating func runReady(mayRead: Bool) {
         context.hasMoreWork = false
-        // Sessions that used up their share, or whose next command is a read at the end of the turn, continue in the next one.
+        // Sessions that used up their share, or whose next command is a read at the end of the turn, continue in the
+        // next one.
         for _ in 0..<2 where clients.hasReady {
             var ready: [SessionID] = []
             swap(&ready, &spareReady)
@@ -149,7 +152,7 @@ extension Engine {
         }
     }
 
-    /// Passes on what has happened in `Groups`.
+    /// Dispatches the events of `Groups` to the other parts.
     mutating func handleGroupEvents() {
         guard !groups.events.isEmpty else { return }
         for event in groups.takeEvents() {
@@ -181,7 +184,7 @@ extension Engine {
 
     // MARK: The end of a turn
 
-    /// Keeps the cluster as the map demands: its clock, its nodes, and the members, splits and places of its groups.
+    /// Reconciles the cluster with the map: its clock, its nodes, and the members, splits and placement of its groups.
     private mutating func maintainCluster() {
         membership.endTurn(&groups.replicas, peers, &context)
         if context.cluster.mayLackEntries {
@@ -224,7 +227,7 @@ extension Engine {
         divideMemory(keyBytes: keyBytes)
         let backpressure = groups.writeBackpressure(context)
         groups.beginEndOfTurn()
-        for group in router.routes.awake {
+        for group in router.routes.active {
             if groups.replicas.contains(group) {
                 groups.replicas.wake(group)
             } else {
@@ -232,7 +235,7 @@ extension Engine {
                 if groups.mayQuiesce { quiesceIfIdle(group) }
             }
         }
-        for group in groups.replicas.awake {
+        for group in groups.replicas.active {
             router.route(group, backpressure, &groups.replicas, &peers, &context)
             if !groups.replicas[group].isLeader {
                 router.requestReadIndex(group, &groups.replicas, &peers, context)
@@ -255,13 +258,13 @@ extension Engine {
     }
 
     private mutating func quiesceIfIdle(_ group: GroupID) {
-        guard group != .system, router.routes[group].maySleep else { return }
+        guard group != .system, router.routes[group].mayQuiesce else { return }
         if groups.replicas.contains(group), !groups.quiesce(group, peers, context) { return }
-        router.routes.putToSleep(group)
+        router.routes.quiesce(group)
     }
 
-    /// Divides the memory among keys, snapshots, scripts and clients. Once per turn is enough: most commands add no more than
-    /// their arguments, and `AllocationBudget` bounds the others.
+    /// Divides the memory among keys, snapshots, scripts and clients. Once per turn is enough: most commands add no
+    /// more than their arguments, and `AllocationBudget` bounds the others.
     private mutating func divideMemory(keyBytes: Int) {
         let (garbage, images, pending) = groups.transientBytes
         let processBytes = context.diagnostics.host.memoryBytes
@@ -279,10 +282,10 @@ extension Engine {
             bytesMax: min(
                 context.configuration.maxMemoryClients.bytes(of: processBytes),
                 memory.clientBytes(besides: images + context.scriptMemory.usedBytes)),
-            peerAnswerBytes: peers.longReplyBytes + router.partialReplyBytes)
+            peerReplyBytes: peers.longReplyBytes + router.partialReplyBytes)
     }
 
-    /// Lets go of groups that the cluster no longer has, and of replicas that other nodes hold now.
+    /// Removes groups that the cluster no longer has, and replicas that have moved to other nodes.
     private mutating func removeGroups() {
         for group in router.takeRetiredGroups() {
             clients.groupRetired(group, &router, &groups.replicas, &context)
@@ -295,14 +298,14 @@ extension Engine {
         }
     }
 
-    /// Records a clean stop once this node leads nothing any more, or has waited long enough for that.
+    /// Records a clean stop once this node leads no group, has no peers, or has reached the shutdown deadline.
     private mutating func considerExit() {
         let leads = groups.replicas.ids.contains { groups.replicas[$0].isLeader }
         guard !leads || peers.isEmpty || self.shutdown.isLate(now: context.now.boot) else { return }
         if !self.shutdown.isRecorded {
             self.shutdown.recorded(in: groups.write(membership.stopRecord(context)))
         }
-        // A loss of entries that are acknowledged after this record would go unnoticed, so they are synced.
+        // Losing entries that are acknowledged after this record would go unnoticed, so they are synced.
         groups.requireSync()
         self.shutdown.synced(upTo: groups.wal.durableBatch, now: context.now.boot)
     }

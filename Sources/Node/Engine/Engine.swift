@@ -20,8 +20,8 @@ public import WAL
 /// One turn: the host reports events (`receive`, `logDurable`, `tick` ...) and calls `endTurn`.
 /// Then it drains `outbox` and writes the output of sessions and links.
 ///
-/// The engine owns five parts and the order in which they run. They are targets of their own, and call each other only
-/// downwards; what goes in any other direction passes through here as a value.
+/// The engine owns five parts and decides the order in which they run. Each is a separate target and calls only along
+/// the arrows below; anything in another direction passes through the engine as a value.
 ///
 ///     Clients --> Routing --> Peers <-- Groups
 ///                               ^
@@ -38,9 +38,9 @@ public struct Engine: ~Copyable {
     /// The latest time at which the host must call `tick`.
     public internal(set) var nextDeadline: Instant
     var shutdown = Shutdown()
-    /// Lists that are empty between calls, and keep their memory.
+    /// Scratch buffers: empty between calls, but they keep their capacity.
     var spareReady: [SessionID] = []
-    var spareAnswers = Answers()
+    var spareReplies = ReplyBatch()
     private let addressOnly = AddressOnly()
 
     /// Continues from a recovered log, or starts on an empty directory.
@@ -110,8 +110,8 @@ public struct Engine: ~Copyable {
 
     // MARK: Events
 
-    /// The log is written up to batch `written`, as durably as `appendfsync` asks, and certainly on disk up to batch `synced`.
-    /// With `always` both are equal.
+    /// The log is written up to batch `written`, as durably as `appendfsync` requires, and synced up to batch `synced`.
+    /// With `always` the two are equal.
     public mutating func logDurable(written: UInt64, synced: UInt64, now: ClockReading) {
         invariant(synced <= written, "synced before it was written")
         begin(now)
@@ -128,8 +128,8 @@ public struct Engine: ~Copyable {
         settle()
     }
 
-    /// The log's disk is short of space, or has space again. While it is short, this node refuses as leader commands that add
-    /// data. A leader whose log is stuck still transfers leadership if it can.
+    /// The log's disk is low on space, or has recovered. While space is low, this node, as leader, refuses commands
+    /// that add data. A leader whose log is stuck still transfers leadership if it can.
     public mutating func logSpaceChanged(to space: LogSpace, now: ClockReading) {
         context.now = now
         if context.capacity.changed(to: space, now: now.boot) {

@@ -1,7 +1,7 @@
 internal import Bytes
 
-/// The orderly end of the process: the node transfers its leaderships, then records that it has
-/// stopped, and exits when that record is durable. It does not wait for long.
+/// Graceful shutdown: the node transfers its leaderships, logs a stop record, and exits once the record is durable or
+/// `timeMax` has passed.
 struct Shutdown {
     private static let timeMax = Interval.seconds(1)
 
@@ -9,7 +9,7 @@ struct Shutdown {
     private(set) var deadline: Instant?
     /// The batch that holds the record of the clean stop.
     private var stopBatch: UInt64?
-    /// The stop record is durable, or that took too long.
+    /// The stop record is durable, or the deadline has passed.
     private(set) var mayExit = false
 
     var hasBegun: Bool { deadline != nil }

@@ -10,20 +10,26 @@ internal import Scripting
 internal import Store
 internal import WAL
 
-/// The groups' part of a turn: entries are applied after each event, and proposed, written and sent at its end.
+/// Per-turn work: entries are applied after each event, and proposed, written and sent at the end of the turn.
 extension Groups {
-    /// Handles the effects of a group's events: applies committed entries, and executes the reads that waited for them. The
-    /// replies stay in the replica. Returns whether anything was applied.
+    /// Handles what Raft has reported since the last call, such as a new role. It comes before `settle`.
+    public mutating func takeRaftEvents(
+        of group: GroupID, _ peers: inout Peers, _ context: inout NodeContext
+    ) {
+        if replicas[group].takeOvertaken() { overtaken(group, &peers, &context) }
+        note(replicas[group].takeEvents(context.moment), of: group, &peers, &context)
+    }
+
+    /// Applies a group's committed entries, and executes the reads that waited for them. The replies stay in the replica.
+    /// Returns whether anything was applied.
     public mutating func settle(
         _ group: GroupID, _ peers: inout Peers, _ context: inout NodeContext
     ) -> Bool {
-        if replicas[group].takeOvertaken() { overtaken(group, &peers, &context) }
-        note(replicas[group].takeEvents(context.moment), of: group, &peers, &context)
         let hasApplied = replicas[group].applyCommitted(
-            &applyAllowance, as: context.origin, answerRoom: context.answerRoom,
+            &applyAllowance, as: context.origin, replyLimit: context.replyLimit,
             readBytesMax: context.limits.applyReadBytes)
-        if let offspring = replicas[group].takeOffspring() {
-            settle(offspring, of: group, &peers, &context)
+        if let splitChild = replicas[group].takeSplitChild() {
+            settle(splitChild, of: group, &peers, &context)
         }
         if replicas[group].takeMark() { freeze(group, &peers, &context) }
         if group == .system { context.cluster.ahead = replicas[group].state.context.keyspace.ahead }
@@ -31,13 +37,13 @@ extension Groups {
             context.reconcile(at: context.now.boot)
         }
         if let failure = replicas[group].state.failure { context.fail(failure) }
-        reportAudits(group, &peers, &context)
+        reportConsistencyChecks(group, &peers, &context)
         replicas[group].evictLog(
             toBytes: min(context.configuration.raftLogCache, context.capacity.memory.logCacheBytes)
                 / replicas.ids.count)
         replicas[group].serveReads(
-            holdsPeers: context.clientMemory.isFullOfPeerAnswers, context.moment)
-        sendIndexAnswers(group, &peers)
+            holdsPeers: context.clientMemory.isFullOfPeerReplies, context.moment)
+        sendIndexReplies(group, &peers)
         return hasApplied
     }
 
@@ -67,22 +73,22 @@ extension Groups {
 
     /// Runs the replicas' timers.
     public mutating func tick(_ peers: borrowing Peers, _ context: borrowing NodeContext) {
-        quiescence.watchSleepers(&replicas, peers, context)
+        quiescence.watchQuiescent(&replicas, peers, context)
         let moment = context.moment
-        for group in replicas.awake { replicas[group].tick(moment) }
+        for group in replicas.active { replicas[group].tick(moment) }
     }
 
     // MARK: The end of a turn
 
-    /// Comes before `endTurn(of:)` for each active group.
+    /// Call once per turn, before calling `endTurn(of:)` for the active groups.
     public mutating func beginEndOfTurn() {
-        for group in snapshots.groups.awake { replicas.wake(group) }
+        for group in snapshots.groups.active { replicas.wake(group) }
         scriptScheduler.beginTurn()
     }
 
-    /// Proposes what the group has collected, and moves its records into the WAL and its messages into the links.
+    /// Proposes the group's batched commands, and moves its records into the WAL and its messages into the links.
     ///
-    /// - Parameter countReceivers: gives the function by which a script's PUBLISH counts subscribers.
+    /// - Parameter countReceivers: returns the function that a script's PUBLISH uses to count subscribers.
     public mutating func endTurn(
         of group: GroupID, _ backpressure: WriteBackpressure, _ peers: inout Peers,
         _ context: inout NodeContext, countReceivers: () -> ReceiverCounter
@@ -117,24 +123,24 @@ extension Groups {
         }
         replicas[group].lead(
             context.loggedSettings, holdsBack: holdsBack, isAlone: peers.isEmpty,
-            groups: replicas.awake.count, context.moment)
+            groups: replicas.active.count, context.moment)
         if runsScripts {
             replicas[group].countReceivers = nil
             scriptScheduler.refund(replicas[group].scriptInstructions)
             context.log(replicas[group].takeLogLines(), ofScriptsIn: group)
         }
         if replicas[group].takeRefusal() { tellRefusal(group, &peers, context) }
-        sendIndexAnswers(group, &peers)
+        sendIndexReplies(group, &peers)
     }
 
-    /// Gives away a group in which this witness was elected.
+    /// Transfers leadership away from this witness after it has won an election.
     mutating func handOverAsWitness(_ group: GroupID, _ context: inout NodeContext) {
         guard let heir = replicas[group].handOverAsWitness(context.moment) else { return }
         context.log(
             .notice, "leader-transfer group=\(group) to=\(context.name(of: heir)) reason=witness")
     }
 
-    /// Tells the peers when a script of this node has begun to take long, and when it has ended.
+    /// Notifies the peers when a script on this node becomes slow, and when it ends.
     private mutating func tellWhetherBusy(
         _ group: GroupID, _ peers: inout Peers, _ context: inout NodeContext
     ) {
@@ -167,7 +173,7 @@ extension Groups {
         }
     }
 
-    /// Moves a group's operations into the log batch, and its messages into the links' output.
+    /// Moves a group's I/O operations into the WAL batch, and its messages into the links' output.
     private mutating func carryOut(
         _ group: GroupID, _ peers: inout Peers, _ context: inout NodeContext
     ) {
@@ -195,7 +201,7 @@ extension Groups {
         _ fetch: LogFetch, of group: GroupID, _ peers: borrowing Peers, _ context: inout NodeContext
     ) {
         if case .follower(let peer) = fetch.purpose {
-            // If the log was cut in the meantime, the core will ask for a snapshot instead.
+            // If the log was truncated in the meantime, the core will ask for a snapshot instead.
             if replaces(fetch, of: group, for: peer, peers, context) || !wal.fetch(fetch, of: group)
             {
                 _ = replicas[group].fetched(nil, of: fetch, now: context.now.boot)
@@ -208,12 +214,13 @@ extension Groups {
 
     // MARK: Memory
 
-    /// Frees a slice of what FLUSHALL, UNLINK and the like left behind.
+    /// Frees a slice of the garbage left by FLUSHALL, UNLINK and similar commands, then runs a defragmentation step.
     ///
-    /// - Parameter before: the bytes of the keys earlier in this turn.
+    /// - Parameter before: the keys' memory usage in bytes, as measured earlier in this turn.
     private mutating func reclaim(keyBytes before: Int, _ context: inout NodeContext) {
         var (hasGarbage, hasFreed) = (false, false)
-        for group in replicas.awake where replicas[group].state.context.keyspace.hasChores {
+        for group in replicas.active where replicas[group].state.context.keyspace.hasPendingCleanup
+        {
             hasFreed = true
             if replicas[group].reclaim(budget: EngineLimits.reclaimPerTurn) { hasGarbage = true }
         }
@@ -224,30 +231,30 @@ extension Groups {
     }
 
     /// Whether idle groups may quiesce at the end of this turn.
-    public var mayQuiesce: Bool { quiescence.isBedtime }
+    public var mayQuiesce: Bool { quiescence.isQuiescenceDue }
 
     /// Quiesces the replica of a group whose turn has just ended. Returns false if it is not idle.
     public mutating func quiesce(
         _ group: GroupID, _ peers: borrowing Peers, _ context: borrowing NodeContext
     ) -> Bool {
-        guard replicas[group].maySleep(isAlone: peers.isEmpty, context.moment),
+        guard replicas[group].mayQuiesce(isAlone: peers.isEmpty, context.moment),
             !quiescence.isNear(replicas[group].nextExpiry, context),
             !hasSnapshotWork(group, context),
-            // Its probes tell it when it is removed.
+            // A leaving replica stays active, because it learns of its removal through its probes.
             !leaving.contains(group)
         else { return false }
-        replicas.putToSleep(group)
-        snapshots.putToSleep(group)
+        replicas.quiesce(group)
+        snapshots.quiesce(group)
         return true
     }
 
-    /// Comes after `endTurn(of:)`: frees a slice of garbage, and writes a slice of a snapshot.
+    /// Call once per turn, after `endTurn(of:)`. Frees a slice of garbage, and writes a slice of a snapshot.
     ///
-    /// - Parameter keyBytes: as of earlier in this turn.
+    /// - Parameter keyBytes: the result of `keyBytes()` from earlier in this turn.
     public mutating func endTurn(keyBytes: Int, _ peers: inout Peers, _ context: inout NodeContext)
     {
-        quiescence.isBedtime = false
-        quiescence.summarizeSleepers(replicas)
+        quiescence.isQuiescenceDue = false
+        quiescence.summarizeQuiescent(replicas)
         reclaim(keyBytes: keyBytes, &context)
         proceedSnapshots(&peers, &context)
         limitImages(&peers, &context)
@@ -256,9 +263,9 @@ extension Groups {
         }
     }
 
-    /// Gives the host the turn's batch of the WAL, and the commands for its other threads.
+    /// Hands the host this turn's WAL batch, and the commands for its other threads.
     public mutating func flush(into outbox: inout Outbox, _ context: inout NodeContext) {
-        applyAllowance.renew(groups: replicas.awake.count)
+        applyAllowance.renew(groups: replicas.active.count)
         outbox.batch = wal.seal(now: context.now.boot)
         if let bytes = outbox.batch?.bytes.count {
             context.diagnostics.count(.logBatches)
@@ -267,15 +274,15 @@ extension Groups {
         wal.takeRequests(into: &outbox)
         snapshots.takeCommands(into: &outbox)
         outbox.releasesMemory = freedMemory.takeDue()
-        for group in replicas.awake where replicas[group].timesReplies {
+        for group in replicas.active where replicas[group].timesReplies {
             replicas[group].flushed(now: context.now.boot)
         }
     }
 
-    /// Whether another turn has work at once.
+    /// Whether work remains, so that the next turn should run immediately.
     public var hasWork: Bool {
         if freedMemory.hasGarbage || snapshots.hasWork || defragmenter.hasWork { return true }
-        for group in replicas.awake
+        for group in replicas.active
         where replicas[group].hasMoreToApply || replicas[group].hasMoreToServe
             || replicas[group].hasWaitersToCheck
             || replicas[group].isRunningScript
@@ -285,10 +292,11 @@ extension Groups {
         return false
     }
 
+    /// When the next timer of the replicas, the WAL or the periodic checks expires.
     public func nextDeadline(_ context: borrowing NodeContext) -> Instant {
         var deadline = wal.idleMarkAt ?? .distantFuture
         let moment = context.moment
-        for group in replicas.awake {
+        for group in replicas.active {
             // A group that just woke has a stale deadline, which would look as if the process had been suspended.
             deadline = min(deadline, max(context.now.boot, replicas[group].core.nextDeadline))
             if wal.isWriting, replicas[group].isLeader, replicas[group].proposedRunBytes > 0 {
@@ -304,5 +312,5 @@ extension Groups {
     }
 }
 
-/// Counts the clients of all nodes that would get a message, and the patterns that were compared for that.
+/// Counts the clients on all nodes that would receive a message, and the patterns compared to find them.
 public typealias ReceiverCounter = (Span<UInt8>, TopicKind) -> (clients: Int, compared: Int)

@@ -14,48 +14,49 @@ public import WAL
 
 /// This node's replicas, with the WAL and the snapshots that they share.
 ///
-/// It takes frames from peers, the host's I/O results and the cluster map. What concerns other parts leaves as `Event`s, which
-/// the engine takes after each call.
+/// Its inputs are frames from peers, the host's I/O results and the cluster map. It notifies other components through
+/// `Event`s, which the engine drains after each call.
 public struct Groups: ~Copyable {
     public enum Event {
         /// A replica was created. The map may not name its group yet.
         case replicaAdded(GroupID)
         case leaderChanged(GroupID)
-        /// The leader has refused commands that it had accepted in this turn. Their origins must send them again.
+        /// The leader has refused commands that it had accepted in this turn. Their origins must resend them.
         case refused(GroupID)
-        /// The replica's state was replaced, so the replies of the skipped entries will not come.
+        /// The replica's state was replaced, so the skipped entries will produce no replies.
         case snapshotLoaded(GroupID)
         /// A piece of a snapshot has been read for a client.
         case exportRead(SessionID)
-        /// For the leader of the system group.
+        /// A request to submit to the leader of the system group.
         case request(OperatorRequest)
     }
 
     public var replicas = LocalReplicas()
     public var wal: NodeLog
     public var snapshots: SnapshotBoard
-    public var recovered: RecoveredDirectory
+    var recovered: RecoveredDirectory
     var splits = Splits()
     /// Attempts to change the members of each group.
     var memberChanges = GroupTable<MemberChange>()
-    /// Groups that this node holds, and is to hold no longer.
-    public internal(set) var leaving: [GroupID] = []
+    /// Groups whose replica on this node is due to be removed.
+    var leaving: [GroupID] = []
     /// Groups whose logs may lack entries, because a damaged WAL was truncated.
     public internal(set) var groupsUnderRepair: [GroupID]
-    /// For the groups that this node leads, and when they are read next.
+    /// Load meters of the groups that this node leads.
     public internal(set) var meters: [GroupID: LoadMeter] = [:]
+    /// When the meters are next read.
     var measureAt = Instant(nanoseconds: .min)
     var quiescence = Quiescence()
     var freedMemory = FreedMemory()
     public internal(set) var defragmenter = Defragmenter()
     var scriptScheduler = ScriptScheduler()
-    /// The long-running scripts that peers, and this node's log, were told of.
+    /// The slow scripts that have been reported to peers and logged locally.
     var busyNotices = BusyNotices()
     var provisional = ProvisionalReplies()
-    /// After a start this node neither votes nor campaigns for this long: an earlier process may have promised a leader that
-    /// much.
-    public var restartSilence: Interval
-    /// What this turn may still apply.
+    /// How long this node neither votes nor campaigns after startup: a previous process may have promised a leader not
+    /// to.
+    var restartSilence: Interval
+    /// The remaining budget for applying entries in this turn.
     public var applyAllowance: ApplyAllowance
     public internal(set) var events: [Event] = []
     var decoder = ArgumentDecoder()
@@ -76,7 +77,7 @@ public struct Groups: ~Copyable {
         applyAllowance = ApplyAllowance(bytesPerTurn: context.limits.applyBytesPerTurn)
     }
 
-    /// Records what this start means for the replicas, before any exists.
+    /// Logs the restart silence, and marks all groups for repair if the WAL was damaged. Call before adding replicas.
     ///
     /// - Parameter wasCut: the WAL was truncated at damage.
     public mutating func start(_ history: NodeHistory, wasCut: Bool, _ context: inout NodeContext) {
@@ -87,13 +88,13 @@ public struct Groups: ~Copyable {
         }
     }
 
-    /// How long promises may last, as recorded in the log.
+    /// The WAL record that stores the maximum duration of this node's promises to leaders.
     private func promiseRecord(_ promise: Interval) -> NodeRecord {
         .promised(UInt32(clamping: promise.milliseconds))
     }
 
-    /// Replaces the recorded promise by this start's shorter one, once the promises of earlier
-    /// starts have expired.
+    /// Lowers the recorded promise duration to the current election timeout, once the longer promises of previous
+    /// processes have expired.
     public mutating func considerPromises(now: Instant, _ context: borrowing NodeContext) {
         guard restartSilence > context.configuration.electionTimeout, context.cluster.isStarted,
             now - context.diagnostics.startedAt > restartSilence
@@ -116,10 +117,11 @@ public struct Groups: ~Copyable {
         return wal.openBatch
     }
 
-    /// Has the open batch synced, whatever `appendfsync` says.
+    /// Forces an fsync of the open batch, regardless of `appendfsync`.
     public mutating func requireSync() { wal.requireSync() }
 
-    /// The WAL is written up to a batch as durably as `appendfsync` asks, and on disk up to `synced`.
+    /// Handles a completed WAL write. Batches up to `written` are as durable as `appendfsync` requires; batches up to
+    /// `synced` are on disk.
     public mutating func logDurable(
         written: UInt64, synced: UInt64, _ context: borrowing NodeContext
     ) {
@@ -130,8 +132,8 @@ public struct Groups: ~Copyable {
         }
     }
 
-    /// Hands fetched records to whoever asked for them. Returns a request when more must be read
-    /// first.
+    /// Handles a completed WAL read (`bytes` is nil if it failed). Returns the next read to issue, or nil once the
+    /// fetch has ended.
     public mutating func logRead(_ id: LogReadID, bytes: Span<UInt8>?, _ context: inout NodeContext)
         -> LogReadRequest?
     {
@@ -168,6 +170,7 @@ public struct Groups: ~Copyable {
         if let failure { context.fail(failure) }
     }
 
+    /// The backpressure on writes from the snapshot and the WAL write in progress.
     public func writeBackpressure(_ context: borrowing NodeContext) -> WriteBackpressure {
         let imaged = snapshots.taking?.group
         return WriteBackpressure(
@@ -178,7 +181,7 @@ public struct Groups: ~Copyable {
 
     // MARK: Peers
 
-    /// A peer is connected (again): whatever was in flight to it is lost.
+    /// Handles a new link to a peer. Anything in flight on a previous link is lost.
     public mutating func linkUp(
         _ peer: NodeID, _ peers: inout Peers, _ context: borrowing NodeContext
     ) {
@@ -191,14 +194,14 @@ public struct Groups: ~Copyable {
         for group in replicas.ids { replicas[group].linkUp(peer, withGaps: mayLack) }
     }
 
-    /// A peer has no link: it has lost it, or is new.
+    /// Handles a peer that has lost its link, or is new and has none yet.
     public mutating func linkDown(_ peer: NodeID) {
         busyNotices.forget(peer)
         stopSending(to: peer)
         for group in replicas.ids { replicas[group].linkDown(peer) }
     }
 
-    /// A peer is no member any more.
+    /// Drops all state for a peer that is no longer a member.
     public mutating func forget(peer: NodeID) {
         busyNotices.forget(peer)
         stopSending(to: peer)
@@ -207,7 +210,7 @@ public struct Groups: ~Copyable {
 
     // MARK: Memory
 
-    /// Bytes that the keys of all groups take, including garbage and what snapshots keep.
+    /// Memory used by the keys of all groups, in bytes, including garbage and values retained for snapshots.
     public func keyBytes() -> Int { quiescence.keyBytes(replicas) }
 
     /// Bytes of keys that are held only for a snapshot in progress.
@@ -218,7 +221,7 @@ public struct Groups: ~Copyable {
     /// The parts of `keyBytes` that will be freed, and the bytes of logged commands that are not executed yet.
     public var transientBytes: (garbage: Int, images: Int, pending: Int) {
         var (garbage, images, pending) = (0, 0, 0)
-        for group in replicas.awake {
+        for group in replicas.active {
             garbage += replicas[group].state.context.keyspace.garbageBytes
             images += replicas[group].state.context.keyspace.imageHeldBytes
             pending += replicas[group].state.pendingCommandBytes
@@ -226,7 +229,7 @@ public struct Groups: ~Copyable {
         return (garbage, images, pending)
     }
 
-    /// Has free memory returned to the system after this turn.
+    /// Asks the host to return free memory to the OS after this turn.
     public mutating func purgeMemory() { freedMemory.purge() }
 
     public var replicaCounts: ReplicaCounts {
@@ -244,7 +247,7 @@ public struct Groups: ~Copyable {
     /// In this node's replicas: transactions that hold locks, and commands that wait for them.
     public var lockCounts: (holding: Int, waiting: Int) {
         var sum = (holding: 0, waiting: 0)
-        for group in replicas.awake {
+        for group in replicas.active {
             sum.holding += replicas[group].lockCounts.holding
             sum.waiting += replicas[group].lockCounts.waiting
         }

@@ -6,47 +6,48 @@ internal import Raft
 internal import Replication
 internal import Store
 
-/// What the node watches for the groups that sleep.
+/// Tracks the conditions that wake quiescent groups.
 struct Quiescence {
-    /// All that an idle replica acts on, besides the calls that it gets.
-    private struct Surroundings: Equatable {
+    /// Everything an idle replica reacts to, other than direct calls.
+    private struct Environment: Equatable {
         let peers: [PeerHealth]
         let settings: LoggedSettings
         let ahead: Int64
     }
 
-    /// Figures of all sleeping replicas together, as of a `sleepVersion`.
+    /// Metrics of all quiescent replicas together, as of a `quiescenceVersion`.
     private struct Summary {
         var version = -1
         var keyBytes = 0
         var nextExpiry = Int64.max
     }
 
-    private var surroundings: Surroundings?
+    private var environment: Environment?
     private var summary = Summary()
-    /// When the surroundings are compared next.
+    /// When the environment is next checked for changes.
     private(set) var checkAt = Instant(nanoseconds: .min)
-    /// They were compared in this turn, so idle groups may fall asleep at its end.
-    var isBedtime = false
+    /// The environment was checked in this turn, so idle groups may quiesce when the turn ends.
+    var isQuiescenceDue = false
 }
 
-/// Idle groups sleep: turns leave them out, their timers stand still, and they send nothing. So the cost of a turn
-/// depends on the groups that are in use, and not on all.
+/// Idle groups quiesce: turns skip them, their timers stop, and they send nothing. The cost of a turn therefore depends
+/// only on the number of active groups.
 ///
 /// A group wakes when anything changes its replica, its route or its snapshots (`GroupTable`), before one of its keys
-/// expires, and when a peer's health or a logged setting changes. The system group never sleeps.
+/// expires, and when a peer's health or a logged setting changes. The system group never quiesces.
 extension Quiescence {
-    private static let sleepCheckInterval = Interval.milliseconds(100)
+    private static let quiescenceCheckInterval = Interval.milliseconds(100)
 
-    /// A group is awake for so many milliseconds before a key expires. More than the interval, so it is never late.
+    /// A group wakes this many milliseconds before a key expires. Longer than the check interval, so it never wakes
+    /// late.
     private static let expiryLead: Int64 = 300
 
-    /// Wakes the groups that have something to do although nobody has called them.
-    mutating func watchSleepers(
+    /// Wakes all groups if the environment has changed, and any group with a key that is about to expire.
+    mutating func watchQuiescent(
         _ replicas: inout LocalReplicas, _ peers: borrowing Peers, _ context: borrowing NodeContext
     ) {
         guard context.now.boot >= self.checkAt else { return }
-        var next = context.now.boot + Self.sleepCheckInterval
+        var next = context.now.boot + Self.quiescenceCheckInterval
         var health: [PeerHealth] = []
         for at in peers.indices {
             health.append(
@@ -54,14 +55,14 @@ extension Quiescence {
                     of: peers[at].id, context.liveness, now: context.now.boot, validUntil: &next))
         }
         self.checkAt = next
-        self.isBedtime = true
-        let surroundings = Surroundings(
+        self.isQuiescenceDue = true
+        let environment = Environment(
             peers: health, settings: context.loggedSettings, ahead: context.cluster.ahead)
-        if surroundings != self.surroundings {
-            self.surroundings = surroundings
+        if environment != self.environment {
+            self.environment = environment
             for group in replicas.ids { replicas.wake(group) }
         }
-        summarizeSleepers(replicas)
+        summarizeQuiescent(replicas)
         guard isNear(self.summary.nextExpiry, context) else { return }
         for group in replicas.ids where isNear(replicas[group].nextExpiry, context) {
             replicas.wake(group)
@@ -73,21 +74,21 @@ extension Quiescence {
         return expiry <= time + Self.expiryLead
     }
 
-    /// Bytes that the keys of all groups take on this node.
+    /// Memory used by the keys of all groups on this node, in bytes.
     func keyBytes(_ replicas: borrowing LocalReplicas) -> Int {
-        let isSummed = self.summary.version == replicas.sleepVersion
+        let isSummed = self.summary.version == replicas.quiescenceVersion
         var bytes = isSummed ? self.summary.keyBytes : 0
-        for group in isSummed ? replicas.awake : replicas.ids {
+        for group in isSummed ? replicas.active : replicas.ids {
             bytes += replicas[group].state.context.keyspace.memoryBytes
         }
         return bytes
     }
 
-    /// Adds up the sleeping replicas' figures, unless the same ones sleep as last time.
-    mutating func summarizeSleepers(_ replicas: borrowing LocalReplicas) {
-        guard self.summary.version != replicas.sleepVersion else { return }
-        var summary = Summary(version: replicas.sleepVersion)
-        for group in replicas.ids where !replicas.isAwake(group) {
+    /// Adds up the quiescent replicas' metrics, unless the set of quiescent replicas is unchanged.
+    mutating func summarizeQuiescent(_ replicas: borrowing LocalReplicas) {
+        guard self.summary.version != replicas.quiescenceVersion else { return }
+        var summary = Summary(version: replicas.quiescenceVersion)
+        for group in replicas.ids where !replicas.isActive(group) {
             summary.keyBytes += replicas[group].state.context.keyspace.memoryBytes
             summary.nextExpiry = min(summary.nextExpiry, replicas[group].nextExpiry ?? .max)
         }

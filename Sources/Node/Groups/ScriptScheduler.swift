@@ -3,13 +3,13 @@ internal import Replication
 
 /// Bounds the time that scripts take in one turn, however many groups run them.
 ///
-/// Groups get their slices round-robin: when a turn's budget does not reach all of them, those that had a slice get no
-/// other one until the rest have had theirs.
+/// Slices are granted round-robin: if a turn's budget does not cover all groups, no group gets a second slice until
+/// every other group has had one.
 struct ScriptScheduler {
     private static let slice = ReplicationLimits.scriptInstructionsPerTurn
     private static let slicesPerTurn = 4
 
-    /// What is left of this turn's budget, in instructions of Lua.
+    /// What is left of this turn's budget, in Lua instructions.
     private var instructions = 0
     /// The groups that have had their slice in this round.
     private var served: [GroupID] = []
@@ -33,6 +33,6 @@ struct ScriptScheduler {
         return Self.slice
     }
 
-    /// Takes back what a group has left of its grant. That is negative if it has used more.
+    /// Returns the unused part of a grant to the budget. `unused` is negative if the group overran its grant.
     mutating func refund(_ unused: Int) { instructions += unused }
 }

@@ -1,8 +1,8 @@
 // The clock by which keys expire. It depends on no single node.
 //
-// There are two separate questions. *How long are two seconds?* Boot clocks answer this; they keep
+// There are two separate questions. *How long are two seconds?* Boot clocks decide this; they keep
 // running whatever happens to the date. *What is the date?* This matters for EXPIREAT and similar
-// commands, and after a time in which no node ran. The wall clocks of a majority answer it.
+// commands, and after a time in which no node ran. The wall clocks of a majority decide it.
 //
 // THE CLUSTER CLOCK determines expiry: it is the log time of new entries. Each node keeps it as an
 // offset to its boot clock. `ahead` says how far it is ahead of the date: 0 until somebody sets the
@@ -13,7 +13,7 @@
 //      copies it from any running member. So it hardly matters who leads.
 //  C2  Only the leader compares the cluster clock with the wall clocks. It corrects something only
 //      while more than half of *all* members are off by more than `tolerance` in the same
-//      direction, and then by the least that ends this. Silent members count for neither direction.
+//      direction, and then by the smallest amount that suffices. Silent members count for neither direction.
 //  C3  A small correction changes the clock, because clocks run at different rates. If the
 //      difference is more than `step`, somebody set the wall clocks. Then `ahead` changes instead,
 //      and keys keep their remaining time to live.
@@ -51,7 +51,7 @@ struct ClusterClock: Sendable {
     /// The cluster time at a moment; nil while there is no cluster clock.
     func time(at boot: Instant) -> Int64? { offset.map { boot.milliseconds + $0 } }
 
-    /// Copies the clock of another node, which is known to be within two bounds (C1).
+    /// Follows another node's clock, given as lower and upper bounds on its offset (C1).
     mutating func follow(_ other: ClosedRange<Int64>) {
         let own = offset ?? other.lowerBound + (other.upperBound - other.lowerBound) / 2
         offset = min(max(own, other.lowerBound), other.upperBound)
@@ -119,14 +119,13 @@ struct ClusterClock: Sendable {
 
     // MARK: When to compare
 
-    /// Entries up to a log time were applied. If that is ahead of the clock, clocks are compared at
+    /// Notes the log time of applied entries. If it is more than `step` ahead of the clock, a comparison is due at
     /// once.
     mutating func noteLogTime(_ time: Int64, at boot: Instant) {
         if let own = self.time(at: boot), time > own + Self.step { checkAt = boot }
     }
 
-    /// The clocks were compared. While there is no cluster clock, that is repeated sooner. Returns
-    /// whether there is one.
+    /// Schedules the next comparison, sooner while there is no cluster clock. Returns whether there is a cluster clock.
     mutating func compared(at boot: Instant) -> Bool {
         let hasClock = offset != nil
         checkAt =
@@ -144,7 +143,7 @@ struct ClusterClock: Sendable {
             + min(0, wall.upperBound - (offset - ahead))
     }
 
-    /// Notes the distance of a member's wall clock. Returns whether it went off or was corrected.
+    /// Records the skew of a member's wall clock. Returns whether `isOff` changed for the member.
     mutating func noteWall(of node: NodeID, distance: Int64) -> Bool {
         if let at = wallsOff.firstIndex(of: node) {
             guard abs(distance) <= Self.step / 2 else { return false }

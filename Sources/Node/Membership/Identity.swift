@@ -1,19 +1,19 @@
-public import Bytes
+internal import Bytes
 internal import Cluster
-public import NodeCore
-public import PeerProtocol
-public import Raft
-public import Replication
+internal import NodeCore
+internal import PeerProtocol
+internal import Raft
+internal import Replication
 
-/// Who this node is: a data directory, the machine that it runs on, and this process.
+/// This node's identity: its data directory, the machine it runs on, and this process.
 ///
 /// The log records every start (`NodeRecord.boot`). Other nodes may rely on a start only once its
 /// record is durable: a crash before that would give the next start the same number.
 public struct Identity {
     /// 0 until this node belongs to a cluster, unless it is one of the founders.
-    public private(set) var id: NodeID
+    private(set) var id: NodeID
     /// Names the data directory.
-    public let storeID: StoreID
+    let storeID: StoreID
     /// The number of this start on the directory, from 1.
     public let boot: UInt64
     /// Identifies the boot of the machine, while `boot` counts the starts of the node.
@@ -22,17 +22,17 @@ public struct Identity {
     public let process: UInt64
     /// The processes of earlier starts, newest first, as far as the log records them.
     let earlierProcesses: [UInt64]
-    /// Tests pretend to have another processor.
+    /// The processor's floating-point format. Tests override it to simulate another architecture.
     var floatBits = Hello.floatBits
     /// The logged commands that this node's replicas do not execute, ascending.
-    public internal(set) var skipList: [CommandPosition]
-    /// The batch that holds the record of this start.
+    var skipList: [CommandPosition]
+    /// The WAL batch that holds the boot record.
     private var startBatch: UInt64?
-    /// Set once the record of this start is durable. The node sends nothing before that.
-    public private(set) var isStarted = false
+    /// Set once the boot record is durable. The node sends nothing until then.
+    private(set) var isStarted = false
 
     /// - Parameter id: as a founder or according to the cluster's map; 0 if the node is neither.
-    public init(
+    init(
         _ id: NodeID, _ history: NodeHistory, machine: UInt64, isWitness: Bool = false,
         random: inout SeededGenerator
     ) {
@@ -48,29 +48,29 @@ public struct Identity {
     }
 
     /// Names this start as the origin of commands.
-    public var origin: Origin { Origin(node: id.raw, boot: boot) }
-    /// This start, as one that may lack entries.
+    var origin: Origin { Origin(node: id.raw, boot: boot) }
+    /// Identifies this start to peers when its log may lack entries.
     var gap: Gap { Gap(node: id.raw, boot: boot) }
-    /// This directory, as one that takes part in the first vote.
-    public var admitted: Admitted { Admitted(node: id.raw, storeID: storeID) }
+    /// Identifies this directory as a participant in the bootstrap.
+    var admitted: Admitted { Admitted(node: id.raw, storeID: storeID) }
 
-    public var isRecorded: Bool { startBatch != nil }
+    var isRecorded: Bool { startBatch != nil }
 
-    /// The record of this start was added to a batch of the log.
-    public mutating func startRecorded(in batch: UInt64) {
+    /// Notes the WAL batch that holds the boot record.
+    mutating func startRecorded(in batch: UInt64) {
         invariant(startBatch == nil, "a start was recorded twice")
         startBatch = batch
     }
 
-    /// The log is durable up to a batch. Returns true once: when this start is.
+    /// Notes that the WAL is durable up to `batch`. Returns true exactly once, when the boot record becomes durable.
     mutating func begins(durable batch: UInt64) -> Bool {
         guard !isStarted, let startBatch, batch >= startBatch else { return false }
         isStarted = true
         return true
     }
 
-    /// A cluster took this node in, and gave it an id.
-    public mutating func join(as node: NodeID) {
+    /// Sets the node id that the cluster assigned when this node joined.
+    mutating func join(as node: NodeID) {
         invariant(isStarted, "a node joined before its start was recorded")
         invariant(node.raw > 0, "a member without an id")
         id = node
@@ -78,22 +78,22 @@ public struct Identity {
 
     // MARK: Records
 
-    /// The log's record of this start.
-    public func bootRecord(syncMode: UInt8, mayLackEntries: Bool) -> NodeRecord {
+    /// The WAL record of this start.
+    func bootRecord(syncMode: UInt8, mayLackEntries: Bool) -> NodeRecord {
         .boot(
             boot, syncMode: syncMode, machine: machine, mayLackEntries: mayLackEntries,
             processes: newestProcesses)
     }
 
-    /// The log's record of a clean stop.
-    public var stopRecord: NodeRecord { .stopped(boot, processes: newestProcesses) }
+    /// The WAL record of a clean stop.
+    var stopRecord: NodeRecord { .stopped(boot, processes: newestProcesses) }
 
     /// The newest processes, this one first, which the next start must know and tell its peers.
     private var newestProcesses: [UInt64] {
         Array(([process] + earlierProcesses).prefix(Hello.earlierStartsMax))
     }
 
-    public func checkInvariants() {
+    func checkInvariants() {
         invariant(storeID.raw != 0, "a data directory without a store id")
         invariant(boot > 0, "starts are counted from 1")
         invariant(

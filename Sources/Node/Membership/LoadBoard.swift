@@ -1,27 +1,28 @@
 internal import Bytes
-public import Cluster
-public import PeerProtocol
+internal import Cluster
+internal import PeerProtocol
 
-/// What a node knows of the size and the load of all groups, and of the moves that they have caused.
-public struct LoadBoard {
+/// This node's view of the size and load of every group, plus the cool-downs of recent replica moves.
+struct LoadBoard {
     /// The newest report of each group.
     private(set) var reports: [UInt32: LoadReport] = [:]
-    /// The planner may decide something although the map is the same.
+    /// The planner must run again even though the map has not changed.
     var mustPlan = false
-    /// The nodes that could be handed a leadership when that was planned last.
+    /// The leader priorities of the healthy nodes when leader balancing last ran.
     var priorities: [UInt16: Int] = [:]
     /// When each group was last seen moving.
     private var movedAt: [UInt32: Instant] = [:]
-    /// When each node's disk last ran short while it was getting a replica.
+    /// When each node's disk last ran short while it was receiving a replica.
     private(set) var filledAt: [UInt16: Instant] = [:]
 
-    /// How long a group stays where it is before its bytes or its load move it again. Its figures have settled by then.
+    /// How long after a move a group is not moved again for its size or load. Its metrics have settled by then.
     private static let coolDown = Interval.seconds(60)
-    /// How long such a node gets no needless one. It has room again as soon as it drops the copy.
+    /// How long a node in `filledAt` gets no optional replicas. Its free space is misleading, because it recovers as
+    /// soon as the node drops the copy.
     private static let filledCoolDown = Interval.seconds(300)
 
     /// Keeps a report, unless it is from a former leader or from before a split.
-    public mutating func note(_ report: LoadReport) {
+    mutating func note(_ report: LoadReport) {
         if let known = reports[report.group] {
             guard (report.term, known.lastSlot) >= (known.term, report.lastSlot) else { return }
         } else if reports.count == ClusterMap.groupsMax {
@@ -31,8 +32,8 @@ public struct LoadBoard {
         mustPlan = true
     }
 
-    /// Until their leaders report, each part of a group that is split counts as half of it.
-    public mutating func divide(_ parent: UInt32, for child: ClusterMap.Group) {
+    /// Assigns half of a split group's load to the parent and half to the child, until their leaders report.
+    mutating func divide(_ parent: UInt32, for child: ClusterMap.Group) {
         guard var report = reports[parent], report.lastSlot >= child.slots.first else { return }
         report.load = GroupLoad(bytes: report.load.bytes / 2, rate: report.load.rate / 2)
         report.notice = nil
@@ -41,7 +42,7 @@ public struct LoadBoard {
         note(LoadReport(group: child.id, term: 0, lastSlot: child.slots.last, load: report.load))
     }
 
-    /// Call this with a map that is being replaced: the moves that it shows have lasted until now.
+    /// Restarts the cool-down of the groups that are moving in `map`. Call it with the map that is being replaced.
     mutating func noteMoves(in map: ClusterMap, now: Instant) {
         for group in map.groups where group.placement.isMoving { movedAt[group.id] = now }
     }
@@ -53,15 +54,15 @@ public struct LoadBoard {
 
     mutating func noteFilled(_ node: UInt16, now: Instant) { filledAt[node] = now }
 
-    /// The nodes whose disk a copy has filled a short time ago.
+    /// The nodes whose disk recently filled up while they were receiving a replica.
     func filled(at now: Instant) -> Set<UInt16> {
         Set(filledAt.filter { now < $0.value + Self.filledCoolDown }.keys)
     }
 
-    /// Whether there are figures of every group.
+    /// Whether every group has reported its load.
     func covers(_ map: ClusterMap) -> Bool { map.groups.allSatisfy { reports[$0.id] != nil } }
 
-    public func checkInvariants() {
+    func checkInvariants() {
         invariant(reports.count <= ClusterMap.groupsMax, "reports of more groups than can exist")
 
     }

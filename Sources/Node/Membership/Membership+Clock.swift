@@ -9,7 +9,7 @@ internal import Store
 /// Maintains the cluster clock, once a second. It provides the time for everything that concerns
 /// expiry. The rules are in `ClusterClock`.
 extension Membership {
-    /// A replica has applied entries up to this log time.
+    /// Notes that a replica has applied entries up to log time `time`, in milliseconds.
     public mutating func noteLogTime(_ time: Int64, _ context: borrowing NodeContext) {
         clusterClock.noteLogTime(time, at: context.now.boot)
     }
@@ -91,7 +91,7 @@ extension Membership {
         }
         clusterClock.start(
             walls, of: peers.count + 1, ahead: context.cluster.ahead, newest: newest,
-            mayGuess: now - context.diagnostics.startedAt >= EngineLimits.clockPatience)
+            mayGuess: now - context.diagnostics.startedAt >= EngineLimits.clockTimeout)
         if clusterClock.offset != nil {
             context.log(.notice, "clock-started wall-clocks=\(walls.count) of=\(peers.count + 1)")
         }

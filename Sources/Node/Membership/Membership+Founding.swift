@@ -7,29 +7,29 @@ public import Peers
 internal import Raft
 internal import Replication
 
-/// Founds a cluster from empty directories. Genesis, the first entry of the system group, holds
+/// Bootstraps a cluster from empty directories. Genesis, the first entry of the system group, holds
 /// what must be the same on all nodes. Each node that applies it creates the data groups.
 extension Membership {
-    private static let foundersPatience = Interval.seconds(10)
+    private static let foundersTimeout = Interval.seconds(10)
 
     /// Proposes genesis if this node leads the system group and there is none yet.
     mutating func considerGenesis(
         _ replicas: inout LocalReplicas, _ peers: borrowing Peers, _ context: inout NodeContext
     ) {
-        guard map == nil, replicas.contains(.system), replicas[.system].state.map == nil,
+        guard state != .bound, replicas.contains(.system), replicas[.system].state.map == nil,
             replicas[.system].isLeader, replicas[.system].core.committedInTerm,
             replicas[.system].state.applied == replicas[.system].core.commit,
             replicas[.system].core.commit == replicas[.system].core.lastIndex
         else { return }
-        // A founder that this process has not met yet may run an older program. If it does not come soon, it may be
-        // gone, and the cluster begins with the oldest version.
-        let isPatient = context.now.boot - context.diagnostics.startedAt < Self.foundersPatience
+        // A founder that has not sent a hello yet may run an older build. After `foundersTimeout` it is presumed down,
+        // and the cluster starts at the oldest supported version.
+        let isPatient = context.now.boot - context.diagnostics.startedAt < Self.foundersTimeout
         guard !isPatient || peers.all.allSatisfy({ $0.hello != nil }) else { return }
         var founders: [ClusterMap.Member] = []
         var version = roster.versions.upperBound
         for member in roster.members {
             guard
-                let storeID = standing.admitted.first(where: { $0.node == member.id.raw })?.storeID
+                let storeID = status.admitted.first(where: { $0.node == member.id.raw })?.storeID
             else { invariantFailed("a member without an identity") }
             let hello = peers.hello(of: member.id)
             if member.id != id {
@@ -64,8 +64,8 @@ extension Membership {
         }
     }
 
-    /// Reacts to a change of the system group's map. After genesis, writes it down and creates the
-    /// data groups. Later, handles nodes that came or went.
+    /// Reacts to a change of the system group's map. At genesis, persists the map and orders the data groups to be
+    /// created. Later, handles nodes that joined or left.
     public mutating func considerAdoption(
         _ replicas: borrowing LocalReplicas, _ peers: inout Peers, _ context: inout NodeContext
     ) {
@@ -89,7 +89,7 @@ extension Membership {
                 return
             }
             orders.append(.record(.bound(genesis)))
-            standing.bind()
+            status.bind()
             adopt(map, &context)
             orders.append(.arrangeGroups(former: nil))
             // Later changes may have been applied together with genesis, so there may be new
@@ -97,8 +97,8 @@ extension Membership {
             if map.epoch > 0 { arrangePeers(&peers, &context) }
             // From now on, liveness accepts the cluster's id.
             peers.announce()
-            // Note the starts of peers that were admitted before there was a map: their next hello
-            // may be far off.
+            // Note the starts of peers that were admitted before there was a map: they may not send
+            // another hello for a long time.
             for at in peers.indices {
                 if let hello = peers[at].hello { noteStart(hello) }
             }
@@ -108,7 +108,7 @@ extension Membership {
         }
     }
 
-    /// Why the founders, who have all said hello, cannot begin; nil if they can.
+    /// Why the founders cannot bootstrap; nil if they can. Requires a hello from every founder.
     func objectionToWitnesses(_ peers: borrowing Peers, _ context: borrowing NodeContext) -> String?
     {
         let hellos = peers.all.compactMap(\.hello) + [hello(peers, context)]
@@ -117,7 +117,7 @@ extension Membership {
     }
 }
 
-/// While a node can do nothing without others, it logs whom it waits for, and why.
+/// While a node is blocked on other nodes, it logs which ones it is waiting for, and why.
 extension Membership {
     /// Called once a second.
     func tellAwaited(
@@ -130,9 +130,9 @@ extension Membership {
             return
         }
         guard peers.mustTellAwaited(now: now) else { return }
-        // A node that waits to be taken in gives its reason; there is nobody to name.
-        let awaited = standing.muteReason != nil ? [] : peers.all.filter { isAwaited($0, peers) }
-        guard standing.muteReason != nil || !awaited.isEmpty else { return }
+        // A node that is waiting to join logs only its reason: it has no peer to name.
+        let awaited = status.muteReason != nil ? [] : peers.all.filter { isAwaited($0, peers) }
+        guard status.muteReason != nil || !awaited.isEmpty else { return }
         let names = awaited.map {
             "\($0.name) at \($0.host):\($0.port) (\(obstacle(to: $0, peers)))"
         }
@@ -142,12 +142,12 @@ extension Membership {
 
     /// nil when this node waits for nobody.
     private func reasonToWait(_ replicas: borrowing LocalReplicas) -> String? {
-        switch standing.membership {
+        switch status.membership {
         case .empty:
-            guard standing.mayEnter else { return nil }
-            return standing.muteReason ?? "founding needs every node in initial-cluster"
+            guard status.mayEnter else { return nil }
+            return status.muteReason ?? "founding needs every node in initial-cluster"
         case .bootstrapping, .bound:
-            guard standing.muteReason == nil, replicas.contains(.system),
+            guard status.muteReason == nil, replicas.contains(.system),
                 replicas[.system].core.leader == nil
             else {
                 return nil
@@ -159,11 +159,11 @@ extension Membership {
 
     private func isAwaited(_ peer: PeerState, _ peers: borrowing Peers) -> Bool {
         !peers.isLinked(peer.id)
-            || standing.membership == .empty && peer.hello?.membership != .empty
+            || status.membership == .empty && peer.hello?.membership != .empty
     }
 
     private func obstacle(to peer: PeerState, _ peers: borrowing Peers) -> String {
-        // This link is kept because its other end could take this node in.
+        // Such a link is kept open because the peer could add this node to its cluster.
         let isElsewhere = peers.links.openIndices.contains {
             peers.links[$0].applicant?.name == peer.name
                 && peers.links[$0].applicant?.membership == .bound

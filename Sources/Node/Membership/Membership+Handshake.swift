@@ -9,19 +9,18 @@ public import Raft
 /// Decides which nodes may talk to each other.
 ///
 /// Both ends of a link first send a hello. A peer is admitted when it speaks the cluster's version,
-/// is a member by name, and belongs to the same life of the cluster:
+/// is a member by name, and belongs to the same incarnation of the cluster:
 ///
 /// - both bound: the cluster ids are equal, and the map names the peer's directory;
 /// - otherwise: only directories that took part in the bootstrap are admitted to consensus.
 ///
-/// An empty directory whose name the map knows, or whose node was met, is an *applicant*. Its link
-/// is kept, but it takes no part. It is sent the map once that names it
-/// (`Membership+Joining.swift`).
+/// A node with an empty directory is an *applicant* if the map knows its name or SKEIN.MEET named it. Its link stays
+/// open, but it does not participate. It is sent the map once the map lists it (`Membership+Joining.swift`).
 ///
 /// A directory that was rolled back to an older copy has forgotten what it promised since, and is
 /// refused permanently (S21): see `SeenStart` and `Expulsion`.
 ///
-/// The first vote: a node with an empty directory takes part only if *all* other members reported
+/// Bootstrap: a node with an empty directory takes part only if *all* other members reported
 /// empty directories, or if a member that already takes part has seen exactly this directory empty.
 /// It records the identities of all these directories before it does anything else. A directory
 /// that was lost comes back with another identity, so it cannot vote a second time in the same
@@ -45,7 +44,7 @@ extension Membership {
             peers.links.index(of: link).flatMap { peers.links[$0].peer ?? peers.links[$0].dialed }
             ?? dialed
         peers.links.remove(link)
-        if let dialed { meetingLost(dialed, &context) }
+        if let dialed { joinLost(dialed, &context) }
         guard let peer, let at = peers.index(of: peer) else { return }
         if peers.unlinked(at, from: link, now: context.now.boot) {
             if peers[at].lastRefusal.isEmpty {
@@ -57,12 +56,12 @@ extension Membership {
         }
         context.reconcile(at: context.now.boot)
         // Do not dial when another link has replaced this one: the two would close each other forever.
-        if id < peer, peers[at].link == nil, standing.expulsion == nil, !peers[at].isReplaced {
+        if id < peer, peers[at].link == nil, status.expulsion == nil, !peers[at].isReplaced {
             peers.dialAgain(at, now: context.now.boot)
         }
     }
 
-    /// Takes the hello of the node at the other end of a link.
+    /// Handles a hello received over a link. Throws if an admitted peer's new hello changes its identity.
     public mutating func receive(
         _ hello: Hello, over index: Int, _ peers: inout Peers, _ context: inout NodeContext
     ) throws(DecodeError) {
@@ -81,17 +80,17 @@ extension Membership {
         orders.append(.linkUp(peer))
     }
 
-    /// What this node says of itself.
+    /// This node's current hello.
     public func hello(_ peers: borrowing Peers, _ context: borrowing NodeContext) -> Hello {
         let me = context.configuration
         var hello = Hello(
             name: me.nodeName, node: id.raw, storeID: identity.storeID, boot: identity.boot,
-            membership: standing.muteReason == nil ? standing.membership : .mute,
+            membership: status.muteReason == nil ? status.membership : .mute,
             cluster0: map?.clusterID.high ?? 0,
             cluster1: map?.clusterID.low ?? 0, clientHost: me.bind[0].address,
             clientPort: UInt16(me.port), syncMode: me.syncMode,
             mayLackEntries: logTrust.mayLackEntries, knownGaps: knownGaps(peers),
-            admitted: standing.admitted, logSpace: context.capacity.onDisk.rawValue,
+            admitted: status.admitted, logSpace: context.capacity.onDisk.rawValue,
             process: identity.process,
             floatBits: identity.floatBits, earlierProcesses: identity.earlierProcesses,
             redirects: context.ownRedirects, versions: roster.versions)
@@ -108,7 +107,7 @@ extension Membership {
         peers.links.send(.hello, over: index) { hello.encode(into: &$0) }
     }
 
-    /// Sends this node's hello over all links, and judges the hellos that were held back.
+    /// Sends this node's hello over all links, and evaluates the deferred hellos.
     mutating func greetLinks(_ peers: inout Peers, _ context: inout NodeContext) {
         let open = peers.links.openIndices
         // All hellos go first: admitting one peer may send frames to the others.
@@ -121,7 +120,7 @@ extension Membership {
 
     /// Tells the admitted peers that something in this node's hello has changed.
     public func sendHelloAgain(_ peers: inout Peers, _ context: borrowing NodeContext) {
-        // Peers that have not heard of this start yet get the current hello once its record is
+        // Peers that have not heard of this start yet get the current hello once the boot record is
         // durable.
         guard identity.isStarted else { return }
         for index in peers.links.openIndices where peers.links[index].peer != nil {
@@ -129,9 +128,9 @@ extension Membership {
         }
     }
 
-    /// Updates what an admitted peer says of itself. Only `mayLackEntries`, the gaps that belong to
-    /// it, the room on its disk and some of its settings may have changed.
-    public mutating func renew(
+    /// Handles a repeated hello from an admitted peer. Only its log state (`mayLackEntries`, gaps), its capacity and
+    /// some settings may have changed. Throws if the boot number, store id or node id differs.
+    mutating func renew(
         _ hello: Hello, of peer: NodeID, _ peers: inout Peers, _ context: borrowing NodeContext
     ) throws(DecodeError) {
         guard let at = peers.index(of: peer), let known = peers[at].hello, known.boot == hello.boot,
@@ -168,9 +167,9 @@ extension Membership {
             )
         }
         if let map = map { return judge(hello, by: map, dialed: dialed, context) }
-        // This node waits to be met, or has lost its directory: it can only join as a new member.
+        // This node is waiting for SKEIN.MEET, or has lost its directory: it can only join as a new member.
         let isFounder = hello.admitted.contains(identity.admitted)
-        if standing.membership == .empty, hello.membership == .bound, !isFounder { return .hold }
+        if status.membership == .empty, hello.membership == .bound, !isFounder { return .hold }
         if let reason = objection(to: hello, dialed: dialed, context) { return .refuse(reason) }
         return compareSkipLists(hello, context)
     }
@@ -203,8 +202,8 @@ extension Membership {
         guard peer.id.raw == hello.node, peer.id != id else {
             return "\(hello.name) says that its node id is \(hello.node): initial-cluster differs"
         }
-        if standing.membership == .bootstrapping {
-            let isAdmitted = standing.admitted.contains {
+        if status.membership == .bootstrapping {
+            let isAdmitted = status.admitted.contains {
                 $0.node == hello.node && $0.storeID == hello.storeID
             }
             if !isAdmitted {
@@ -214,7 +213,7 @@ extension Membership {
         return nil
     }
 
-    /// Judges a hello by the map of the cluster that this node belongs to.
+    /// Validates a hello against this node's cluster map.
     private func judge(
         _ hello: Hello, by map: ClusterMap, dialed: NodeID?, _ context: borrowing NodeContext
     ) -> Verdict {
@@ -266,14 +265,14 @@ extension Membership {
     /// another address it may belong to any node that kept the default name, and must not replace
     /// the member.
     private func objection(toNamesake hello: Hello, met dialed: NodeID?) -> String? {
-        guard let meeting = meetings[dialed], let known = roster.staying(named: hello.name),
-            (known.host, known.port) != (meeting.host, Int(meeting.peerPort))
+        guard let pendingJoin = pendingJoins[dialed], let known = roster.staying(named: hello.name),
+            (known.host, known.port) != (pendingJoin.host, Int(pendingJoin.peerPort))
         else { return nil }
         return
             "node-name \(hello.name.printable) is that of node \(known.id.raw) at \(known.host):\(known.port): start it with another name, or SKEIN.FORGET that node first"
     }
 
-    /// Handles the hello that came over a link. False when the peer is not admitted, or not yet.
+    /// Handles the first hello on a link. Returns false if the peer is not admitted, or not yet.
     mutating func admit(
         _ hello: Hello, link index: Int, _ peers: inout Peers, _ context: inout NodeContext
     ) -> Bool {
@@ -285,7 +284,7 @@ extension Membership {
             if map == nil { considerWaiting(hello, &context) }
             return false
         case .refuse(let reason):
-            noteMeeting(of: hello, over: index, refused: reason, peers, &context)
+            noteJoin(of: hello, over: index, refused: reason, peers, &context)
             peers.refuse(index, reason: reason)
             let text = "peer-refused peer=\(hello.name.printable) reason=\"\(reason)\""
             if let at = peers.all.firstIndex(where: { $0.name == hello.name }) {
@@ -299,7 +298,7 @@ extension Membership {
                 .warning,
                 "peer-expelled peer=\(hello.name.printable) node=\(hello.node) boot=\(hello.boot) reason=\"\(reason)\""
             )
-            sayFarewell(index, reason, &peers)
+            sendRemovalNotice(index, reason, &peers)
             return false
         }
         let peer = NodeID(hello.node)
@@ -317,26 +316,26 @@ extension Membership {
         peers.admitted(at, hello, over: index)
         context.reconcile(at: context.now.boot)
         if knownGaps(peers) != gaps { sendHelloAgain(&peers, context) }
-        // A peer that refuses this node says so only after this. Its refusals are logged once, and
-        // its connections not at all.
+        // A peer's refusal of this node arrives only after this point. Log the refusal once, and do not log the peer's
+        // reconnects.
         if peers[at].lastRefusal.isEmpty {
             context.log(.notice, "peer-connected peer=\(hello.name) membership=\(hello.membership)")
         }
-        if standing.membership == .empty { considerBootstrap(peers, &context) }
+        if status.membership == .empty { considerBootstrap(peers, &context) }
         return true
     }
 
     /// Tells the node at the other end that it is no longer a member.
-    func sayFarewell(_ index: Int, _ reason: Expulsion, _ peers: inout Peers) {
+    func sendRemovalNotice(_ index: Int, _ reason: Expulsion, _ peers: inout Peers) {
         guard let map = map else { return }
-        let farewell = Farewell(
+        let removalNotice = RemovalNotice(
             reason: reason, cluster0: map.clusterID.high, cluster1: map.clusterID.low)
-        peers.links.send(.farewell, over: index) { farewell.encode(into: &$0) }
+        peers.links.send(.removalNotice, over: index) { removalNotice.encode(into: &$0) }
         peers.links.closeAfterFlush(index)
     }
 
-    public mutating func becomeMute(_ reason: String, _ context: inout NodeContext) {
-        guard standing.mute(reason) else { return }
+    mutating func becomeMute(_ reason: String, _ context: inout NodeContext) {
+        guard status.mute(reason) else { return }
         context.liveness.takePart(false)
         context.log(.warning, "mute reason=\"\(reason)\"")
     }
@@ -349,9 +348,9 @@ extension Membership {
             &context)
     }
 
-    /// Begins the first vote when all members' directories are empty, or joins one that has begun.
+    /// Starts the bootstrap when all members' directories are empty, or joins a bootstrap in progress.
     mutating func considerBootstrap(_ peers: borrowing Peers, _ context: inout NodeContext) {
-        guard standing.mayEnter, standing.muteReason == nil, identity.isStarted else {
+        guard status.mayEnter, status.muteReason == nil, identity.isStarted else {
             return
         }
         let me = identity.admitted
@@ -362,7 +361,7 @@ extension Membership {
         if let founder = founders.first(where: { $0.admitted.contains(me) }) {
             admitted = founder.admitted
         } else if !founders.isEmpty {
-            // A vote has begun without this directory, so this node must not begin another one.
+            // A bootstrap has started without this directory, so this node must not start another.
             return
         } else {
             var found = [me]
@@ -377,7 +376,7 @@ extension Membership {
         }
         invariant(admitted.contains(me), "a node takes part in a vote that does not know it")
         orders.append(.record(.bootstrap(admitted)))
-        standing.found(with: admitted)
+        status.found(with: admitted)
         context.log(.notice, "bootstrap members=\(admitted.count)")
     }
 
@@ -386,7 +385,7 @@ extension Membership {
         if roster.noteStart(hello) { orders.append(.record(.seen(roster.seen))) }
     }
 
-    /// Tells the peers if the memory that this process can have has changed much.
+    /// Tells the peers when the memory available to this process, in bytes, has changed by more than an eighth.
     public func noteProcessMemory(_ bytes: Int, _ peers: inout Peers, _ context: inout NodeContext)
     {
         guard !context.configuration.witness,

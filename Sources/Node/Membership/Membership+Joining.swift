@@ -9,7 +9,7 @@ internal import Raft
 /// How a node with an empty directory joins an existing cluster.
 ///
 ///     member                                         new node: mute
-///       SKEIN.MEET, or a known name answers
+///       SKEIN.MEET, or a known name replies
 ///       dials                              ->
 ///       hello                              <->         hello, id 0, store id
 ///       add: an entry of the system group
@@ -21,7 +21,7 @@ internal import Raft
 /// under the node id in the map. If it crashes in between, it starts over: as the same node, or as
 /// another one if its directory is lost.
 extension Membership {
-    public static let waitsToBeMet =
+    static let waitsToBeMet =
         "this node is not a member of a cluster yet: it waits for 'SKEIN.MEET host port' on a member"
 
     /// Receives the map of a cluster that lists this node as a member.
@@ -32,7 +32,7 @@ extension Membership {
             try receiveMap(body, known, &peers, &context)
             return
         }
-        guard standing.mayEnter, identity.isStarted,
+        guard status.mayEnter, identity.isStarted,
             let hello = peers.links[index].applicant, hello.membership == .bound
         else { return }
         let map = try ClusterMap(decoding: body)
@@ -46,14 +46,14 @@ extension Membership {
             orders.append(.record(.skipList(hello.skipList)))
         }
         orders.append(.record(.bound(body.copied)))
-        standing.join(map)
+        status.join(map)
     }
 
-    /// Sends the map to a peer. A peer that was away may not know the system group's leader, which
-    /// is the only node that could send it the newer log. And it does not know nodes that joined
-    /// meanwhile.
+    /// Sends the map to a peer. A peer that was down may not know the system group's leader, which
+    /// is the only node that could send it the newer log. Nor does it know the nodes that joined in
+    /// the meantime.
     func tellMap(_ index: Int, _ peers: inout Peers) {
-        guard let map = map, standing.membership == .bound else { return }
+        guard let map = map, status.membership == .bound else { return }
         peers.links.send(.welcome, over: index) { map.encode(into: &$0) }
     }
 
@@ -63,13 +63,13 @@ extension Membership {
         _ body: Span<UInt8>, _ known: ClusterMap, _ peers: inout Peers, _ context: inout NodeContext
     ) throws(DecodeError) {
         let told = try ClusterMap(decoding: body)
-        guard identity.isStarted, standing.membership == .bound, standing.muteReason == nil,
-            standing.expulsion == nil,
+        guard identity.isStarted, status.membership == .bound, status.muteReason == nil,
+            status.expulsion == nil,
             told.clusterID == known.clusterID, told.isNewer(than: known)
         else { return }
         context.log(.notice, "map-received members=\(told.members.count) epoch=\(told.epoch)")
         changeNodes(to: told, body.copied, &peers, &context)
-        guard standing.expulsion == nil else { return }
+        guard status.expulsion == nil else { return }
         // Close pending connections from members, so that they start over: everything that they
         // sent so far was ignored.
         for index in peers.links.openIndices
@@ -104,8 +104,8 @@ extension Membership {
 
     // MARK: On existing members
 
-    /// Submits the nodes that ask to join over links that this node dialed, and sends the map to
-    /// those that were added. Returns whether any is waiting.
+    /// Submits an `add` change for each applicant, and sends the map to the applicants that have been added. Returns
+    /// whether any applicant is waiting.
     mutating func considerApplicants(
         _ map: ClusterMap, _ replicas: inout LocalReplicas, _ peers: inout Peers,
         _ context: inout NodeContext
@@ -133,13 +133,14 @@ extension Membership {
         return isWaiting
     }
 
-    /// The address of a node is the one where it was met, or that of the node whose name it has.
+    /// Describes an applicant for the map. Its address is the one given to SKEIN.MEET, or else the address of the
+    /// member with the same name; nil if there is neither.
     private func newcomer(_ hello: Hello, over index: Int, _ peers: borrowing Peers) -> NodeChange
         .Newcomer?
     {
-        let meeting = meetings[peers.links[index].dialed]
+        let pendingJoin = pendingJoins[peers.links[index].dialed]
         guard
-            let place = meeting.map({ ($0.host, $0.peerPort) })
+            let place = pendingJoin.map({ ($0.host, $0.peerPort) })
                 ?? roster.staying(named: hello.name).map({ ($0.host, UInt16(clamping: $0.port)) })
         else { return nil }
         return NodeChange.Newcomer(

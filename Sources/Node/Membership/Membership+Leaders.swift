@@ -6,14 +6,15 @@ public import Peers
 internal import Raft
 internal import Replication
 
-/// Spreads the leaders of the groups over the nodes. All nodes make the same plan from the same figures (`LeaderPlan`), so
-/// they do not all hand their groups to the one that is idle. Each carries out its own part, since only a leader knows
-/// whether a follower could take over.
+/// Balances group leadership across the nodes. Every node computes the same plan from the same metrics (`LeaderPlan`),
+/// so they do not all transfer their groups to the same idle node. Each node carries out its own transfers, since only
+/// a leader knows whether a follower can take over.
 extension Membership {
-    /// Some group has another leader, so the plan may be another one.
+    /// Notes that a group's leader changed, so the plan must be recomputed.
     public mutating func leaderChanged() { leadsTooMany = true }
 
-    /// Groups that one node hands over at a time. Their commands wait meanwhile, so it is a small part of all.
+    /// The most leadership transfers that a node starts at once. A group's commands stall during its transfer, so this
+    /// is a small fraction of the groups.
     private func transfersAtOnce(_ replicas: borrowing LocalReplicas) -> Int {
         max(4, replicas.ids.count / 32)
     }
@@ -34,7 +35,7 @@ extension Membership {
         where transfer.source == id.raw {
             leadsTooMany = true
             let (group, next) = (GroupID(transfer.group), NodeID(transfer.target))
-            // The others may be unable to do their part.
+            // Check that the transfer pays off even if the other nodes cannot carry out theirs.
             guard handedOver < transfersAtOnce(replicas), plan.pays(transfer),
                 replicas.contains(group),
                 let follower = replicas[group].core.followers.first(where: { $0.id == next }),
@@ -50,8 +51,8 @@ extension Membership {
         }
     }
 
-    /// Whether a voter lacks almost nothing, and has been well for some time under this leader. That time is also the
-    /// cool-down of a leadership.
+    /// Whether a follower is a voter, is nearly caught up, and has been healthy for long enough under this leader. The
+    /// same period acts as the cool-down between transfers.
     func canTakeOver(
         _ follower: FollowerStatus, _ group: GroupID, now: Instant,
         _ replicas: borrowing LocalReplicas, _ peers: borrowing Peers
@@ -63,7 +64,7 @@ extension Membership {
             && follower.match + EngineLimits.transferLagMax >= replicas[group].core.lastIndex
     }
 
-    /// Transfers leadership to members with more room while this node is short of it. Called once
+    /// Transfers leadership to members with more space while this node is short of it. Called once
     /// per turn.
     public func considerSpace(
         _ replicas: inout LocalReplicas, _ peers: borrowing Peers, _ context: inout NodeContext
@@ -81,9 +82,9 @@ extension Membership {
 }
 
 /// A preference is a hint (`leader-priority`): elections ignore it, and a leader transfers
-/// leadership when all is calm. Every node sends its own priority in its pings, so all nodes see
-/// the same order and leadership does not wander. A preferred member that cannot keep the
-/// leadership gets it back later each time.
+/// leadership once the group is stable. Every node sends its own priority in its pings, so all
+/// nodes see the same order and leadership does not flap. A preferred member that cannot keep the
+/// leadership waits longer each time to get it back.
 extension Membership {
     /// Whether this node leads a group although a peer has a higher priority. Then the check runs
     /// once a second even when nothing else happens.
@@ -107,8 +108,7 @@ extension Membership {
         guard prefersPeer(replicas, peers, context), context.capacity.onDisk == .ample else {
             return
         }
-        // A peer that gets several groups at once must wait longer next time, but not for the
-        // second group.
+        // Increase a peer's backoff only after the loop, so that it can receive several groups in one pass.
         var handedTo: [Int] = []
         let moment = context.moment
         for group in replicas.ids where replicas[group].isLeader {
@@ -126,7 +126,7 @@ extension Membership {
     }
 
     /// The peer that should lead a group instead of this node: the one with the highest priority
-    /// among those that have been healthy for long enough and lack almost no entries. nil if this
+    /// among those that have been healthy for long enough and are nearly caught up. nil if this
     /// node should continue to lead.
     private func preferredPeer(
         for group: GroupID, now: Instant, _ replicas: borrowing LocalReplicas,

@@ -5,12 +5,12 @@ internal import Raft
 internal import Replication
 
 extension Membership {
-    /// Lets a node vote again that may lack entries. This happens once all its replicas have what
-    /// their leaders had committed. It also happens when so many members may lack entries that the
-    /// others alone are no majority, since waiting would never end. What is lost then is what
-    /// `appendfsync` everysec and no allow to be lost.
+    /// Lets a node whose log may lack entries vote again. This happens once all its replicas have caught up with their
+    /// leaders' committed entries. It also happens when the members with complete logs are not a majority, since
+    /// waiting would never end. Any writes lost in that case are writes that `appendfsync everysec` and `appendfsync
+    /// no` allow to be lost.
     ///
-    /// - Parameter awaitsSplits: whether a replica has still to split off another one, which may have voted before.
+    /// - Parameter awaitsSplits: whether a replica has yet to create a split child, which may have voted before.
     public mutating func considerTrust(
         awaitsSplits: Bool, _ replicas: borrowing LocalReplicas, _ peers: inout Peers,
         _ context: inout NodeContext
@@ -30,8 +30,8 @@ extension Membership {
             logTrust.giveUp(with: knownGaps(peers) + [identity.gap])
         }
         // The next start must know this, too, and the other nodes must no longer count this one
-        // among their reasons to give up waiting. This record also syncs the entries that were
-        // caught up on.
+        // among their reasons to give up waiting. This record also syncs the entries received while
+        // catching up.
         orders.append(.record(bootRecord(context)))
         sendHelloAgain(&peers, context)
         orders.append(.resumeVoting(isCaughtUp: isCaughtUp))
@@ -43,7 +43,7 @@ extension Membership {
         )
     }
 
-    /// Whether so many voters of a group may lack entries that the others are no majority.
+    /// Whether so many of a group's voters may lack entries that the rest are not a majority.
     ///
     /// Their gaps must have overlapped: gaps that follow one another lose nothing. So each of these
     /// members must have learned of every other gap from a hello that was sent during that gap,

@@ -17,7 +17,7 @@ internal import Replication
 ///     leave ----> marked ------> removed from every group ------> remove
 ///                                (the system group last)
 ///
-/// Peers also send each other the map on every new link, because a node that was away may not know
+/// Peers also send each other the map on every new link, because a node that was down may not know
 /// the system group's leader.
 ///
 /// A node id is never reused. So a promise or a vote can never be attributed to the wrong node.
@@ -60,17 +60,19 @@ extension Membership {
         loads.noteMoves(in: former, now: context.now.boot)
     }
 
-    /// Adds the nodes that want to join, and dials members that should have dialed. Returns whether there is more to do.
+    /// Adds the nodes that want to join, and dials members that should have dialed. Returns whether there is more to
+    /// do.
     public mutating func admitNodes(
         _ map: ClusterMap, _ replicas: inout LocalReplicas, _ peers: inout Peers,
         _ context: inout NodeContext
     ) -> Bool {
-        considerMeetings(map, peers, &context)
-        var isPending = considerApplicants(map, &replicas, &peers, &context) || !meetings.isEmpty
+        considerJoins(map, peers, &context)
+        var isPending =
+            considerApplicants(map, &replicas, &peers, &context) || !pendingJoins.isEmpty
         if considerOwnPlace(map, &replicas, &peers, &context) { isPending = true }
-        // Normally the lower of two ids dials. But a node that lost its directory knows no peers, and nobody dials a node
-        // that was removed.
-        if peers.dialMissing(below: id, after: EngineLimits.linkPatience, now: context.now.boot) {
+        // Normally the lower of two ids dials. But a node that lost its directory knows no peers, and nobody dials a
+        // node that was removed.
+        if peers.dialMissing(below: id, after: EngineLimits.linkTimeout, now: context.now.boot) {
             isPending = true
         }
         if let factor = roster.wantedFactor {
@@ -80,8 +82,8 @@ extension Membership {
         return isPending
     }
 
-    /// As the system group's leader, decides about moves, removals and the cluster's version. Returns whether there is more to
-    /// decide.
+    /// As the system group's leader, decides on moves, removals and the cluster version. Returns whether there is more
+    /// to decide.
     public mutating func decideChanges(
         _ map: ClusterMap, _ replicas: inout LocalReplicas, _ peers: inout Peers,
         _ context: inout NodeContext
@@ -94,7 +96,7 @@ extension Membership {
 
     /// Updates the address of a cluster's only node to the one in its configuration, because a
     /// recovered directory may come from another machine. In a larger cluster, a node keeps the
-    /// address where the others met it. Returns whether the update is still to be logged.
+    /// address where the others met it. Returns whether the update is still pending.
     mutating func considerOwnPlace(
         _ map: ClusterMap, _ replicas: inout LocalReplicas, _ peers: inout Peers,
         _ context: inout NodeContext
@@ -105,7 +107,7 @@ extension Membership {
         return proposeOwnPlace(in: map, host: named?.host ?? own.host, &replicas, &peers, &context)
     }
 
-    /// Logs the address of a cluster's only node. Returns false if the map has it already.
+    /// Proposes the address of a cluster's only node. Returns false if the map already has it.
     @discardableResult
     public mutating func proposeOwnPlace(
         in map: ClusterMap, host: String, _ replicas: inout LocalReplicas, _ peers: inout Peers,
@@ -123,7 +125,7 @@ extension Membership {
     }
 
     /// Updates the peers to match the map, or `initial-cluster` before there is a map.
-    public mutating func arrangePeers(_ peers: inout Peers, _ context: inout NodeContext) {
+    mutating func arrangePeers(_ peers: inout Peers, _ context: inout NodeContext) {
         let members = roster.members
         for at in peers.indices.reversed()
         where !members.contains(where: { $0.id == peers[at].id }) {
@@ -163,7 +165,7 @@ extension Membership {
     /// Drops a peer that is no longer a member, and tells it so if there is a link.
     private mutating func dismiss(_ at: Int, _ peers: inout Peers, _ context: inout NodeContext) {
         let peer = peers[at].id
-        if let link = peers.links.index(to: peer) { sayFarewell(link, .removed, &peers) }
+        if let link = peers.links.index(to: peer) { sendRemovalNotice(link, .removed, &peers) }
         orders.append(.removePeer(peer))
         context.liveness.linkDown(to: peer, now: context.now.boot)
         peers.remove(at)
@@ -171,36 +173,41 @@ extension Membership {
 
     // MARK: Removal of this node
 
-    /// A peer says that this node is no longer a member. This counts only if the peer belongs to
-    /// this node's cluster.
-    public mutating func receiveFarewell(
-        _ farewell: Farewell, link index: Int, _ peers: inout Peers, _ context: inout NodeContext
+    /// Handles a peer's notice that this node is no longer a member. Ignored unless the peer belongs to this node's
+    /// cluster.
+    public mutating func receiveRemovalNotice(
+        _ removalNotice: RemovalNotice, link index: Int, _ peers: inout Peers,
+        _ context: inout NodeContext
     ) {
-        guard let peer = peers.links[index].peer, isOwnCluster(of: farewell, from: peer, peers)
+        guard let peer = peers.links[index].peer, isOwnCluster(of: removalNotice, from: peer, peers)
         else {
             return
         }
-        expel(farewell.reason, &peers, &context)
+        expel(removalNotice.reason, &peers, &context)
     }
 
     /// A directory without a map may be a copy from before the cluster was founded. It belongs to
     /// the cluster whose founders include it.
-    private func isOwnCluster(of farewell: Farewell, from peer: NodeID, _ peers: borrowing Peers)
+    private func isOwnCluster(
+        of removalNotice: RemovalNotice, from peer: NodeID, _ peers: borrowing Peers
+    )
         -> Bool
     {
-        if let map = map { return map.clusterID == (farewell.cluster0, farewell.cluster1) }
+        if let map = map {
+            return map.clusterID == (removalNotice.cluster0, removalNotice.cluster1)
+        }
         guard let hello = peers.hello(of: peer), hello.membership == .bound,
-            (hello.cluster0, hello.cluster1) == (farewell.cluster0, farewell.cluster1)
+            (hello.cluster0, hello.cluster1) == (removalNotice.cluster0, removalNotice.cluster1)
         else { return false }
         return hello.admitted.contains(identity.admitted)
     }
 
-    /// Stops all participation of this node, even after a restart.
-    public mutating func expel(
+    /// Permanently stops this node from participating in the cluster. The expulsion survives a restart.
+    mutating func expel(
         _ reason: Expulsion, _ peers: inout Peers, _ context: inout NodeContext
     ) {
-        guard standing.expulsion == nil else { return }
-        standing.expel(reason)
+        guard status.expulsion == nil else { return }
+        status.expel(reason)
         orders.append(.record(.expelled(reason)))
         becomeMute(reason.reason, &context)
         orders.append(.mute)
@@ -208,7 +215,7 @@ extension Membership {
         for index in peers.links.openIndices {
             peers.links.closeAfterFlush(index)
         }
-        meetings.removeAll()
+        pendingJoins.removeAll()
     }
 
     /// Removes leaving nodes from the map once they are in no group. Returns whether any node is
@@ -274,7 +281,7 @@ extension Membership {
 
 extension Expulsion {
     /// An explanation for clients and for the node's log.
-    public var reason: String {
+    var reason: String {
         switch self {
         case .removed:
             "this node was removed from the cluster; to use it again, empty its data directory and start it with 'join yes'"

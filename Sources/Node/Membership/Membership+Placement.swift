@@ -7,25 +7,25 @@ public import Peers
 internal import Raft
 internal import Replication
 
-/// Brings replicas to where they belong. Three parties do a step each, whenever they find that one is due:
+/// Replica placement. A move has three steps, and each is taken by a different party when it sees that the step is due:
 ///
-/// 1. The system group's leader decides which nodes shall hold a group (`PlacementPlanner`).
+/// 1. The system group's leader decides which nodes should hold a group (`PlacementPlanner`).
 /// 2. The group's leader changes its members accordingly (`Groups+MemberChanges`), and reports the result.
 /// 3. A node that the report leaves out drops its replica (`Groups+Lifecycle`).
 ///
-/// All decisions and reports are entries of the system group. So whoever takes over from a party that is gone goes on
-/// where that one stopped.
+/// All decisions and reports are entries of the system group. So the successor of a failed party resumes where its
+/// predecessor stopped.
 extension Membership {
-    /// Makes a map the one that this node goes by.
+    /// Makes `map` this node's current map.
     mutating func adopt(_ map: ClusterMap, _ context: inout NodeContext) {
         roster.adopt(map, context.configuration)
-        // The file says only what a new cluster begins with.
+        // The configuration file only sets the initial value for a new cluster.
         context.configuration.replicationFactor = map.replicationFactor
     }
 
     // MARK: The system group's leader
 
-    /// Decides about the next replica that is to move. Returns whether there is more to decide.
+    /// Decides the next replica move. Returns whether there is more to decide.
     mutating func considerPlacements(
         _ map: ClusterMap, _ replicas: inout LocalReplicas, _ peers: inout Peers,
         _ context: inout NodeContext
@@ -45,7 +45,7 @@ extension Membership {
             let decision = PlacementPlanner.next(
                 map, conditions(for: map, now: context.now.boot, replicas, peers, context))
         else {
-            // No event tells when a cool-down is over, a node has room again, or a move has stalled.
+            // Poll: no event signals that a cool-down has ended, a node has free space again, or a move has stalled.
             loads.mustPlan =
                 map.groups.contains { $0.placement.isMoving }
                 || !PlacementPlanner.plan(map, conditions(replicas, peers, context), atMost: 1)
@@ -54,7 +54,7 @@ extension Membership {
         }
         if proposeNodes(decision.change, &replicas, &peers, &context) {
             if decision.reason == .receiverStalls {
-                // It is not down, so its disk is the reason.
+                // A receiver that is up can only have stalled for lack of disk space.
                 for node in map.placement(of: decision.group)?.target ?? []
                 where !decision.target.contains(node)
                     && (node == id.raw || peers.isLinked(NodeID(node)))
@@ -70,55 +70,58 @@ extension Membership {
         return true
     }
 
-    /// Gives up a node that has been gone for longer than `node-replace-after`, and takes it back when it returns.
-    /// Returns whether there is something to log.
+    /// Declares a node dead once it has been disconnected for longer than `node-replace-after`, and reinstates it when
+    /// it returns. Returns whether such a change is pending.
     private mutating func considerAbsence(
         _ map: ClusterMap, _ replicas: inout LocalReplicas, _ peers: inout Peers,
         _ context: inout NodeContext
     ) -> Bool {
-        let patience = Interval.seconds(Int64(context.configuration.nodeReplaceAfterSeconds))
+        let timeout = Interval.seconds(Int64(context.configuration.nodeReplaceAfterSeconds))
         for member in map.staying {
             let node = NodeID(member.id)
-            let isGone = peers.isUnlinked(node, for: patience, context)
+            let isGone = peers.isUnlinked(node, for: timeout, context)
             guard isGone != member.isAway, isGone || node == id || peers.isLinked(node) else {
                 continue
             }
-            guard !isGone || patience > .seconds(0) else { continue }
+            guard !isGone || timeout > .seconds(0) else { continue }
             if proposeNodes(.away(member.id, isGone), &replicas, &peers, &context) {
                 context.log(
                     .warning,
-                    isGone ? "node-given-up node=\(member.name)" : "node-back node=\(member.name)")
+                    isGone
+                        ? "node-declared-dead node=\(member.name)" : "node-back node=\(member.name)"
+                )
             }
             return true
         }
         return false
     }
 
-    /// When a node has been gone for long enough to be given up; nil if all are here.
+    /// When the next disconnected node is due to be declared dead. Nil if there is none, if this node does not lead the
+    /// system group, or if `node-replace-after` is 0.
     public func nextAbsence(
         _ map: ClusterMap, _ replicas: borrowing LocalReplicas, _ peers: borrowing Peers,
         _ context: borrowing NodeContext
     ) -> Instant? {
-        let patience = Interval.seconds(Int64(context.configuration.nodeReplaceAfterSeconds))
-        guard replicas[.system].isLeader, patience > .seconds(0) else { return nil }
+        let timeout = Interval.seconds(Int64(context.configuration.nodeReplaceAfterSeconds))
+        guard replicas[.system].isLeader, timeout > .seconds(0) else { return nil }
         var next: Instant?
         for at in peers.indices
         where peers[at].link == nil && map.member(peers[at].id.raw)?.isAway == false {
-            let end = peers[at].unlinkedSince + patience
+            let end = peers[at].unlinkedSince + timeout
             next = min(next ?? end, end)
         }
         return next
     }
 
-    /// How long a new leader of the system group waits for the figures of a group. It may have lost its majority.
-    private static let loadPatience = Interval.seconds(30)
+    /// How long a new leader of the system group waits for a group's load report. The group may have lost its quorum.
+    private static let loadTimeout = Interval.seconds(30)
 
     /// How long a move waits for a node that is down, before the replica goes elsewhere.
-    private static let receiverPatience = Interval.seconds(5)
+    private static let receiverTimeout = Interval.seconds(5)
 
     // MARK: For the planner
 
-    /// What decides where replicas and leaders belong.
+    /// The planner's inputs for placing replicas and leaders.
     public func conditions(
         _ replicas: borrowing LocalReplicas, _ peers: borrowing Peers,
         _ context: borrowing NodeContext
@@ -141,7 +144,8 @@ extension Membership {
         return conditions
     }
 
-    /// The same, with all that may hold a move back for now.
+    /// The planner's inputs, plus everything that can delay a move: cool-downs, unavailable nodes and missing load
+    /// reports.
     public func conditions(
         for map: ClusterMap, now: Instant, _ replicas: borrowing LocalReplicas,
         _ peers: borrowing Peers, _ context: borrowing NodeContext
@@ -151,7 +155,7 @@ extension Membership {
         conditions.filled = loads.filled(at: now)
         for peer in peers.all where !peers.isLinked(peer.id) || peer.space != .ample {
             conditions.unavailable.insert(peer.id.raw)
-            if peers.isLinked(peer.id) || peer.unlinkedSince + Self.receiverPatience <= now {
+            if peers.isLinked(peer.id) || peer.unlinkedSince + Self.receiverTimeout <= now {
                 conditions.stalled.insert(peer.id.raw)
             }
         }
@@ -159,9 +163,9 @@ extension Membership {
             conditions.unavailable.insert(id.raw)
             conditions.stalled.insert(id.raw)
         }
-        // After a restart of all nodes, mere counting would undo what the figures have brought about.
+        // After a full cluster restart, balancing by replica count alone would undo the load-based placement.
         if !loads.covers(map), let since = replicas[.system].core.leadsSince {
-            conditions.awaitsLoads = now < since + Self.loadPatience
+            conditions.awaitsLoads = now < since + Self.loadTimeout
         }
         return conditions
     }
@@ -180,20 +184,20 @@ extension Membership {
         return priorities
     }
 
-    /// Takes note of load reports, from this node's groups or from a peer's.
+    /// Records load reports from local groups or from a peer.
     public mutating func note(_ reports: [LoadReport]) {
         for report in reports { loads.note(report) }
         if !reports.isEmpty { leadsTooMany = true }
     }
 
-    /// Has the planner run if the loads may have changed its mind.
+    /// Schedules a planner run if `loads.mustPlan` is set and this node leads the system group.
     public func considerPlanning(_ replicas: borrowing LocalReplicas, _ context: inout NodeContext)
     {
         if loads.mustPlan, replicas[.system].isLeader { context.reconcile(at: context.now.boot) }
     }
 
-    /// Whether the planner would move a replica now. Moves for bytes or load, and those to a disk that was full, do not count:
-    /// they may have to wait for minutes.
+    /// Whether the planner would move a replica now. Moves for bytes or load, and moves to a disk that was full, do not
+    /// count: they may have to wait for minutes.
     public func hasUrgentMove(
         _ map: ClusterMap, _ replicas: borrowing LocalReplicas, _ peers: borrowing Peers,
         _ context: borrowing NodeContext

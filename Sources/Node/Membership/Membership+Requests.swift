@@ -10,14 +10,14 @@ internal import Replication
 /// Operators' requests to change the cluster. Any node accepts them; the system group's leader logs
 /// them.
 extension Membership {
-    /// Starts to look for a node at an address. Returns an error, or nil.
+    /// Starts a pending join for SKEIN.MEET. Returns an error message if too many joins are pending, otherwise nil.
     public mutating func meet(
         host: String, clientPort: UInt16, peerPort: UInt16, _ peers: borrowing Peers,
         _ context: inout NodeContext
     ) -> String? {
         let dialed = peers.links.openIndices.compactMap { peers.links[$0].dialed }
         guard
-            meetings.begin(
+            pendingJoins.begin(
                 host: host, clientPort: clientPort, peerPort: peerPort, avoiding: dialed,
                 now: context.now.boot)
         else { return "ERR Too many nodes are being met already" }
@@ -27,48 +27,50 @@ extension Membership {
     }
 
     /// An attempt to reach a node failed, or its link was lost.
-    mutating func meetingLost(_ number: NodeID, _ context: inout NodeContext) {
-        if meetings.lost(number, now: context.now.boot) { context.reconcile(at: context.now.boot) }
+    mutating func joinLost(_ number: NodeID, _ context: inout NodeContext) {
+        if pendingJoins.lost(number, now: context.now.boot) {
+            context.reconcile(at: context.now.boot)
+        }
     }
 
-    /// A node that was met cannot join.
-    mutating func noteMeeting(
+    /// Fails the pending join, if any, of a node whose hello was refused.
+    mutating func noteJoin(
         of hello: Hello, over index: Int, refused reason: String, _ peers: borrowing Peers,
         _ context: inout NodeContext
     ) {
-        endMeeting(
+        endJoin(
             peers.links[index].dialed, reason: "\(hello.name.printable): \(reason)", &context)
     }
 
-    private mutating func endMeeting(
+    private mutating func endJoin(
         _ number: NodeID?, reason: String, _ context: inout NodeContext
     ) {
-        guard let meeting = meetings.fail(number, reason: reason) else { return }
+        guard let pendingJoin = pendingJoins.fail(number, reason: reason) else { return }
         context.log(
             .warning,
-            "meet-failed addr=\(meeting.host):\(meeting.peerPort) reason=\"\(reason)\"")
+            "meet-failed addr=\(pendingJoin.host):\(pendingJoin.peerPort) reason=\"\(reason)\"")
     }
 
-    /// Ends meetings with nodes that are members now, and those that took too long.
-    mutating func considerMeetings(
+    /// Ends the pending joins that have succeeded or timed out.
+    mutating func considerJoins(
         _ map: ClusterMap, _ peers: borrowing Peers, _ context: inout NodeContext
     ) {
-        guard !meetings.isEmpty else { return }
+        guard !pendingJoins.isEmpty else { return }
         var joined: [NodeID] = []
-        for meeting in meetings.all {
+        for pendingJoin in pendingJoins.all {
             let isLinked = peers.links.openIndices.contains {
-                peers.links[$0].dialed == meeting.number && peers.links[$0].peer != nil
+                peers.links[$0].dialed == pendingJoin.number && peers.links[$0].peer != nil
             }
             let isMember = map.members.contains {
-                $0.host == meeting.host && $0.peerPort == meeting.peerPort && !$0.isLeaving
+                $0.host == pendingJoin.host && $0.peerPort == pendingJoin.peerPort && !$0.isLeaving
                     && peers.isLinked(NodeID($0.id))
             }
-            if isLinked || isMember { joined.append(meeting.number) }
+            if isLinked || isMember { joined.append(pendingJoin.number) }
         }
-        meetings.forget(joined, now: context.now.boot)
-        for meeting in meetings.all where meeting.until <= context.now.boot {
-            endMeeting(
-                meeting.number, reason: "no node that could join has answered there", &context)
+        pendingJoins.forget(joined, now: context.now.boot)
+        for pendingJoin in pendingJoins.all where pendingJoin.until <= context.now.boot {
+            endJoin(
+                pendingJoin.number, reason: "no node that could join has answered there", &context)
         }
     }
 
@@ -109,7 +111,7 @@ extension Membership {
         peers.send(.request, of: group, to: leader) { request.encode(into: &$0) }
     }
 
-    /// Handles a request to the system group's leader.
+    /// Handles a request addressed to the leader of `group`. The caller must handle `.split` itself.
     public mutating func handle(
         _ request: OperatorRequest, of group: GroupID, _ replicas: inout LocalReplicas,
         _ peers: inout Peers, _ context: inout NodeContext
@@ -128,7 +130,7 @@ extension Membership {
         }
     }
 
-    /// Takes a request of this node's own groups to the system group's leader.
+    /// Routes a request from a local group to the system group's leader.
     public mutating func submit(
         request: OperatorRequest, _ replicas: inout LocalReplicas, _ peers: inout Peers,
         _ context: inout NodeContext
@@ -143,7 +145,7 @@ extension Membership {
         }
     }
 
-    /// CONFIG SET has changed `replication-factor`, which is the cluster's. It is submitted until the map has it.
+    /// Requests a new cluster-wide `replication-factor` (CONFIG SET). The change is resubmitted until the map shows it.
     public mutating func request(replicationFactor: Int) { roster.wantedFactor = replicationFactor }
 
     /// Proposes a change as an entry, one at a time. Returns false if it must wait, or has no effect.
@@ -186,7 +188,7 @@ extension Membership {
         toSplit group: UInt32, at slot: HashSlot, _ replicas: inout LocalReplicas,
         _ peers: inout Peers, _ context: inout NodeContext
     ) {
-        // This node's map may not show yet what it has applied in this turn.
+        // `map` may not yet reflect the entries applied in this turn.
         guard context.configuration.autoSplit, let bytes = replicas[.system].state.map,
             let applied = try? ClusterMap(decoding: bytes.span),
             applied.groups.count < context.configuration.splitMaxGroups

@@ -6,18 +6,19 @@ public import PeerProtocol
 public import Peers
 public import Raft
 
-/// How far the host has come with its part of a node's first growth.
+/// The state of the host's work to prepare a single-node cluster for its first additional member.
 public enum FirstGrowth: Equatable {
     case notAsked, wanted
     case failed(String)
 }
 
-/// This node's place in the cluster: its identity, the cluster map, joining and leaving, placement, and the cluster clock.
+/// This node's place in the cluster: its identity, the cluster map, joining and leaving, placement, and the cluster
+/// clock.
 ///
-/// It tells the other parts what it knows by publishing a `ClusterView`, and what they must do by `Order`s. After each call the
-/// engine takes both (`publish`, `takeOrders`).
+/// It shares its state with the other components by publishing a `ClusterView`, and requests actions from them with
+/// `Order`s. The engine collects both after each call (`publish`, `takeOrders`).
 public struct Membership: ~Copyable {
-    /// What the other parts must do, in this order.
+    /// An action for another component. Orders must be carried out in sequence.
     public enum Order {
         /// Append a record to the WAL.
         case record(NodeRecord)
@@ -31,21 +32,21 @@ public struct Membership: ~Copyable {
         /// A peer is connected (again): whatever was in flight to it is lost.
         case linkUp(NodeID)
         case linkDown(NodeID)
-        /// This node was expelled: its replicas fall silent.
+        /// This node was expelled: its replicas stop participating.
         case mute
-        /// The replicas may vote again, after they have caught up or this node has given that up.
+        /// The replicas may vote again, because they have caught up or this node has stopped waiting to catch up.
         case resumeVoting(isCaughtUp: Bool)
     }
 
     public var identity: Identity { didSet { isViewStale = true } }
-    public var standing: Standing { didSet { isViewStale = true } }
-    public var roster: Roster { didSet { isViewStale = true } }
-    public var logTrust: LogTrust { didSet { isViewStale = true } }
-    public internal(set) var loads = LoadBoard() { didSet { isViewStale = true } }
-    public internal(set) var meetings = Meetings()
+    var status: MembershipStatus { didSet { isViewStale = true } }
+    var roster: Roster { didSet { isViewStale = true } }
+    var logTrust: LogTrust { didSet { isViewStale = true } }
+    var loads = LoadBoard() { didSet { isViewStale = true } }
+    public internal(set) var pendingJoins = PendingJoins()
     var clusterClock = ClusterClock()
     public var firstGrowth = FirstGrowth.notAsked
-    /// Another node may have less to lead than this one: see `spreadLeaders`.
+    /// Leadership may be unbalanced, so `spreadLeaders` must recompute its plan.
     var leadsTooMany = true
     /// The version of the system group's map that this node examined last.
     var examinedVersion = 0
@@ -64,7 +65,7 @@ public struct Membership: ~Copyable {
         identity = Identity(
             beginning.me.id, history, machine: machine, isWitness: context.configuration.witness,
             random: &context.random)
-        standing = Standing(history)
+        status = MembershipStatus(history)
         roster = Roster(
             versions: context.cluster.versions, map: beginning.map, members: beginning.members,
             seen: history.seen)
@@ -89,16 +90,16 @@ public struct Membership: ~Copyable {
             )
         }
         for position in identity.skipList { context.log(.notice, "skips-command at=\(position)") }
-        // Peers may rely on a start only once its boot record is durable. A crash before that would give the next start the
-        // same number, and the same epochs.
+        // Peers may rely on a start only once its boot record is durable. A crash before that would give the next start
+        // the same number, and the same epochs.
         context.liveness.takePart(false)
         if id.raw != 0 { context.liveness.join(as: id) }
         arrangePeers(&peers, &context)
         if let expulsion = history.expulsion {
-            standing.expel(expulsion)
+            status.expel(expulsion)
             return becomeMute(expulsion.reason, &context)
         }
-        if context.configuration.join, standing.membership == .empty {
+        if context.configuration.join, status.membership == .empty {
             becomeMute(Self.waitsToBeMet, &context)
         }
         if let map = map { context.configuration.replicationFactor = map.replicationFactor }
@@ -106,8 +107,8 @@ public struct Membership: ~Copyable {
 
     public var id: NodeID { identity.id }
     public var map: ClusterMap? { roster.map }
-    /// Never `mute`: see `ClusterView.muteReason`.
-    public var state: MembershipState { standing.membership }
+    /// The membership state. Never `mute`: see `ClusterView.muteReason`.
+    public var state: MembershipState { status.membership }
     /// All nodes of the cluster by ascending id, including those that are leaving; before genesis, the founders.
     public var members: [Roster.Member] { roster.members }
 
@@ -120,8 +121,8 @@ public struct Membership: ~Copyable {
         context.cluster.storeID = identity.storeID
         context.cluster.isStarted = identity.isStarted
         context.cluster.skipList = identity.skipList
-        context.cluster.muteReason = standing.muteReason
-        context.cluster.isExpelled = standing.expulsion != nil
+        context.cluster.muteReason = status.muteReason
+        context.cluster.isExpelled = status.expulsion != nil
         context.cluster.mayLackEntries = logTrust.mayLackEntries
         context.cluster.adopt(roster.map)
         context.cluster.founders = roster.founders
@@ -140,26 +141,26 @@ public struct Membership: ~Copyable {
         return orders
     }
 
-    /// All records that were ordered so far are in this batch of the WAL, or in an earlier one.
+    /// Notes that every record ordered so far is in WAL batch `batch` or an earlier one.
     public mutating func recorded(in batch: UInt64) {
         if !identity.isRecorded { identity.startRecorded(in: batch) }
-        if standing.isEntering { standing.recorded(in: batch) }
+        if status.isEntering { status.recorded(in: batch) }
     }
 
-    /// The WAL is durable up to a batch.
+    /// Completes the startup, bootstrap or join that was waiting for the WAL to be durable up to `batch`.
     public mutating func logDurable(
         upTo batch: UInt64, _ peers: inout Peers, _ context: inout NodeContext
     ) {
         if !identity.isStarted, identity.begins(durable: batch) {
-            if standing.membership != .empty, standing.muteReason == nil {
+            if status.membership != .empty, status.muteReason == nil {
                 context.liveness.takePart(true)
             }
             context.reconcile(at: context.now.boot)
             greetLinks(&peers, &context)
             considerBootstrap(peers, &context)
         }
-        guard standing.isEntering else { return }
-        switch standing.enters(durable: batch) {
+        guard status.isEntering else { return }
+        switch status.enters(durable: batch) {
         case .founding:
             // The bootstrap record is durable, so this node may vote.
             context.liveness.takePart(true)
@@ -169,7 +170,7 @@ public struct Membership: ~Copyable {
         }
     }
 
-    /// Ends a turn, before the groups do.
+    /// End-of-turn work. Runs before `Groups` ends its turn.
     public mutating func endTurn(
         _ replicas: inout LocalReplicas, _ peers: borrowing Peers, _ context: inout NodeContext
     ) {
@@ -195,31 +196,34 @@ public struct Membership: ~Copyable {
         if prefersPeer(replicas, peers, context) || leadsTooMany && !peers.isEmpty {
             deadline = peers.watchAt
         }
-        if replicas.contains(.system), map != nil { deadline = min(deadline, clusterClock.checkAt) }
+        if replicas.contains(.system), state == .bound {
+            deadline = min(deadline, clusterClock.checkAt)
+        }
         return deadline
     }
 
     /// Tells the host which nodes to dial for SKEIN.MEET.
     public mutating func flush(into outbox: inout Outbox, _ context: borrowing NodeContext) {
-        if !context.isShuttingDown { meetings.dial(into: &outbox, now: context.now.boot) }
+        if !context.isShuttingDown { pendingJoins.dial(into: &outbox, now: context.now.boot) }
     }
 
-    /// The last record before the process ends. A clean stop would hide that the log may lack entries.
+    /// The last record before the process ends. If the log may lack entries, this is the boot record again, because a
+    /// clean-stop record would hide the gap.
     public func stopRecord(_ context: borrowing NodeContext) -> NodeRecord {
         logTrust.mayLackEntries ? bootRecord(context) : identity.stopRecord
     }
 
-    /// The log's record of this start.
-    public func bootRecord(_ context: borrowing NodeContext) -> NodeRecord {
+    /// The WAL record of this start.
+    func bootRecord(_ context: borrowing NodeContext) -> NodeRecord {
         identity.bootRecord(
             syncMode: context.configuration.syncMode, mayLackEntries: logTrust.mayLackEntries)
     }
 
     public func checkInvariants(_ replicas: borrowing LocalReplicas, _ peers: borrowing Peers) {
         identity.checkInvariants()
-        standing.checkInvariants()
+        status.checkInvariants()
         roster.checkInvariants()
-        meetings.checkInvariants()
+        pendingJoins.checkInvariants()
         loads.checkInvariants()
         clusterClock.checkInvariants()
         invariant(orders.isEmpty, "an order that nobody has carried out")
@@ -228,7 +232,7 @@ public struct Membership: ~Copyable {
         )
 
         invariant(
-            (standing.membership == .bound) == (map != nil), "a member of a cluster without a map")
+            (status.membership == .bound) == (map != nil), "a member of a cluster without a map")
         if let map = map {
             invariant(
                 map.member(id.raw)?.storeID == identity.storeID.raw,
@@ -237,13 +241,13 @@ public struct Membership: ~Copyable {
                 peers.count + 1 == map.members.count, "a member of the cluster is no peer")
         }
         invariant(
-            standing.membership != .bootstrapping || standing.admitted.contains(identity.admitted),
+            status.membership != .bootstrapping || status.admitted.contains(identity.admitted),
             "a founder is not among the founders")
         invariant(peers.index(of: id) == nil, "a node is its own peer")
-        invariant(id.raw > 0 || standing.membership == .empty, "a member without an id")
+        invariant(id.raw > 0 || status.membership == .empty, "a member without an id")
         invariant(
-            replicas.contains(.system) == (standing.membership != .empty)
-                || standing.expulsion != nil,
+            replicas.contains(.system) == (status.membership != .empty)
+                || status.expulsion != nil,
             "a node without the system group is a member")
     }
 }

@@ -1,16 +1,16 @@
 internal import Bytes
-public import Cluster
+internal import Cluster
 public import Configuration
 public import NodeCore
 internal import PeerProtocol
 internal import Raft
 
-/// Validates the directory and the configuration before anything starts.
+/// A node's initial state, read from its WAL records and validated against the configuration before anything starts.
 public struct NodeBeginning {
     public let history: NodeHistory
-    public let members: [Roster.Member]
-    public let me: Roster.Member
-    public let map: ClusterMap?
+    let members: [Roster.Member]
+    let me: Roster.Member
+    let map: ClusterMap?
 
     public init(
         _ configuration: Configuration, versions: ClosedRange<UInt32>, _ records: [[UInt8]]
@@ -28,7 +28,7 @@ public struct NodeBeginning {
         guard let bytes = history.map else {
             map = nil
             guard !configuration.join else {
-                guard history.admitted == nil else { throw .foundingUnderWay }
+                guard history.admitted == nil else { throw .foundingInProgress }
                 members = []
                 me = Roster.Member(
                     id: NodeID(0), name: configuration.nodeName,
@@ -61,7 +61,7 @@ public struct NodeBeginning {
         // Once nodes have joined or left, only the map says who the members are.
         if map.epoch == 0, !configuration.join {
             let founders = Self.founders(configuration)
-            // After 'skein recover' a lone node has another id than its place in the list.
+            // After 'skein recover' a lone node has an id that differs from its position in the list.
             let isAlone = founders.count == 1 && map.members.count == 1
             for member in founders
             where map.member(named: member.name)?.id

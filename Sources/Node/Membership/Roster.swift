@@ -1,37 +1,37 @@
 internal import Bytes
-public import Cluster
-public import Configuration
-public import NodeCore
+internal import Cluster
+internal import Configuration
+internal import NodeCore
 internal import PeerProtocol
-public import Raft
+internal import Raft
 
 /// The cluster's nodes, as this node knows them.
 public struct Roster {
     /// A node of the cluster, at the address that this node uses.
     public struct Member {
-        public internal(set) var id: NodeID
-        public internal(set) var name: String
+        var id: NodeID
+        var name: String
         public internal(set) var host: String
-        public internal(set) var port: Int
+        var port: Int
         public internal(set) var isLeaving = false
     }
 
     /// The versions that this program speaks (`Hello.versions`; the simulator sets others).
-    public let versions: ClosedRange<UInt32>
+    let versions: ClosedRange<UInt32>
     /// The newest map that this node has seen; nil before genesis.
-    public private(set) var map: ClusterMap?
+    private(set) var map: ClusterMap?
     /// All nodes of the cluster by ascending id, including those that are leaving. Before genesis,
     /// the names in `initial-cluster`, sorted: a founder's id is its position among them, from 1.
-    public private(set) var members: [Member]
+    private(set) var members: [Member]
     /// The newest start of each peer that was ever admitted, by ascending id; also on disk.
-    public private(set) var seen: [SeenStart]
+    private(set) var seen: [SeenStart]
 
-    /// A replication factor that an operator wants, until the map has had it.
+    /// The replication factor that an operator requested; cleared once the map shows it.
     var wantedFactor: Int?
-    /// The newest entry of the system group by which this node changes the nodes.
+    /// The system group's log index of the last `NodeChange` that this node proposed.
     private var proposed: LogIndex = 0
 
-    public init(
+    init(
         versions: ClosedRange<UInt32>, map: ClusterMap?, members: [Member], seen: [SeenStart]
     ) {
         self.versions = versions
@@ -43,22 +43,19 @@ public struct Roster {
 
     // MARK: Who belongs to the cluster
 
-    /// The founders, who are the first voters of every group.
+    /// The founders, who are the first voters of the system group.
     var founders: [NodeID] {
         map?.founders.map { NodeID($0) } ?? members.map(\.id)
     }
 
-    /// Members that are not leaving.
-    var stayingCount: Int { members.count(where: { !$0.isLeaving }) }
-
-    /// The node of that name that is not leaving.
-    public func staying(named name: String) -> Member? {
+    /// The member with this name that is not leaving.
+    func staying(named name: String) -> Member? {
         members.last { $0.name == name && !$0.isLeaving }
     }
 
     /// The members of a map. For founders, an address in `initial-cluster` takes precedence. A node
     /// that joined later has the address where it was met, even under a founder's name.
-    public static func members(of map: ClusterMap, _ configuration: Configuration) -> [Member] {
+    static func members(of map: ClusterMap, _ configuration: Configuration) -> [Member] {
         map.members.map { member in
             var found = Member(
                 id: NodeID(member.id), name: member.name, host: member.host,
@@ -78,7 +75,7 @@ public struct Roster {
         return known.isForgotten(by: hello)
     }
 
-    // MARK: What changes
+    // MARK: Updates
 
     /// Adopts the first map, or a newer one.
     mutating func adopt(_ next: ClusterMap, _ configuration: Configuration) {
@@ -106,21 +103,21 @@ public struct Roster {
         return true
     }
 
-    // MARK: What to do about it
+    // MARK: Proposals
 
     /// Changes are proposed one at a time.
     ///
     /// - Parameter applied: the last entry of the system group that this node has applied.
     func mayPropose(applied: LogIndex) -> Bool { proposed <= applied }
 
-    /// The system group's newest entry changes the nodes.
+    /// Records the log index of a `NodeChange` that was just proposed.
     mutating func proposes(in entry: LogIndex) {
         invariant(map != nil, "a change of the nodes before genesis")
         invariant(entry >= proposed, "a change of the nodes before the previous one")
         proposed = entry
     }
 
-    public func checkInvariants() {
+    func checkInvariants() {
         for at in members.indices.dropFirst() {
             invariant(members[at - 1].id < members[at].id, "the members are out of order")
         }
@@ -145,7 +142,7 @@ public struct Roster {
 /// node that does not support it is refused, and does not start on a directory that records it.
 ///
 /// Whatever a newer version adds to frames or entries must check `clusterVersion` first. New commands
-/// only name their version (`CommandSpec.since`), and what is sent or logged only for them needs no
+/// only name their version (`CommandSpec.since`), and anything sent or logged only for them needs no
 /// check of its own.
 extension Roster {
     /// Why a peer's versions are incompatible; nil if they are compatible.

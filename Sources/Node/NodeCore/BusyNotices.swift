@@ -5,8 +5,8 @@ public import Replication
 
 /// Which nodes know of, or have reported, a script that has been running for longer than `busy-reply-threshold`.
 ///
-/// The leader tells its peers when that begins and when it ends. So clients of all nodes get -BUSY, as in Redis, and need not
-/// wait for the script. A notice lasts as long as the link that carried it.
+/// The leader notifies its peers when a script crosses the threshold and when it ends. So clients of every node get
+/// -BUSY, as in Redis, instead of waiting for the script. A notice lasts as long as the link that carried it.
 public struct BusyNotices {
     private var notices: [(group: GroupID, node: NodeID, script: RunningScript)] = []
 
@@ -18,7 +18,7 @@ public struct BusyNotices {
         notices.first { $0.group == group && $0.node == node }?.script
     }
 
-    /// Returns whether that is news.
+    /// Sets or clears a notice. Returns whether it changed.
     @discardableResult
     public mutating func set(_ script: RunningScript?, in group: GroupID, of node: NodeID) -> Bool {
         guard self.script(in: group, of: node) != script else { return false }

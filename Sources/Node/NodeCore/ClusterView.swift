@@ -12,7 +12,8 @@ public struct Leadership: Equatable {
     public init(node: NodeID, term: Term) { (self.node, self.term) = (node, term) }
 }
 
-/// What this node knows about the cluster and its own place in it. `Membership` publishes it, and the other parts read it.
+/// What this node knows about the cluster and its own place in it. `Membership` publishes it, and the other parts read
+/// it.
 public struct ClusterView {
     /// Another member, as of its last hello.
     public struct Peer {
@@ -20,7 +21,7 @@ public struct ClusterView {
         /// Nil until it has been admitted once.
         public let hello: Hello?
         public let isLinked: Bool
-        /// A newer node of the same name uses its address.
+        /// Whether a newer node with the same name has taken over its address.
         public let isReplaced: Bool
         public let space: LogSpace
 
@@ -30,15 +31,16 @@ public struct ClusterView {
         }
     }
 
-    /// This start of this node, as the origin of commands. Its node is 0 until the node belongs to a cluster or founds one.
+    /// This start of this node, as the origin of commands. Its node is 0 until the node belongs to a cluster or founds
+    /// one.
     public var origin = Origin(node: 0, boot: 0)
     /// Names the data directory.
     public var storeID = StoreID(0)
-    /// The record of this start is durable. The node sends nothing before that.
+    /// Whether the boot record is durable. The node sends nothing until then.
     public var isStarted = false
     /// Why this node takes no part in the cluster; nil if it does.
     public var muteReason: String?
-    /// The node has lost its place in the cluster for good.
+    /// Whether the node has been permanently expelled from the cluster.
     public var isExpelled = false
     /// The log may lack entries that this node acknowledged, so it does not vote until it has caught up.
     public var mayLackEntries = false
@@ -53,9 +55,9 @@ public struct ClusterView {
     public private(set) var slotsEnds: [GroupID: UInt16] = [:]
     /// The first voters of the system group.
     public var founders: [NodeID] = []
-    /// Of all members; before genesis, of the founders.
+    /// The names of all members; before genesis, of the founders.
     public var names: [NodeID: String] = [:]
-    /// By ascending id.
+    /// The other members, by ascending id.
     public var peers: [Peer] = [] {
         didSet { isAnyPeerShortOfSpace = peers.contains { $0.isLinked && $0.space != .ample } }
     }
@@ -82,8 +84,8 @@ public struct ClusterView {
     /// The version that the cluster uses; the oldest supported one before there is a cluster.
     public var clusterVersion: UInt32 { map?.clusterVersion ?? versions.lowerBound }
 
-    /// The version whose commands clients may send. Before there is a cluster, commands wait for it, and are looked up again
-    /// then.
+    /// The version whose commands clients may send. Before there is a cluster, commands wait for genesis and are then
+    /// looked up again.
     public var commandVersion: UInt32 { map?.clusterVersion ?? versions.upperBound }
 
     /// The group that owns a slot. There must be a map.
@@ -106,7 +108,7 @@ public struct ClusterView {
 
     public func isLinked(_ node: NodeID) -> Bool { peers.contains { $0.id == node && $0.isLinked } }
 
-    /// The last hello of a peer, which may be down since.
+    /// The last hello of a peer, which may have gone down since.
     public func hello(of node: NodeID) -> Hello? { peers.first { $0.id == node }?.hello }
 
     /// A peer's disk space; nil if it is not linked.
@@ -114,7 +116,7 @@ public struct ClusterView {
         peers.first { $0.id == node && $0.isLinked }?.space
     }
 
-    /// Notes who leads a group, unless a later term is known. The map that names the group may still be on its way.
+    /// Notes who leads a group, unless a later term is known. The map that names the group may still be in flight.
     public mutating func hear(of leader: Leadership, in group: GroupID) {
         guard leader.term > announcedLeaders[group]?.term ?? 0,
             map?.group(group.raw) != nil || group == .system
@@ -125,7 +127,7 @@ public struct ClusterView {
 }
 
 extension ClusterMap {
-    /// Whether a node holds a group with keys, or is to hold one.
+    /// Whether a node holds a replica of a data group, or is assigned one.
     public func placesReplicas(on node: UInt16) -> Bool {
         groups.contains { $0.placement.names(node) }
     }

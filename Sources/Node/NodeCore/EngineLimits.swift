@@ -5,11 +5,11 @@ public enum EngineLimits {
     /// Bytes of commands in one entry that peers must accept. With the headers of the record and
     /// the payload, the entry stays under the 60 KiB of a record and so fits into one frame.
     public static let batchBytesMax = 48 * 1024
-    /// Bytes of commands in one entry that this node makes, unless a single command is longer. An
+    /// Bytes of commands in one entry that this node proposes, unless a single command is longer. An
     /// entry is applied in one turn, so it should be small. A full entry is proposed, and the next
     /// one begins.
     public static let batchBytes = 16 * 1024
-    /// Bytes of commands that may wait for the log write in progress; when there are more, they are
+    /// Bytes of commands that may wait for the WAL write in progress; when there are more, they are
     /// proposed at once.
     static let heldBackBytesMax = 24 * 1024
     /// How long these commands wait at most: this node's disk may be full or stall while the other
@@ -19,43 +19,44 @@ public enum EngineLimits {
     public static let watchedBytesMax = 256 * 1024
     /// A command with more argument bytes is sent in fragments.
     public static let inlineCommandBytesMax = 32 * 1024
-    /// Bytes of a blocking command's arguments; a longer one is refused. It must find room in the entry
-    /// that serves it.
+    /// Bytes of a blocking command's arguments; a longer one is refused. The arguments must fit in the entry that
+    /// serves it.
     public static let blockingCommandBytesMax = 32 * 1024
-    /// The longest timeout of a blocking command, seventy years. A longer one would overflow the clock.
+    /// The longest timeout of a blocking command, in milliseconds (seventy years). Longer timeouts are clamped, because
+    /// they would overflow the clock.
     public static let blockingTimeMax: Int64 = 1 << 41
     /// The first and the longest pause before WAIT asks again how many replicas have the client's writes.
     public static let replicaPauseMin = Interval.milliseconds(1)
     public static let replicaPauseMax = Interval.milliseconds(500)
-    /// Names that SKEIN.RANGE asks the groups for at a time. Reading so many takes about a millisecond,
-    /// in which a group's leader does nothing else.
+    /// Names that SKEIN.RANGE asks the groups for at a time. Reading this many takes about a millisecond, during which
+    /// a group's leader does nothing else.
     public static let namesAtOnce = 1000
     /// Bytes of one fragment of a large command.
     public static let fragmentBytesMax = 48 * 1024
     /// Bytes of one large command's fragments in flight (proposed, not applied); the rest waits at
     /// the origin.
     public static let fragmentWindowBytes = 2 << 20
-    /// Bytes of unanswered commands of one origin for one group: half a second's worth at a hundred
-    /// thousand small transactions per second. Beyond it, commands are refused while the queue is
-    /// answered slowly (see `AnswerRate`); otherwise the node stops reading from the sessions.
+    /// Bytes of one origin's in-flight commands for one group: half a second's worth at a hundred thousand small
+    /// transactions per second. Beyond it, commands are refused if the queue is draining slowly (see `ReplyRate`);
+    /// otherwise the node applies backpressure by not reading from the sessions.
     static let queueBytesMax = 32 << 20
-    /// How often sessions that wait for room in a queue try again.
+    /// How often sessions that wait for space in a queue try again.
     public static let blockedRetryInterval = Interval.milliseconds(50)
-    /// Bytes of answered commands that a queue keeps because an older one has no answer yet. Beyond
+    /// Bytes of completed commands that a queue keeps because an older one has no reply yet. Beyond
     /// it, the older command leaves the queue and waits beside it (`HeldCommands`).
     public static let overtakenBytesMax = 64 << 10
-    /// Unanswered commands of one session; beyond it, its further commands wait.
+    /// In-flight commands per session; beyond it, further commands wait.
     static let sessionInFlightMax = 4096
-    /// The same for commands to several groups, at first: see `ReplyOrder.window`.
+    /// The initial in-flight limit for a session whose commands go to several groups: see `ReplyOrder.window`.
     public static let inFlightAcrossGroupsMin = 128
-    /// More are allowed if their answers are expected to take less than this.
-    public static let earlyAnswerBytes = 1 << 20
+    /// The window grows beyond that minimum as long as its replies are expected to total fewer bytes than this.
+    public static let earlyReplyBytes = 1 << 20
     /// Bytes of entries applied in one turn, all groups together; at least one entry. The rest
     /// waits for the next turn. The most expensive small commands (new hashes of ten fields,
     /// members of a large sorted set) then take 1 to 2 ms, plus as long again for the commands that
     /// arrive in the turn.
     public static let applyBytesPerTurn = 24 << 10
-    /// Bytes of committed entries read back from the log at once. They are applied in one turn,
+    /// Bytes of committed entries read back from the WAL at once. They are applied in one turn,
     /// too.
     static let applyReadBytesMax = 128 << 10
     /// Bytes of buffered input of a session that cannot continue; beyond it, its socket is not
@@ -69,15 +70,15 @@ public enum EngineLimits {
     /// times as much unsent output.
     public static let heldOutputTime = Interval.milliseconds(100)
     public static let heldOutputGrowth = 8
-    /// Answers of at least this size are moved, not copied.
-    public static let movedAnswerBytes = 256 << 10
+    /// Replies of at least this size are moved, not copied.
+    public static let movedReplyBytes = 256 << 10
     /// Commands in flight of one session that are never refused for overload. Only deeper pipelines
     /// are.
     public static let shallowPipeline = 16
     /// Bytes of reads that wait at the leader, all origins together; beyond it, forwarded reads are
     /// refused.
     public static let readBacklogBytesMax = 32 << 20
-    /// Bytes of answers to peers' reads that wait to be sent; the last answer may exceed it. Beyond
+    /// Bytes of replies to peers' reads that wait to be sent; the last reply may exceed it. Beyond
     /// it, reads wait in the backlog. Never more than an eighth of what clients may hold.
     static let forwardedReplyBytesMax = 64 << 20
     /// Dropped keys freed per turn, which takes well under a millisecond.
@@ -95,8 +96,8 @@ public enum EngineLimits {
     public static let snapshotWindowBytes = 1 << 20
     /// How long to wait for a link to a node: before this node dials a lower id itself, and before it changes a group's
     /// members without a node that was just added.
-    public static let linkPatience = Interval.seconds(3)
-    /// How often the cluster's state is compared with the map while they differ.
+    public static let linkTimeout = Interval.seconds(3)
+    /// How often the cluster's actual state is reconciled with the map while they differ.
     public static let reconcileInterval = Interval.milliseconds(100)
     /// How often a node checks its peers' clocks and their fitness to lead.
     public static let peerWatchInterval = Interval.seconds(1)
@@ -104,14 +105,13 @@ public enum EngineLimits {
     public static let clockSearchInterval = Interval.milliseconds(50)
     /// How long after its start a node waits for members whose clocks could tell which one is
     /// right.
-    public static let clockPatience = Interval.seconds(5)
-    /// A host that is later than this with a call has been suspended, or has not got the processor.
+    public static let clockTimeout = Interval.seconds(5)
+    /// If the host calls the engine this long after its deadline, the process was suspended or starved of CPU.
     public static let standstill = Interval.seconds(2)
     /// How long a preferred member must have been healthy, and this node have led, before it
     /// transfers leadership.
     public static let calmTime = Interval.seconds(10)
-    /// The limit of that time, which doubles with each transfer in case the leadership does not
-    /// stay there.
+    /// The upper bound for `calmTime`, which doubles with each transfer in case the leadership does not stick.
     public static let calmTimeMax = Interval.seconds(600)
     /// Entries that a preferred member may lack when leadership is transferred; the transfer waits
     /// for them.
@@ -120,52 +120,53 @@ public enum EngineLimits {
     public static let sessionBytesPerTurn = 256 * 1024
     /// Memory that an idle session's buffers may keep.
     public static let idleBufferBytes = 16 * 1024
-    /// Bytes of messages that subscribers of this node are to get in one turn; beyond it, its
+    /// Bytes of messages delivered to this node's subscribers in one turn; beyond it, its
     /// publishers continue in the next one.
     public static let pushedBytesPerTurn = 8 << 20
-    /// Bytes of messages that a peer has not taken up yet; beyond it, publishers wait.
+    /// Bytes of messages that a peer has not acknowledged yet; beyond it, publishers wait.
     public static let publishedBacklogBytes = 4 << 20
-    /// The same for those who cannot wait: scripts, and everybody while the peer is silent. Beyond
-    /// it, not counting the messages of one turn, messages for that peer are dropped.
+    /// The backlog limit for publishers that cannot wait: scripts, and all publishers while the
+    /// peer is unresponsive. Beyond it, not counting the messages of one turn, messages for that
+    /// peer are dropped.
     public static let publishedBacklogBytesMax = 32 << 20
-    /// How many bytes a node takes up before it says so.
+    /// Bytes of published messages that a node receives before it acknowledges them.
     public static let takenNoticeBytes = 256 << 10
-    /// Pushes whose list keeps its memory.
+    /// The most pushes that a list may have held and still keep its allocation when it is cleared.
     public static let idlePushes = 1 << 17
-    /// How long a message, or the answer to SUBSCRIBE, waits for a peer that is alive and does not
+    /// How long a message, or the reply to SUBSCRIBE, waits for a peer that is alive and does not
     /// keep up.
-    public static let publishedPatience = Interval.seconds(1)
-    /// Bytes of subscriptions that wait for a new link at a time.
+    public static let publishedTimeout = Interval.seconds(1)
+    /// Bytes of subscriptions buffered at a time while they are sent over a new link.
     public static let toldTopicBytes = 256 << 10
-    /// When to ask a peer again for its subscriptions if nothing comes.
+    /// How long to wait before asking a peer for its subscriptions again.
     public static let askAgainInterval = Interval.milliseconds(300)
-    /// How often to look whether a peer is alive for which a client waits, and to tell it more
-    /// subscriptions.
+    /// How often to check the liveness of a peer that a client is waiting for, and to send it more subscriptions.
     public static let pubSubInterval = Interval.milliseconds(10)
     /// Pending connections on the cluster port, which have sent no hello yet; beyond it, new ones
     /// are closed.
     public static let pendingConnectionsMax = 64
     /// How long a connection on the cluster port may take to send its hello.
     public static let helloTime = Interval.seconds(5)
-    /// How long a connection is kept to a node that wants to join, or to a member that may take
-    /// this node in.
+    /// How long a connection is kept to a node that wants to join, or to a member that may add this
+    /// node to its cluster.
     public static let applicantTime = Interval.seconds(60)
     /// Nodes that SKEIN.MEET may try to reach at a time; one more is refused.
-    public static let meetingsMax = 16
+    public static let pendingJoinsMax = 16
     /// How long this node tries to reach a node that SKEIN.MEET named.
-    public static let meetingTime = Interval.seconds(60)
+    public static let joinTimeout = Interval.seconds(60)
 
-    /// Memory is returned to the system when keys take this much less than before.
+    /// Memory is returned to the system once the keyspace has shrunk by this many bytes.
     public static let releaseBytes = 64 << 20
-    /// Fewer freed bytes are not worth a defragmentation.
+    /// The minimum number of freed bytes that justifies a defragmentation.
     public static let defragmentBytes = 16 << 20
     /// Heap blocks that a defragmentation looks at per turn, which takes well under a millisecond.
     static let defragmentStepsPerTurn = 1000
-    /// Bytes of a command or transaction that runs scripts: the longest script, plus all that it may write. The leader copies
-    /// it in one piece. A longer one is refused.
+    /// Bytes of a command or transaction that runs scripts: the longest script, plus all that it may write. The leader
+    /// copies it in one piece. A longer one is refused.
     public static let scriptCommandBytes = 40 << 20
-    /// Bytes of a SCRIPT LOAD or the like that goes to several groups, none of which keeps more. A longer one is refused.
+    /// Bytes of a SCRIPT LOAD or the like that goes to several groups, none of which keeps more. A longer one is
+    /// refused.
     public static let loadedCodeBytesMax = 64 << 20
-    /// Moves of replicas, and of leaders, that are planned ahead. Each takes a look at the whole cluster map.
+    /// Moves of replicas, and of leaders, that are planned ahead. Each one scans the whole cluster map.
     public static let plannedMovesMax = 64
 }

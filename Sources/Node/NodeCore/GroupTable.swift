@@ -1,24 +1,24 @@
 internal import Bytes
 public import Raft
 
-/// Values by group. Groups come and go while the node runs, and a node may get a group back that it had left. An id is
-/// never given to another group.
+/// A table of values indexed by group. Groups are added and removed while the node runs, and a removed group may be
+/// added again. An id is never reused for another group.
 ///
 /// Each value has an allocation of its own: it stays in place while others come and go, and the compiler need
 /// not look into it to check an access to another part of the node.
 ///
-/// A value can be put to sleep, and any mutating access wakes it. So no caller can forget that: see `Quiescence`.
+/// A value can be quiesced, and any mutating access wakes it. So no caller can forget to wake it: see `Quiescence`.
 @safe
 public struct GroupTable<Value: ~Copyable>: ~Copyable {
-    @usableFromInline enum Activity { case asleep, settled, touched }
+    @usableFromInline enum Activity { case quiescent, settled, touched }
 
-    /// By the id's number.
+    /// Indexed by `GroupID.raw`.
     @usableFromInline var places: [UnsafeMutablePointer<Value>?]
     @usableFromInline var activities: [Activity] = []
     public private(set) var ids = GroupIDs()
-    public private(set) var awake = GroupIDs()
-    /// Rises whenever a value falls asleep or wakes.
-    public private(set) var sleepVersion = 0
+    public private(set) var active = GroupIDs()
+    /// Incremented whenever a value quiesces or wakes.
+    public private(set) var quiescenceVersion = 0
 
     public init() {
         unsafe places = []
@@ -38,7 +38,7 @@ public struct GroupTable<Value: ~Copyable>: ~Copyable {
         return unsafe number < places.count && places[number] != nil
     }
 
-    /// The group that an operator means by a number; nil if it is not here.
+    /// The group with the number that an operator gave; nil if it is not in the table.
     public func group(numbered number: Int64) -> GroupID? {
         guard let raw = UInt32(exactly: number), contains(GroupID(raw)) else { return nil }
         return GroupID(raw)
@@ -50,7 +50,7 @@ public struct GroupTable<Value: ~Copyable>: ~Copyable {
         let number = Int(group.raw)
         while unsafe places.count <= number {
             unsafe places.append(nil)
-            activities.append(.asleep)
+            activities.append(.quiescent)
         }
         let place = UnsafeMutablePointer<Value>.allocate(capacity: 1)
         unsafe place.initialize(to: value)
@@ -64,7 +64,7 @@ public struct GroupTable<Value: ~Copyable>: ~Copyable {
         guard contains(group), let place = unsafe places[Int(group.raw)] else {
             invariantFailed("\(group) is not there")
         }
-        putToSleep(group)
+        quiesce(group)
         unsafe places[Int(group.raw)] = nil
         ids.remove(group)
         defer { unsafe place.deallocate() }
@@ -72,9 +72,9 @@ public struct GroupTable<Value: ~Copyable>: ~Copyable {
     }
 
     @inlinable
-    public func isAwake(_ group: GroupID) -> Bool {
+    public func isActive(_ group: GroupID) -> Bool {
         let number = Int(group.raw)
-        return number < activities.count && activities[number] != .asleep
+        return number < activities.count && activities[number] != .quiescent
     }
 
     /// Whether there was a mutating access since `markSettled`.
@@ -89,42 +89,45 @@ public struct GroupTable<Value: ~Copyable>: ~Copyable {
         if isTouched(group) { activities[Int(group.raw)] = .settled }
     }
 
-    public mutating func putToSleep(_ group: GroupID) {
-        activities[Int(group.raw)] = .asleep
-        awake.remove(group)
-        sleepVersion += 1
+    public mutating func quiesce(_ group: GroupID) {
+        activities[Int(group.raw)] = .quiescent
+        active.remove(group)
+        quiescenceVersion += 1
     }
 
-    /// Does nothing if the group is not here.
-    @inline(never)
+    /// Marks a group as active and touched. Does nothing if the group is not in the table.
+    @inlinable
     public mutating func wake(_ group: GroupID) {
         guard contains(group) else { return }
-        if !isAwake(group) {
-            awake.insert(group)
-            sleepVersion += 1
-        }
+        if !isActive(group) { activate(group) }
         activities[Int(group.raw)] = .touched
     }
 
-    /// Room for a thousand splits of every slot.
+    @usableFromInline
+    mutating func activate(_ group: GroupID) {
+        active.insert(group)
+        quiescenceVersion += 1
+    }
+
+    /// Space for a thousand splits of every slot.
     private static var idsMax: UInt32 { 1 << 24 }
 
-    /// A group's value, in place. Addressors for the reason that `Slab` gives.
+    /// A group's value, in place. The group must be in the table. See `Slab` for why this uses addressors.
     @inlinable
     public subscript(group: GroupID) -> Value {
         unsafeAddress { unsafe UnsafePointer(place(of: group)) }
-        unsafeMutableAddress { unsafe awakePlace(of: group) }
+        unsafeMutableAddress { unsafe activePlace(of: group) }
     }
 
-    /// - Parameter others: the groups of a table that must have the same ones.
+    /// - Parameter others: the ids of another table, which must equal this table's.
     public func checkInvariants(sameAs others: GroupIDs) {
         invariant(ids == others, "a group is in some tables only")
         var count = 0
         for number in unsafe places.indices where unsafe places[number] != nil { count += 1 }
         invariant(count == ids.count, "\(count) values for \(ids.count) groups")
-        var awakeCount = 0
-        for group in ids where isAwake(group) { awakeCount += 1 }
-        invariant(awakeCount == awake.count, "a group is awake, and not listed")
+        var activeCount = 0
+        for group in ids where isActive(group) { activeCount += 1 }
+        invariant(activeCount == active.count, "a group is active, and not listed")
         var last: GroupID?
         for group in ids {
             invariant(contains(group), "\(group) has no value")
@@ -143,13 +146,13 @@ public struct GroupTable<Value: ~Copyable>: ~Copyable {
     }
 
     @inlinable
-    mutating func awakePlace(of group: GroupID) -> UnsafeMutablePointer<Value> {
+    mutating func activePlace(of group: GroupID) -> UnsafeMutablePointer<Value> {
         if !isTouched(group) { wake(group) }
         return unsafe place(of: group)
     }
 }
 
-/// A function of its own, so that the message is not built at each of a thousand accesses.
+/// Out of line, so that the code to build the message is not duplicated at every access.
 @inline(never)
 @usableFromInline
 func missing(_ group: GroupID) -> Never { invariantFailed("\(group) is not on this node") }
@@ -162,7 +165,7 @@ public struct GroupIDs: RandomAccessCollection, Equatable {
     @inlinable public var endIndex: Int { sorted.count }
     @inlinable public subscript(position: Int) -> GroupID { sorted[position] }
 
-    /// Of its own, because the standard one allocates in debug builds, and turns walk over all groups.
+    /// A custom iterator: the standard one allocates in debug builds, and turns iterate over all groups.
     public struct Iterator: IteratorProtocol {
         @usableFromInline let sorted: [GroupID]
         @usableFromInline var position = 0
@@ -183,7 +186,7 @@ public struct GroupIDs: RandomAccessCollection, Equatable {
         sorted.first == .system ? sorted.dropFirst() : sorted[...]
     }
 
-    /// The group that holds all keys, if there is only one: asked for every command.
+    /// The group that holds all keys, if there is only one data group. Called for every command.
     @inlinable public var onlyData: GroupID? {
         sorted.count == 2 && sorted[0] == .system ? sorted[1] : nil
     }

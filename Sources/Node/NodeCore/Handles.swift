@@ -22,7 +22,7 @@ public struct LinkID: Hashable, Comparable, Sendable {
     public static func < (left: LinkID, right: LinkID) -> Bool { left.raw < right.raw }
 }
 
-/// Identifies a request for older log records, which `Engine.logRead` answers.
+/// Identifies a request for older WAL records. The host delivers the result with `Engine.logRead`.
 public struct LogReadID: Hashable, Sendable {
     public let raw: UInt64
 

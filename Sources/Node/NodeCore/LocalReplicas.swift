@@ -3,14 +3,15 @@ internal import Cluster
 public import Raft
 public import Replication
 
-/// This node's replicas: of the system group, and of the groups that the map gives to it. `Groups` owns them, and the engine
-/// lends them to the other parts.
+/// This node's replicas: of the system group, and of the groups that the map assigns to it. `Groups` owns them, and the
+/// engine lends them to the other parts.
 public typealias LocalReplicas = GroupTable<Replica>
 
 /// Which nodes hold a group, and which of them leads it, as far as this node knows.
 ///
-/// A replica learns its leader from the leader itself. A node without a replica is told: a new leader tells every
-/// node that it is linked with, and whoever links with it later. Who is asked in vain says whom it follows.
+/// A replica learns its leader from the leader itself. A node without a replica relies on announcements: a new leader
+/// notifies every connected node, and every node that connects later. A non-leader that receives a request replies with
+/// the leader it follows.
 extension LocalReplicas {
     /// The node that takes a group's commands; nil while there is none.
     public func leader(of group: GroupID, _ context: borrowing NodeContext) -> NodeID? {
@@ -34,7 +35,7 @@ extension LocalReplicas {
         return Leadership(node: leader, term: term)
     }
 
-    /// Whether this node's replica has no leader because it is no member any more, or not yet.
+    /// Whether this node's replica has no leader because it is no longer a member, or not yet one.
     private func isOutside(_ group: GroupID, _ context: borrowing NodeContext) -> Bool {
         self[group].core.leader == nil
             && (self[group].core.isRemoved || self[group].lacksState
@@ -50,7 +51,7 @@ extension LocalReplicas {
         return placement.voters.filter { !map.isWitness($0) }.map { NodeID($0) }
     }
 
-    /// Whether this node has the keys of the group, and is to keep them.
+    /// Whether this node holds the group's keys, and its replica is not moving.
     public func keeps(_ group: GroupID) -> Bool {
         contains(group) && !self[group].isWitness && !self[group].isMoving
     }
@@ -60,11 +61,11 @@ extension LocalReplicas {
 public struct WriteBackpressure {
     /// The group whose log is outrunning its snapshot. It takes no writes.
     public let throttledGroup: GroupID?
-    /// While the WAL is being written: until when writes may wait for that. They could not be written earlier anyway, and
-    /// together they become one entry, one frame and one acknowledgement: a third of the turns and messages at 50 unpipelined
-    /// clients. They do not wait for long, because a majority without this node's disk is enough.
+    /// During a WAL write, the deadline until which new writes may be batched. They could not be written sooner anyway,
+    /// and together they become one entry, one frame and one acknowledgement: a third of the turns and messages at 50
+    /// unpipelined clients. The wait is short, because a majority can commit without this node's disk.
     public let batchUntil: Instant?
-    /// Whether that time has not passed, and no write has ended in this turn.
+    /// Whether `batchUntil` is still in the future and no WAL write has completed in this turn.
     let isBatching: Bool
 
     public init(throttledGroup: GroupID?, batchUntil: Instant?, isBatching: Bool) {
@@ -73,6 +74,6 @@ public struct WriteBackpressure {
         )
     }
 
-    /// Whether so many bytes of commands wait for the write in progress.
+    /// Whether `bytes` of commands should wait for the WAL write in progress.
     public func batches(bytes: Int) -> Bool { isBatching && bytes < EngineLimits.heldBackBytesMax }
 }

@@ -8,8 +8,8 @@ public import Replication
 public import Scripting
 internal import Store
 
-/// What every part of a node may use: settings, the time, the view of the cluster, and diagnostics. It holds no part's state,
-/// and calls none of them.
+/// State shared by all components of a node: configuration, time, the cluster view and diagnostics. It holds no
+/// component's private state and never calls into a component.
 public struct NodeContext: ~Copyable {
     /// Includes changes by CONFIG SET.
     public var configuration: Configuration
@@ -29,7 +29,7 @@ public struct NodeContext: ~Copyable {
     public var isShuttingDown = false
     /// The host should start the next turn without waiting for events.
     public var hasMoreWork = false
-    /// When the cluster's actual state is next compared with the one that the map demands.
+    /// When the cluster's actual state is next reconciled with the map.
     public private(set) var reconcileAt = Instant.distantFuture
     private let addressOnly = AddressOnly()
 
@@ -85,7 +85,8 @@ public struct NodeContext: ~Copyable {
         return map == nil ? "the cluster is not founded yet" : nil
     }
 
-    /// Whether a node is this one, or is linked and sends heartbeats. The link to a frozen process stays open for long.
+    /// Whether a node is this one, or is linked and sends heartbeats. The link to a frozen process can stay open for a
+    /// long time.
     public func reaches(_ node: NodeID) -> Bool {
         node == id || cluster.isLinked(node) && liveness.isUp(node, now: now.boot)
     }
@@ -124,7 +125,7 @@ public struct NodeContext: ~Copyable {
 
     // MARK: Addresses
 
-    /// What this node announces of itself.
+    /// The address that this node announces for redirects; empty if it has no redirect port.
     public var ownRedirects: RedirectAddress {
         let announced = configuration.announced
         guard configuration.redirectPort != 0 else { return RedirectAddress() }
@@ -133,10 +134,10 @@ public struct NodeContext: ~Copyable {
             ip: announced.ip, hostname: announced.hostname, busPort: UInt16(announced.busPort))
     }
 
-    /// The size limit of the next answer, in bytes.
-    public var answerRoom: Int {
+    /// The size limit of the next reply, in bytes.
+    public var replyLimit: Int {
         let hard = configuration.clientOutputBufferLimit.normal.hardBytes
-        return hard > 0 ? min(clientMemory.answerRoom, hard) : clientMemory.answerRoom
+        return hard > 0 ? min(clientMemory.replyLimit, hard) : clientMemory.replyLimit
     }
 
     /// The limits for the sessions' parsers.

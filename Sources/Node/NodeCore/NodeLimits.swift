@@ -8,7 +8,7 @@ internal import Replication
 /// happen often; servers keep the defaults.
 ///
 /// None of them affects what is applied, so nodes may differ in them. None may exceed its default,
-/// since other code relies on that (a frame, a record).
+/// since other code relies on these bounds (frame and record sizes).
 public struct NodeLimits: Equatable, Sendable {
     /// Bytes of commands in one entry, and in one frame to the leader; at least one command.
     public var batchBytes = EngineLimits.batchBytes
@@ -20,15 +20,15 @@ public struct NodeLimits: Equatable, Sendable {
     /// Bytes of one command that is sent in fragments, as the client sent it; a larger one is
     /// refused.
     public var largeCommandBytes = ReplicationLimits.partialCommandBytesMax
-    /// Bytes of this node's unanswered commands for one group.
+    /// Bytes of this node's in-flight commands for one group.
     public var queueBytes = EngineLimits.queueBytesMax
-    /// Unanswered commands of one session.
+    /// In-flight commands per session.
     public var sessionInFlight = EngineLimits.sessionInFlightMax
     /// Bytes of a session's commands executed before other sessions get their turn.
     public var sessionBytesPerTurn = EngineLimits.sessionBytesPerTurn
     /// Bytes of entries applied in one turn; at least one entry.
     public var applyBytesPerTurn = EngineLimits.applyBytesPerTurn
-    /// Bytes of committed entries read back from the log at once; at least one entry.
+    /// Bytes of committed entries read back from the WAL at once; at least one entry.
     public var applyReadBytes = EngineLimits.applyReadBytesMax
     /// Bytes of a snapshot that is being sent: of one piece, and of all pieces in flight.
     public var snapshotPieceBytes = SnapshotPieceFrame.bytesMax
@@ -45,10 +45,10 @@ public struct NodeLimits: Equatable, Sendable {
     public var logChunkBytes = Limits.logChunkBytes
     /// Names that SKEIN.RANGE asks the groups for at a time.
     public var namesAtOnce = EngineLimits.namesAtOnce
-    /// The size and the load of groups from which on these count in full for their placement.
+    /// The size and request rate above which a group's load counts in full for placement.
     public var slightBytes = GroupLoad.slight.bytes
     public var slightRate = GroupLoad.slight.rate
-    /// The keys move together only if they take this much less than before, and so many heap blocks in a turn.
+    /// The freed bytes that trigger a defragmentation, and the heap blocks that it visits per turn.
     public var defragmentBytes = EngineLimits.defragmentBytes
     public var defragmentSteps = EngineLimits.defragmentStepsPerTurn
 
@@ -56,7 +56,7 @@ public struct NodeLimits: Equatable, Sendable {
 
     public var slightLoad: GroupLoad { GroupLoad(bytes: slightBytes, rate: slightRate) }
 
-    /// Sets the limits that belong to a group.
+    /// Copies the per-group limits into a Raft configuration.
     public func apply(to raft: inout RaftConfiguration) {
         raft.appendBytesMax = appendBytes
         raft.inflightBytesMax = inflightBytes

@@ -4,15 +4,15 @@ public import Snapshot
 public import WAL
 
 /// What the engine asks the host to do. The engine fills it during a turn. The host drains it after
-/// `endTurn`, in this order: log batches, dials, links, sessions.
+/// `endTurn`, in this order: WAL batches, dials, links, sessions.
 public struct Outbox: ~Copyable {
-    /// The turn's batch for the log thread. The host takes it out after every `endTurn`.
+    /// The turn's batch for the WAL thread. The host takes it out after every `endTurn`.
     public var batch: WALBatch?
-    /// Older log records to read.
+    /// Older WAL records to read.
     public var logReads: [LogReadRequest] = []
     /// Commands for the snapshot thread, in order. The host takes them out after every `endTurn`.
     public var snapshotCommands: [SnapshotCommand] = []
-    /// Log segments that may be reused or removed, oldest first.
+    /// WAL segments that may be reused or removed, oldest first.
     public var segmentsReleased: [UInt64] = []
     /// `Engine.nodeID`, `peerAddresses` or `clusterToken` may have changed. The host tells the
     /// liveness thread, then resets this.
@@ -27,7 +27,7 @@ public struct Outbox: ~Copyable {
     public var sessionsToFlush: [SessionID] = []
     /// Sessions to close once their output is written.
     public var sessionsToClose: [SessionID] = []
-    /// Sessions to close at once, whatever is still queued for them.
+    /// Sessions to close at once, discarding their queued output.
     public var sessionsToDrop: [SessionID] = []
     /// Sessions whose socket must not be read until they are resumed.
     public var sessionsToPause: [SessionID] = []
@@ -44,7 +44,7 @@ public struct Outbox: ~Copyable {
     public init() {}
 }
 
-/// Older log records that the engine needs; `Engine.logRead` answers.
+/// A request for older WAL records. The host delivers the result with `Engine.logRead`.
 public struct LogReadRequest: Equatable, Sendable {
     public var id: LogReadID
     public var position: WALPosition
@@ -73,7 +73,7 @@ public struct Dial: Equatable, Sendable {
 
 /// Why a node stops.
 public enum ExitReason: Equatable, Sendable {
-    /// A shutdown was requested, and the node is done with it.
+    /// A shutdown was requested, and has completed.
     case shutdown
     /// The node must not continue; the text is for the operator.
     case fatal(String)

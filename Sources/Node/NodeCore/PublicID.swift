@@ -1,8 +1,8 @@
 internal import Bytes
 public import Cluster
 
-/// The ids that clients see. As in Redis, a node's has 40 hexadecimal digits: its store id, half of the cluster id, and its
-/// node id.
+/// The ids that clients see. As in Redis, a node's has 40 hexadecimal digits: its store id, half of the cluster id, and
+/// its node id.
 public enum PublicID {
     public static func id(of storeID: UInt64, _ number: UInt16, _ map: ClusterMap?) -> String {
         IntegerText.hexadecimal(storeID) + IntegerText.hexadecimal(map?.clusterID.high ?? 0)
@@ -25,7 +25,7 @@ public enum PublicID {
         return map.members.first { id(of: $0, map) == text.lowercased() }
     }
 
-    /// Whether a public id is that of a node that has left the cluster.
+    /// Whether a public id belongs to a node that has left the cluster.
     public static func hasLeft(_ text: String, _ map: ClusterMap) -> Bool {
         let text = text.lowercased()
         guard text.utf8.count == 40, let number = UInt16(text.suffix(8), radix: 16),

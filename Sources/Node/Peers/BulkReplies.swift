@@ -4,11 +4,11 @@ internal import PeerProtocol
 internal import Raft
 internal import Replication
 
-/// What the answers in one reply frame have in common.
+/// What the replies in one reply frame have in common.
 struct ReplyFrameHead: Equatable {
     let kind: PeerFrameKind
     let group: GroupID
-    /// The stream of the reads that are answered; 0 for logged commands.
+    /// The stream that the reads belong to; 0 for logged commands.
     let stream: UInt64
 
     init(_ kind: PeerFrameKind, _ group: GroupID, _ order: ReadOrder) {
@@ -19,28 +19,28 @@ struct ReplyFrameHead: Equatable {
         stream = kind == .readReply ? order.stream : 0
     }
 
-    /// Begins a frame; the answers follow.
+    /// Begins a frame; the replies follow.
     func open(_ output: inout FrameWriter) {
         output.open(kind, group: group)
         if kind == .readReply { output.bytes.append(varint: stream) }
     }
 }
 
-/// Replies to a peer that are cut into pieces as the window allows: those larger than a frame, and
-/// smaller ones to reads of the same client that come after them.
+/// Replies to a peer that are sent in pieces as the window allows: large replies, and later read replies to the same
+/// client, which must stay in order.
 struct BulkReplies: ~Copyable {
     private struct Reply {
         let head: ReplyFrameHead
         let sequence: UInt64
         let status: ReplyStatus
         let bytes: SharedBytes
-        /// How much of it is sent.
+        /// Bytes sent so far.
         var offset = 0
 
         var unsent: Int { bytes.count - offset }
     }
 
-    /// A read that is sent again in a new stream is another one.
+    /// Identifies a read. A read that is resent in a new stream counts as a different read.
     private struct Read: Hashable {
         let group: GroupID
         let stream: UInt64
@@ -52,14 +52,14 @@ struct BulkReplies: ~Copyable {
     }
 
     private var replies = Deque<Reply>()
-    /// The reads that they answer.
+    /// The reads whose replies are queued.
     private var reads: Set<Read> = []
     /// Bytes that are not sent yet.
     private(set) var byteCount = 0
 
     var isEmpty: Bool { replies.isEmpty }
 
-    /// Whether the answer to a read waits here.
+    /// Whether the reply to a read is queued here.
     func contains(_ sequence: UInt64, _ head: ReplyFrameHead) -> Bool {
         guard sequence > 0, !reads.isEmpty, head.kind == .readReply else { return false }
         return reads.contains(Read(head, sequence))
@@ -104,19 +104,19 @@ struct BulkReplies: ~Copyable {
         }
     }
 
-    /// Drops the answers of one kind and group, except those to writes that no replica keeps: nobody could give them
-    /// again.
+    /// Drops the replies of one kind and group, except write replies too large for replicas to retain, which could not
+    /// be resent.
     mutating func drop(_ kind: PeerFrameKind, _ group: GroupID) {
         func isDropped(_ reply: Reply) -> Bool {
             reply.head.kind == kind && reply.head.group == group
-                && (kind != .reply || reply.bytes.count <= ReplicationLimits.keptAnswerBytesMax)
+                && (kind != .reply || reply.bytes.count <= ReplicationLimits.keptReplyBytesMax)
         }
         for reply in replies where isDropped(reply) { forget(reply) }
         replies.removeAll(where: isDropped)
     }
 
-    /// Whether the long answer to a write waits here.
-    func holds(answerTo sequence: UInt64, of group: GroupID) -> Bool {
+    /// Whether the large reply to a write is queued here.
+    func holds(replyTo sequence: UInt64, of group: GroupID) -> Bool {
         replies.contains {
             $0.head.kind == .reply && $0.head.group == group && $0.sequence == sequence
         }
@@ -124,9 +124,9 @@ struct BulkReplies: ~Copyable {
 
     func checkInvariants() {
         invariant(
-            byteCount == replies.reduce(0) { $0 + $1.unsent }, "the long answers are miscounted")
+            byteCount == replies.reduce(0) { $0 + $1.unsent }, "the long replies are miscounted")
         invariant(
             reads.count == replies.count { $0.head.kind == .readReply },
-            "the reads whose answers wait are miscounted")
+            "the reads whose replies wait are miscounted")
     }
 }

@@ -7,14 +7,13 @@ public import Raft
 public struct LinkTable: ~Copyable {
     private var slots = Slab<PeerLink>()
     private var isOpen: [Bool] = []
-    /// Links with new output, in the order in which they got it. Links that are gone meanwhile are
-    /// passed over.
+    /// Links with new output, in the order in which it was queued. Links removed since then are skipped.
     private var flushing: [LinkID] = []
-    /// Whether the link in a slot is listed there.
+    /// Whether the link in a slot is listed in `flushing`.
     private var isFlushing: [Bool] = []
 
-    /// Returns the link's index.
-    public mutating func open(_ id: LinkID, dialed: NodeID?, now: Instant) -> Int {
+    /// Registers a new link and returns its index. `dialed` is nil for an inbound connection.
+    mutating func open(_ id: LinkID, dialed: NodeID?, now: Instant) -> Int {
         invariant(index(of: id) == nil, "link \(id.raw) is opened twice")
         let link = PeerLink(id: id, dialed: dialed, now: now)
         if let free = isOpen.firstIndex(of: false) {
@@ -78,7 +77,7 @@ public struct LinkTable: ~Copyable {
 
     public var openIndices: [Int] { isOpen.indices.filter { isOpen[$0] } }
 
-    public mutating func markFlushing(_ index: Int) {
+    mutating func markFlushing(_ index: Int) {
         guard !isFlushing[index] else { return }
         invariant(isOpen[index], "output for a link that is gone")
         isFlushing[index] = true
@@ -92,7 +91,7 @@ public struct LinkTable: ~Copyable {
     }
 
     /// Tells the host which links have output, and which are to be closed after it.
-    public mutating func flush(into outbox: inout Outbox) {
+    mutating func flush(into outbox: inout Outbox) {
         for at in flushing.indices {
             let id = flushing[at]
             guard let index = index(of: id) else { continue }
@@ -104,7 +103,7 @@ public struct LinkTable: ~Copyable {
         flushing.removeAll(keepingCapacity: true)
     }
 
-    /// Sends a frame of the handshake, which may be for a node that is no peer yet.
+    /// Sends a handshake frame. The other end need not be an admitted peer.
     public mutating func send(
         _ kind: PeerFrameKind, over index: Int, _ encode: (inout ByteBuffer) -> Void
     ) {
@@ -112,7 +111,7 @@ public struct LinkTable: ~Copyable {
         markFlushing(index)
     }
 
-    public func checkInvariants() {
+    func checkInvariants() {
         invariant(
             isOpen.count == slots.count && isFlushing.count == slots.count,
             "the lists of links differ in length")

@@ -2,15 +2,15 @@ public import Bytes
 public import NodeCore
 public import PeerProtocol
 public import Raft
-public import Replication
+internal import Replication
 
-/// The queues of a link, by falling priority.
+/// The queues of a link, in descending order of priority.
 public enum Lane {
     /// Consensus and membership. These frames go out at once.
     case control
-    /// Forwarded commands and replies. They pass a window, so they never delay a vote by more than its bytes.
+    /// Forwarded commands and replies. They are flow-controlled, so at most one window of them is ahead of a vote.
     case client
-    /// Pub/sub. This lane and the next pass a smaller window, so they delay no command by more than that.
+    /// Pub/sub. This lane and `bulk` use a smaller window, which bounds how long they can delay a command.
     case messages
     /// Fragments of large commands, and snapshots. Pieces of large replies follow them.
     case bulk
@@ -24,25 +24,25 @@ public struct PeerLink: ~Copyable {
     public let openedAt: Instant
     /// The peer, once its hello was admitted.
     public private(set) var peer: NodeID?
-    /// The hello of a node that is no peer yet, but may become one: it wants to join, it is a
-    /// member of the cluster that this node waits to join, or this node's start is not durable yet.
+    /// The hello of a node that is not a peer yet, but may become one: it wants to join, it is a member of the cluster
+    /// that this node waits to join, or this node's start is not durable yet.
     public private(set) var applicant: Hello?
     /// The applicant was sent the map.
     public private(set) var isWelcomed = false
     /// When the applicant's admission was last proposed.
     public private(set) var submittedAt = Instant(nanoseconds: .min)
-    public internal(set) var input = ByteBuffer()
-    public internal(set) var output = FrameWriter()
-    public internal(set) var client = FrameWriter()
+    var input = ByteBuffer()
+    var output = FrameWriter()
+    var client = FrameWriter()
     /// Fragments of large commands.
     var pieces = FrameWriter()
     private var bulk = BulkReplies()
     /// Messages of PUBLISH, and subscriptions.
-    public internal(set) var messages = FrameWriter()
-    /// The reply frame at the end of `client` that still accepts answers.
+    var messages = FrameWriter()
+    /// The reply frame at the end of `client` that still accepts replies.
     private var openReply: ReplyFrameHead?
     /// Bytes that the host has queued and not yet written.
-    public private(set) var queuedInHost = 0
+    private(set) var queuedInHost = 0
     public private(set) var isClosing = false
     private let addressOnly = AddressOnly()
 
@@ -54,20 +54,20 @@ public struct PeerLink: ~Copyable {
 
     // MARK: The other end
 
-    /// Keeps the link of a node that is no peer yet.
+    /// Keeps the link open for an applicant: a node that is not a peer yet.
     public mutating func hold(_ hello: Hello) {
         invariant(peer == nil, "a peer applies")
         applicant = hello
     }
 
-    public mutating func admit(_ node: NodeID) {
+    mutating func admit(_ node: NodeID) {
         invariant(peer == nil, "a link is admitted twice")
         invariant(!isClosing, "a link is admitted that is closing")
         peer = node
         applicant = nil
     }
 
-    /// Takes an applicant's hello, to judge it again.
+    /// Removes and returns the applicant's hello, so that it can be re-evaluated.
     public mutating func takeApplicant() -> Hello? {
         defer { applicant = nil }
         return applicant
@@ -76,31 +76,31 @@ public struct PeerLink: ~Copyable {
     public mutating func welcomed() { isWelcomed = true }
     public mutating func submitted(at now: Instant) { submittedAt = now }
 
-    /// This node has got another id since it admitted the link, so the link says nothing of a peer.
+    /// Detaches the link from its peer, because this node's id has changed since the link was admitted.
     public mutating func disown() { peer = nil }
 
-    /// Only through `LinkTable.closeAfterFlush`, which has the host told.
-    public mutating func close() { isClosing = true }
+    /// Call only through `LinkTable.closeAfterFlush`, which also notifies the host.
+    mutating func close() { isClosing = true }
 
-    /// The host has so many bytes queued for the link.
-    public mutating func queued(_ bytes: Int) {
+    /// Records how many bytes the host has queued for the link.
+    mutating func queued(_ bytes: Int) {
         invariant(bytes >= 0, "a negative number of bytes is queued")
         queuedInHost = bytes
     }
 
     // MARK: Output
 
-    /// Adds an answer. Answers of one kind, group and stream share a frame.
-    public mutating func reply(
+    /// Adds a reply. Replies of the same kind, group and stream share a frame.
+    mutating func reply(
         _ kind: PeerFrameKind, group: GroupID, sequence: UInt64, order: ReadOrder,
         status: ReplyStatus, bytes: Span<UInt8>
     ) {
         let head = ReplyFrameHead(kind, group, order)
-        // The command came again while its answer was on its way.
-        if status == .evicted, bulk.holds(answerTo: sequence, of: group) { return }
+        // The command was resent while its reply was still in flight.
+        if status == .evicted, bulk.holds(replyTo: sequence, of: group) { return }
         let needed = bytes.count + ReplyRecord.overheadBytesMax
-        // Smaller answers overtake a large one, so that no client waits for another one's. But
-        // those to the same client follow it.
+        // Small replies overtake a large one, to avoid head-of-line blocking between clients. Replies to the same
+        // client stay in order.
         if needed > PeerLimits.bodyBytesMax / 2 || bulk.contains(order.previous, head) {
             bulk.append(head, sequence, status, ByteBuffer(copying: bytes))
             return
@@ -118,12 +118,12 @@ public struct PeerLink: ~Copyable {
             sequence: sequence, status: status, bytes: bytes, into: &client.bytes)
     }
 
-    /// Adds a long answer without copying it.
-    public mutating func reply(
+    /// Adds a reply larger than a frame without copying it.
+    mutating func reply(
         _ kind: PeerFrameKind, group: GroupID, sequence: UInt64, order: ReadOrder,
         moving bytes: inout ByteBuffer
     ) {
-        invariant(bytes.count > PeerLimits.bodyBytesMax, "a short answer among the long ones")
+        invariant(bytes.count > PeerLimits.bodyBytesMax, "a short reply among the long ones")
         bulk.append(ReplyFrameHead(kind, group, order), sequence, .complete, bytes.take())
     }
 
@@ -135,8 +135,8 @@ public struct PeerLink: ~Copyable {
         openReply = nil
     }
 
-    /// Moves client frames, then fragments and pieces of large replies, into the output as far as
-    /// the windows allow.
+    /// Moves client frames, then pub/sub messages, then fragments and pieces of large replies, into the output as far
+    /// as the windows allow.
     mutating func fillWindow() {
         closeReplies()
         Self.move(
@@ -149,10 +149,10 @@ public struct PeerLink: ~Copyable {
         }
         invariant(
             !hasWaiting || queuedInHost + output.bytes.count >= PeerLimits.bulkWindowBytes,
-            "frames wait although the window has room")
+            "frames wait although the window has space")
     }
 
-    /// Drops the answers of one kind and group that are not yet sent completely.
+    /// Drops the replies of one kind and group that are not yet sent completely.
     mutating func dropBulk(_ kind: PeerFrameKind, group: GroupID) { bulk.drop(kind, group) }
 
     /// Moves whole frames as long as the target has fewer than `limit` bytes.
@@ -169,7 +169,7 @@ public struct PeerLink: ~Copyable {
     }
 
     /// Appends a frame to a lane.
-    public mutating func send(
+    mutating func send(
         _ kind: PeerFrameKind, of group: GroupID?, in lane: Lane,
         _ encode: (inout ByteBuffer) -> Void
     ) {
@@ -188,7 +188,7 @@ public struct PeerLink: ~Copyable {
         }
     }
 
-    public func queuedBytes(in lane: Lane) -> Int {
+    func queuedBytes(in lane: Lane) -> Int {
         switch lane {
         case .control: output.bytes.count
         case .client: client.bytes.count
@@ -202,15 +202,15 @@ public struct PeerLink: ~Copyable {
         (output.bytes.count + queuedInHost, output.bytes.capacity)
     }
 
-    /// Bytes of answers to the peer's clients that are not sent yet.
-    var answerBytes: Int { bulk.byteCount }
+    /// Unsent bytes of the bulk replies to the peer's clients.
+    var replyBytes: Int { bulk.byteCount }
 
-    /// Whether client frames wait for room.
+    /// Whether any frames or bulk replies are waiting for space in a window.
     var hasWaiting: Bool {
         !client.bytes.isEmpty || !messages.bytes.isEmpty || !pieces.bytes.isEmpty || !bulk.isEmpty
     }
 
-    public func checkInvariants() {
+    func checkInvariants() {
         invariant(peer == nil || applicant == nil, "a link's other end is a peer and applies")
         bulk.checkInvariants()
         invariant(

@@ -11,7 +11,7 @@ public struct PeerState {
     public internal(set) var port: Int
     /// A newer node of the same name uses its address.
     public var isReplaced = false
-    /// Since when there has been no link.
+    /// When the link was lost, or when the peer was added if it has never had one.
     public internal(set) var unlinkedSince: Instant
     /// The admitted link.
     public internal(set) var link: LinkID?
@@ -19,22 +19,23 @@ public struct PeerState {
     public internal(set) var hello: Hello? {
         didSet { space = hello.flatMap { LogSpace(rawValue: $0.logSpace) } ?? .ample }
     }
-    /// How much room its disk has, according to that hello.
+    /// How much space its disk has, according to that hello.
     public private(set) var space = LogSpace.ample
-    /// When to dial next, and how long to wait after the next failure.
-    public internal(set) var dialAt: Instant?
+    /// When to dial next; nil if no dial is scheduled.
+    var dialAt: Instant?
+    /// How long to wait after the next failure.
     var backoff = PeerState.backoffMin
     /// When this node last dialed a peer with a lower id, which should have dialed itself.
     var lookedForAt = Instant(nanoseconds: .min)
     /// The last refusal, by the peer or by this node, so that each reason is logged once.
     public internal(set) var lastRefusal = ""
-    /// The reason of that refusal alone.
+    /// The reason for the last refusal, without the rest of the log line.
     public internal(set) var obstacle = ""
-    /// No snapshot is sent to the peer before this time: it had no room for the last one.
+    /// No snapshot is sent to the peer before this time: it had no space for the last one.
     public internal(set) var snapshotRetryAt = Instant(nanoseconds: .min)
-    /// Until then it gets no snapshot that the log can replace: it did not take the last one.
+    /// Until this time the peer catches up from the log where possible, because it failed to store the last snapshot.
     public internal(set) var prefersLogUntil = Instant(nanoseconds: .min)
-    /// Over all links to the peer.
+    /// Totals over all links to the peer.
     public internal(set) var (bytesSent, bytesReceived) = (0, 0)
     /// Results of the checks that run once a second.
     public internal(set) var watch = PeerWatch()

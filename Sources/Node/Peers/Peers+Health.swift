@@ -9,15 +9,16 @@ public struct PeerWatch {
     /// Since when the peer has been healthy, over one link to one process; nil when it is not.
     public internal(set) var wellSince: Instant?
     /// The link over which it has been healthy.
-    public internal(set) var link: LinkID?
+    var link: LinkID?
     /// How long it must have been healthy before leadership is transferred to it.
     var calm = EngineLimits.calmTime
     /// Whether its clock was found to run at a different speed.
-    public internal(set) var clockDisagrees = false
+    var clockDisagrees = false
 }
 
 extension Peers {
-    /// Once a second, checks whether the peers' clocks are reliable and whether they are fit to lead. Returns whether it did.
+    /// Once a second, checks whether the peers' clocks are reliable and whether the peers are fit to lead. Returns
+    /// whether the check ran.
     public mutating func watch(_ context: inout NodeContext) -> Bool {
         guard beginWatch(now: context.now.boot) else { return false }
         context.liveness.priority = context.configuration.leaderPriority
@@ -41,8 +42,8 @@ extension Peers {
         }
     }
 
-    /// A peer is healthy if it answers over the same link as before, has room on its disk, lacks no
-    /// entry that it acknowledged, has a clock that agrees with this node's, and has loaded its data.
+    /// A peer is healthy if it responds over the same link as before, has space on its disk, lacks no entry that it
+    /// acknowledged, has a clock that agrees with this node's, and has loaded its data.
     private mutating func watchHealth(_ at: Int, now: Instant, _ context: borrowing NodeContext) {
         let peer = all[at]
         let isWell =
@@ -52,6 +53,7 @@ extension Peers {
         self.noteHealth(at, isWell: isWell, now: now)
     }
 
+    /// Whether `node` has had no link for at least `time`. False for this node; true for an unknown node.
     public func isUnlinked(_ node: NodeID, for time: Interval, _ context: borrowing NodeContext)
         -> Bool
     {

@@ -16,7 +16,7 @@ extension Peers {
         return nil
     }
 
-    /// Closes the pending connections that did not introduce themselves in time.
+    /// Closes the pending connections that did not complete the handshake in time.
     public mutating func closePendingConnections(_ context: borrowing NodeContext) {
         for index in links.openIndices
         where links[index].peer == nil && !links[index].isClosing
@@ -28,6 +28,7 @@ extension Peers {
         }
     }
 
+    /// Sends a refusal, with `reason` limited to 1000 characters, and closes the link.
     public mutating func refuse(_ index: Int, reason: String) {
         links.send(.refused, over: index) { $0.append(String(reason.prefix(1000))) }
         links.closeAfterFlush(index)
@@ -53,6 +54,7 @@ extension Peers {
         context.log(.notice, "peer-accepted peer=\(all[at].name)")
     }
 
+    /// Records a refusal, and logs `text` unless it repeats the previous one.
     public mutating func noteRefusal(
         _ at: Int, _ text: String, _ reason: String, _ context: inout NodeContext
     ) {
@@ -61,7 +63,8 @@ extension Peers {
 
     // MARK: Input
 
-    /// Returns all unread input of a link, with the new bytes. The caller gives it back with `endReceiving`.
+    /// Takes the link's unread input, with `bytes` appended. The caller must hand the buffer back through
+    /// `endReceiving`.
     public mutating func beginReceiving(
         _ bytes: Span<UInt8>, over index: Int, _ context: inout NodeContext
     ) -> ByteBuffer {
@@ -81,8 +84,8 @@ extension Peers {
         links[index].input = input
     }
 
-    /// The peer that sent a frame which is no part of the handshake. Nil if the frame must be ignored: its sender counts this
-    /// node as a member already, but this node has not heard of that.
+    /// Returns the peer that sent a non-handshake frame. Returns nil if the frame must be ignored: the sender already
+    /// considers this node a member, but this node has not learned of its admission yet.
     ///
     /// - Throws: `.invalid` if the sender has not sent its hello.
     public mutating func sender(over index: Int, _ context: inout NodeContext) throws(DecodeError)
@@ -111,7 +114,7 @@ extension Peers {
         let written = body(links[index].output.bytes.readable)
         sent(written, over: index, &context)
         links[index].output.bytes.consume(written)
-        // Frames that the window held back go out next, and no event will trigger that.
+        // Frames that were waiting for the window can go out now, and no other event would trigger the flush.
         if links[index].hasWaiting {
             links.markFlushing(index)
             context.hasMoreWork = true
@@ -125,7 +128,7 @@ extension Peers {
         return links[index].output.bytes.take()
     }
 
-    /// The host has so many bytes queued for the link.
+    /// Records how many bytes the host has queued for the link.
     public mutating func outputQueued(_ bytes: Int, for link: LinkID) {
         guard let index = links.index(of: link) else { return }
         links[index].queued(bytes)
@@ -157,7 +160,7 @@ extension Peers {
 }
 
 extension String {
-    /// A peer's text without the characters that would break a log line; at most 500 bytes.
+    /// The first 500 bytes, made safe for a log line: double quotes and all but printable ASCII become `?`.
     public var printable: String {
         let bytes = utf8.prefix(500).map { (0x20..<0x7F).contains($0) && $0 != 0x22 ? $0 : 0x3F }
         return String(decoding: bytes, as: UTF8.self)

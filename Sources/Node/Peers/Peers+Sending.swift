@@ -3,9 +3,9 @@ public import PeerProtocol
 public import Raft
 public import Replication
 
-/// The only ways onto the link of an admitted peer. Without a link, frames and replies are dropped.
+/// All sends to admitted peers go through these methods. Without a link, frames and replies are dropped.
 extension Peers {
-    /// Sends a frame. `encode` appends its body, of at most `PeerLimits.bodyBytesMax` bytes with the group's number.
+    /// Sends a frame. `encode` appends its body, of at most `PeerLimits.bodyBytesMax` bytes including the group id.
     public mutating func send(
         _ kind: PeerFrameKind, of group: GroupID? = nil, to peer: NodeID, in lane: Lane = .control,
         _ encode: (inout ByteBuffer) -> Void
@@ -15,7 +15,7 @@ extension Peers {
         links.markFlushing(index)
     }
 
-    /// Bytes that wait in a lane to the peer; `Int.max` without a link. Senders that can wait bound this.
+    /// Bytes queued in a lane to the peer; `Int.max` without a link. Senders that can wait use this for backpressure.
     public func queuedBytes(in lane: Lane, to peer: NodeID) -> Int {
         guard let index = links.index(to: peer) else { return .max }
         return links[index].queuedBytes(in: lane)
@@ -33,7 +33,7 @@ extension Peers {
         links.markFlushing(index)
     }
 
-    /// The same for a complete reply that is longer than a frame, without copying it.
+    /// Sends a complete reply that is larger than a frame, without copying it.
     public mutating func reply(
         _ kind: PeerFrameKind, of group: GroupID, sequence: UInt64, order: ReadOrder,
         moving bytes: inout ByteBuffer,
@@ -44,16 +44,17 @@ extension Peers {
         links.markFlushing(index)
     }
 
-    /// Drops the long replies of one kind and group that are not sent completely.
+    /// Drops the bulk replies of one kind and group that are not fully sent, except write replies that could not be
+    /// resent.
     public mutating func dropLongReplies(_ kind: PeerFrameKind, of group: GroupID, to peer: NodeID)
     {
         if let index = links.index(to: peer) { links[index].dropBulk(kind, group: group) }
     }
 
-    /// Bytes of long replies that wait for any link.
+    /// Unsent bytes of bulk replies, over all links.
     public var longReplyBytes: Int {
         var bytes = 0
-        for index in 0..<links.slotCount { bytes += links[index].answerBytes }
+        for index in 0..<links.slotCount { bytes += links[index].replyBytes }
         return bytes
     }
 
@@ -63,8 +64,8 @@ extension Peers {
         return Origin(node: peer.raw, boot: boot)
     }
 
-    /// The link to the process behind an origin; nil when it is gone. A later start of the same node numbers its commands
-    /// from the beginning, and must not take an old reply for one of its own.
+    /// The link to the process behind an origin; nil when it is gone. A restarted node numbers its commands from the
+    /// beginning, and must not mistake an old reply for one of its own.
     private func link(to origin: Origin) -> Int? {
         let peer = NodeID(origin.node)
         return self.origin(of: peer) == origin ? links.index(to: peer) : nil

@@ -17,7 +17,7 @@ public struct Peers: ~Copyable {
     private var awaitedToldAt: Instant?
     /// The list changed since the host read it.
     private var areNew = false
-    /// `summaries` has changed since it was last taken.
+    /// A peer's summary has changed since the last `takeSummaries`.
     public private(set) var isSummaryStale = true
 
     public init() {}
@@ -30,7 +30,7 @@ public struct Peers: ~Copyable {
     public var isEmpty: Bool { all.isEmpty }
     public var count: Int { all.count }
     public var indices: Range<Int> { all.indices }
-    public subscript(at: Int) -> PeerState { all[at] }
+    @inlinable public subscript(at: Int) -> PeerState { all[at] }
 
     public func index(of node: NodeID) -> Int? { all.firstIndex { $0.id == node } }
 
@@ -54,13 +54,13 @@ public struct Peers: ~Copyable {
         isSummaryStale = true
     }
 
-    /// This node has got another id: what it knew of its peers belongs to the old one.
+    /// Forgets all peers after this node's id has changed: their state belongs to the old id.
     public mutating func removeAll() {
         all.removeAll()
         isSummaryStale = true
     }
 
-    /// The map, or the configuration, names this address for a peer.
+    /// Sets a peer's address, as given by the cluster map or the configuration.
     public mutating func place(_ at: Int, host: String, port: Int, isReplaced: Bool) {
         (all[at].host, all[at].port) = (host, port)
         all[at].isReplaced = isReplaced
@@ -78,10 +78,10 @@ public struct Peers: ~Copyable {
         }
     }
 
-    /// The host is to read the list again after this turn.
+    /// Tells the host to reload the peer list after this turn.
     public mutating func announce() { areNew = true }
 
-    /// Counts bytes that a link carried, once it is known whose it is.
+    /// Adds a link's traffic to its peer's totals. Does nothing until the link is admitted.
     public mutating func count(sent: Int = 0, received: Int = 0, over link: Int) {
         guard let at = links[link].peer.flatMap({ index(of: $0) }) else { return }
         all[at].bytesSent += sent
@@ -105,7 +105,7 @@ public struct Peers: ~Copyable {
     }
 
     /// Dials the peers that are due.
-    public mutating func dial(into outbox: inout Outbox, now: Instant) {
+    mutating func dial(into outbox: inout Outbox, now: Instant) {
         for at in all.indices {
             guard let dialAt = all[at].dialAt, dialAt <= now else { continue }
             all[at].dialAt = nil
@@ -114,9 +114,9 @@ public struct Peers: ~Copyable {
         }
     }
 
-    /// Dials the peers below an id that have had no link for long, although they should have
-    /// dialed. Returns whether any such link is missing.
-    public mutating func dialMissing(below own: NodeID, after patience: Interval, now: Instant)
+    /// Dials the peers with ids below `own`, which should dial this node, if they have had no link for `timeout`.
+    /// Returns whether any of their links is missing.
+    public mutating func dialMissing(below own: NodeID, after timeout: Interval, now: Instant)
         -> Bool
     {
         var isMissing = false
@@ -124,14 +124,14 @@ public struct Peers: ~Copyable {
         where all[at].id < own && !all[at].isReplaced && !isLinked(all[at].id) {
             isMissing = true
             let since = max(all[at].unlinkedSince, all[at].lookedForAt)
-            guard since + patience <= now else { continue }
+            guard since + timeout <= now else { continue }
             all[at].lookedForAt = now
             dial(at, at: now)
         }
         return isMissing
     }
 
-    /// Dials a peer again, later each time until it accepts this node.
+    /// Schedules a redial, with exponential backoff until the peer accepts this node.
     public mutating func dialAgain(_ at: Int, now: Instant) {
         dial(at, at: now + all[at].backoff)
         let longer = Interval(nanoseconds: all[at].backoff.nanoseconds * 2)
@@ -155,7 +155,7 @@ public struct Peers: ~Copyable {
         isSummaryStale = true
     }
 
-    /// An admitted peer says what has changed in its hello.
+    /// Updates the fields of an admitted peer's hello that can change while it runs.
     public mutating func renewed(_ at: Int, by hello: Hello) {
         invariant(all[at].hello?.boot == hello.boot, "a hello of another start is renewed")
         all[at].hello?.mayLackEntries = hello.mayLackEntries
@@ -177,7 +177,8 @@ public struct Peers: ~Copyable {
         return true
     }
 
-    /// A peer deals with this node. Returns whether one of them had refused the other before.
+    /// Resets the backoff once the peer has accepted this node. Returns whether either node had refused the other
+    /// before.
     mutating func accepted(_ at: Int) -> Bool {
         all[at].backoff = PeerState.backoffMin
         guard !all[at].lastRefusal.isEmpty else { return false }
@@ -186,7 +187,7 @@ public struct Peers: ~Copyable {
         return true
     }
 
-    /// A peer refused this node, or the other way round. Returns whether that is news.
+    /// Records a refusal by the peer or by this node. Returns whether it differs from the previous one.
     public mutating func refused(_ at: Int, _ text: String, reason: String) -> Bool {
         all[at].obstacle = reason
         guard all[at].lastRefusal != text else { return false }
@@ -194,7 +195,7 @@ public struct Peers: ~Copyable {
         return true
     }
 
-    /// A peer refuses this node: there is no hurry to dial it again.
+    /// Raises the redial backoff to its maximum, because the peer refuses this node.
     mutating func slowDown(_ at: Int) { all[at].backoff = PeerState.backoffMax }
 
     /// A peer could not store a snapshot. If its disk is full, it gets no other one until `retryAt`.
@@ -212,15 +213,14 @@ public struct Peers: ~Copyable {
         return true
     }
 
-    /// Notes whether a peer's clock runs at another speed. Returns whether that is news.
+    /// Notes whether a peer's clock runs at a different speed. Returns whether the result has changed.
     mutating func noteClock(_ at: Int, disagrees: Bool) -> Bool {
         guard disagrees != all[at].watch.clockDisagrees else { return false }
         all[at].watch.clockDisagrees = disagrees
         return true
     }
 
-    /// Notes whether a peer is healthy. That counts from the moment since which it has been, over
-    /// the same link.
+    /// Records whether a peer is healthy. The healthy period restarts when the link changes.
     mutating func noteHealth(_ at: Int, isWell: Bool, now: Instant) {
         if !isWell || all[at].watch.link != all[at].link {
             all[at].watch.wellSince = isWell ? now : nil
@@ -237,13 +237,13 @@ public struct Peers: ~Copyable {
         return now - max(since, led) >= all[at].watch.calm
     }
 
-    /// A peer was given leadership. If it cannot keep it, it gets it back later than this time.
+    /// Records a leadership transfer to the peer. Doubles the wait before the next one, in case it cannot stay leader.
     public mutating func preferred(_ at: Int) {
         let longer = all[at].watch.calm + all[at].watch.calm
         all[at].watch.calm = min(longer, EngineLimits.calmTimeMax)
     }
 
-    /// Whether to log now whom this node waits for: after a moment, then from time to time.
+    /// Whether to log now which peers this node is waiting for: after 3 seconds, then every 30.
     public mutating func mustTellAwaited(now: Instant) -> Bool {
         let due = awaitedToldAt ?? now + Self.firstWordAfter
         awaitedToldAt = now >= due ? now + Self.nextWordAfter : due
@@ -255,7 +255,7 @@ public struct Peers: ~Copyable {
     // MARK: The end of a turn
 
     /// Returns whether the list changed since the last call.
-    public mutating func takeNews() -> Bool {
+    mutating func takeNews() -> Bool {
         defer { areNew = false }
         return areNew
     }

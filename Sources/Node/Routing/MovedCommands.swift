@@ -5,8 +5,9 @@ public import RESP
 public import Raft
 public import Replication
 
-/// Commands of this node's clients that a group has not executed, because their keys are elsewhere now or locked. They are
-/// sent again, in order, once the map names their groups and all other commands of their client are answered or here, too.
+/// Commands of this node's clients that a group did not execute because their keys have moved or are locked. They are
+/// resent in order once the map names their groups and each of the client's other commands has either completed or
+/// ended up here too.
 public struct MovedCommands {
     public struct Command {
         /// The group that did not execute it.
@@ -16,11 +17,11 @@ public struct MovedCommands {
         public let queue: OriginQueue
         /// See `ReplyStatus.returned`. It needs no newer map.
         public let isReturned: Bool
-        /// As in a run.
-        public let bytes: [UInt8]
-        /// For a blocking command.
+        /// The command, encoded as in a run.
+        let bytes: [UInt8]
+        /// Set for a blocking command.
         public let client: BlockedClients.Client?
-        /// If it was too large for an entry.
+        /// Set if the command is too large for one log entry.
         public let large: LargeCommand?
 
         public init(
@@ -54,7 +55,7 @@ public struct MovedCommands {
                     return body(decoder.request(over: command.arguments))
                 }
             }
-            // Its client's limits held when it came.
+            // The client's limits were checked when the command arrived.
             var parser = RequestParser(
                 limits: ReplicatedState.anyLength)
             guard parser.parse(large.command.span) == .request else {
@@ -64,14 +65,14 @@ public struct MovedCommands {
         }
     }
 
-    /// Each client's, in the order in which it sent them.
+    /// Each client's commands, in the order it sent them.
     private var commands: [SessionID: Deque<Command>] = [:]
-    /// The clients that have some, in order of their first one.
+    /// The clients that have commands here, in the order they were first added.
     public private(set) var clients: [SessionID] = []
-    /// Sessions whose gathered command must be repeated by a newer map.
+    /// Sessions whose scatter-gather command must be retried with a newer map.
     private var gathers: [SessionID] = []
 
-    public var isEmpty: Bool { commands.isEmpty && gathers.isEmpty }
+    var isEmpty: Bool { commands.isEmpty && gathers.isEmpty }
 
     public mutating func add(_ command: Command) {
         var own = commands.removeValue(forKey: command.item.session) ?? []
@@ -92,7 +93,7 @@ public struct MovedCommands {
 
     public func first(of session: SessionID) -> Command? { commands[session]?.first }
 
-    /// Whether the group has not executed one of the client's commands.
+    /// Whether `group` has returned one of the client's commands unexecuted.
     func has(of session: SessionID, from group: GroupID) -> Bool {
         commands[session]?.contains { $0.group == group } ?? false
     }
@@ -107,7 +108,7 @@ public struct MovedCommands {
         clients.removeAll { $0 == session }
     }
 
-    /// Takes out the commands that were queued at `limit` or earlier.
+    /// Removes and returns the commands queued at `limit` or earlier. Stops at each client's first blocking command.
     public mutating func takeOld(since limit: Instant) -> [Command] {
         var old: [Command] = []
         for session in clients {
@@ -121,7 +122,7 @@ public struct MovedCommands {
         return old
     }
 
-    /// The time of the client's commands begins anew, because they have only waited for their own predecessor.
+    /// Restarts the timeout of the client's commands, because they were only waiting for their own predecessor.
     public mutating func renew(_ session: SessionID, now: Instant) {
         for at in commands[session]?.indices ?? 0..<0 { commands[session]?[at].item.queuedAt = now }
     }

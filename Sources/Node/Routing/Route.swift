@@ -1,19 +1,19 @@
 public import Bytes
 public import DequeModule
 public import NodeCore
-public import PeerProtocol
+internal import PeerProtocol
 public import RESP
 public import Raft
 public import Replication
 
-/// The route from this node, as origin, to one group: the unanswered commands, and the leader that
-/// they were sent to.
+/// The route from this node (the origin) to one group: the commands that await a reply, and the leader they were sent
+/// to.
 public struct Route: ~Copyable {
     public private(set) var writes = CommandQueue()
-    public private(set) var reads = CommandQueue(1)
-    /// Reads that this node's own replica answers, as a follower.
-    public private(set) var followerReads = CommandQueue(2)
-    /// Reads that this node's replica executes between writes (`PlacedReads`), by its numbers.
+    private(set) var reads = CommandQueue(1)
+    /// Reads that this node's own replica serves as a follower.
+    private(set) var followerReads = CommandQueue(2)
+    /// Reads that this node's replica executes between writes (`PlacedReads`), with the numbers it assigned to them.
     public private(set) var placedReads = Deque<(number: UInt64, item: CommandQueue.Item)>()
     private(set) var largeCommands = LargeCommands()
     /// Clients that wait in blocking commands.
@@ -21,26 +21,26 @@ public struct Route: ~Copyable {
     private let addressOnly = AddressOnly()
     /// The leader that the current streams go to.
     public private(set) var target: Leadership?
-    /// The leader refused: everything unanswered is sent again at this time.
-    public private(set) var retryAt: Instant?
-    /// How often leaders have refused since anything was answered, if this node has no replica.
+    /// When to retransmit all pending commands after a refusal by the leader.
+    private(set) var retryAt: Instant?
+    /// Refusals since the last reply, for exponential backoff. Counted only if this node has no replica.
     private var refusals = 0
-    /// The incomplete answers to the oldest write and to the oldest read.
+    /// Partially received long replies: to a write, to a read, and to a blocked client.
     private var partialWriteReply = PartialReply()
     private var partialReadReply = PartialReply()
     private var partialWaiterReply = PartialReply()
 
-    /// The group that this one was split off, as long as this node has older commands on their way to it.
+    /// Set after a split, while this node still has older commands in flight to the parent group.
     public private(set) var fence: Fence?
 
-    /// Writes that got no answer in time.
+    /// The number of writes that timed out.
     public private(set) var writesGivenUp = 0
 
-    /// Some of them may be given up, and still take effect.
-    public var writesUnanswered: Int { writes.count + largeCommands.indices.count }
+    /// The number of writes without a reply, including those that timed out but may still take effect.
+    public var writesOutstanding: Int { writes.count + largeCommands.indices.count }
 
-    /// Bytes of long answers that have arrived in part.
-    public var partialReplyBytes: Int {
+    /// Bytes of partially received long replies.
+    var partialReplyBytes: Int {
         partialWriteReply.byteCount + partialReadReply.byteCount + partialWaiterReply.byteCount
     }
 
@@ -57,7 +57,7 @@ public struct Route: ~Copyable {
         }
     }
 
-    /// Whether anything waits that may be sent now.
+    /// Whether anything is ready to be sent.
     var hasUnsent: Bool { hasUnsentCommands || hasUnsentPieces }
 
     var hasUnsentCommands: Bool {
@@ -66,16 +66,16 @@ public struct Route: ~Copyable {
 
     var hasUnsentPieces: Bool { largeCommands.hasUnsentPieces }
 
-    /// Whether there is nothing to send or to send again.
-    public var isIdle: Bool {
+    /// Whether there is nothing to send or retransmit.
+    var isIdle: Bool {
         writes.isEmpty && reads.isEmpty && followerReads.isEmpty && largeCommands.isEmpty
             && !blocked.hasNews
     }
 
-    /// Whether nothing is on its way, and no timer runs.
-    public var maySleep: Bool {
+    /// Whether nothing is in flight and no timer is running.
+    public var mayQuiesce: Bool {
         isIdle && placedReads.isEmpty && partialReplyBytes == 0 && retryAt == nil && fence == nil
-            && blocked.nextDeadline(patience: .seconds(0), longest: .seconds(0)) == .distantFuture
+            && blocked.nextDeadline(timeout: .seconds(0), longest: .seconds(0)) == .distantFuture
     }
 
     /// When the oldest awaited command was queued, or when it last made progress.
@@ -88,23 +88,22 @@ public struct Route: ~Copyable {
         return oldest
     }
 
-    /// Sends again what has had no answer for `patience` or longer. False if there is nothing.
+    /// Retransmits whatever has had no reply for `timeout` or longer. Returns false if nothing is stuck.
     ///
-    /// All else stays as it is: other answers are on their way, and a long one would have to begin
-    /// again.
-    mutating func restartStuck(patience: Interval, atMost longest: Interval, now: Instant) -> Bool {
+    /// Other queues are left alone: their replies are in flight, and a long reply would have to start over.
+    mutating func restartStuck(timeout: Interval, atMost longest: Interval, now: Instant) -> Bool {
         var isStuck = false
-        if writes.restartIfStuck(patience: patience, atMost: longest, now: now) {
+        if writes.restartIfStuck(timeout: timeout, atMost: longest, now: now) {
             isStuck = true
         }
-        if reads.restartIfStuck(patience: patience, atMost: longest, now: now) {
+        if reads.restartIfStuck(timeout: timeout, atMost: longest, now: now) {
             partialReadReply.removeAll()
             isStuck = true
         }
-        if followerReads.restartIfStuck(patience: patience, atMost: longest, now: now) {
+        if followerReads.restartIfStuck(timeout: timeout, atMost: longest, now: now) {
             isStuck = true
         }
-        if largeCommands.restartStuck(patience: patience, atMost: longest, now: now) {
+        if largeCommands.restartStuck(timeout: timeout, atMost: longest, now: now) {
             isStuck = true
         }
         return isStuck
@@ -136,7 +135,7 @@ public struct Route: ~Copyable {
         }
     }
 
-    /// Takes note of a read that this node's replica keeps until a write follows.
+    /// Records a read that this node's replica holds until a write follows.
     public mutating func addPlacedRead(_ number: UInt64, _ item: CommandQueue.Item) {
         invariant(
             placedReads.isEmpty || placedReads[placedReads.count - 1].number < number,
@@ -154,13 +153,13 @@ public struct Route: ~Copyable {
             read, after: previous, flags: flags, database: database, arguments: arguments)
     }
 
-    /// Removes a placed read that was answered or taken back.
+    /// Removes a placed read that was served or withdrawn.
     mutating func takePlacedRead(_ number: UInt64) -> CommandQueue.Item? {
         // Usually it is the first one.
         placedReads.firstIndex { $0.number == number }.map { placedReads.remove(at: $0).item }
     }
 
-    /// Gives up the oldest write, if it was queued at `limit` or earlier.
+    /// Times out the oldest write, if it was queued at `limit` or earlier.
     mutating func giveUpWrite(
         queuedBefore limit: Instant
     ) -> (item: CommandQueue.Item, neverSent: Bool)? {
@@ -169,7 +168,7 @@ public struct Route: ~Copyable {
         return writes.giveUp()
     }
 
-    /// Gives up the oldest read that has waited without progress since `limit` or longer.
+    /// Times out the oldest read, if it has made no progress since `limit`.
     public mutating func giveUpRead(queuedBefore limit: Instant) -> CommandQueue.Item? {
         if let since = reads.awaitedInVainSince, since <= limit { return reads.giveUp().item }
         if let since = followerReads.awaitedInVainSince, since <= limit {
@@ -193,7 +192,7 @@ public struct Route: ~Copyable {
         }
     }
 
-    /// This node's replica is gone. Returns the reads that it was to answer.
+    /// Removes and returns the reads that this node's replica was to serve. Called when the replica is gone.
     public mutating func takeReplicaReads() -> [CommandQueue.Item] {
         var items = placedReads.map(\.item)
         placedReads.removeAll()
@@ -202,15 +201,15 @@ public struct Route: ~Copyable {
         return items
     }
 
-    /// Takes note of the current leader. When it has changed, everything unanswered is sent again.
-    public mutating func address(_ next: Leadership?, now: Instant) {
+    /// Sets the current leader. If it has changed, all pending commands are retransmitted.
+    mutating func address(_ next: Leadership?, now: Instant) {
         guard next != target else { return }
         target = next
         restart(now: now)
     }
 
-    /// Sends everything unanswered again, because the link broke or the leader changed.
-    public mutating func restart(now: Instant) {
+    /// Retransmits all pending commands, because the link broke or the leader changed.
+    mutating func restart(now: Instant) {
         blocked.restart()
         partialWaiterReply.removeAll()
         partialWriteReply.removeAll()
@@ -227,18 +226,18 @@ public struct Route: ~Copyable {
         largeCommands.restart()
     }
 
-    /// The leader refused: sends everything unanswered again, after a moment. The long answer to a write that is on its
-    /// way goes on.
+    /// Handles a refusal by the leader: retransmits all pending commands after a delay. A partially received reply to a
+    /// write is kept.
     ///
-    /// - Parameter isFar: this node has no replica that would tell when the group has no leader. So it asks less and less
-    ///   often; a new leader ends the pause.
-    public mutating func refused(isFar: Bool, now: Instant) {
+    /// - Parameter isFar: this node has no replica to tell it that the group is leaderless, so it backs off
+    ///   exponentially, up to 320 ms. A new leader ends the backoff.
+    mutating func refused(isFar: Bool, now: Instant) {
         restartCommands(now: now)
         refusals = isFar ? min(refusals + 1, 6) : 0
         retryAt = now + .milliseconds(5 << Int64(refusals))
     }
 
-    /// Whether commands may be sent. Ends the pause after a refusal when it is over.
+    /// Whether commands may be sent. Clears the backoff once it has expired.
     mutating func maySend(now: Instant) -> Bool {
         guard let retryAt else { return true }
         guard retryAt <= now else { return false }
@@ -246,42 +245,42 @@ public struct Route: ~Copyable {
         return true
     }
 
-    // MARK: Answers
+    // MARK: Replies
 
-    /// This node leads, and its replica answers the reads.
-    mutating func readsAreAnsweredHere() { reads.answeredHere() }
+    /// This node leads, so its own replica serves the reads.
+    mutating func readsAreServedHere() { reads.servedHere() }
 
-    /// Whether a peer's answer to a command is wanted: see `CommandQueue.wants`.
-    mutating func wantsAnswer(
+    /// Whether a peer's reply to a command is wanted: see `CommandQueue.wants`.
+    mutating func wantsReply(
         to sequence: UInt64, in queue: OriginQueue, stream: UInt64
     ) throws(DecodeError) -> Bool {
         switch queue {
-        case .writes: return try writes.wantsAnswer(to: sequence, stream: nil)
+        case .writes: return try writes.wantsReply(to: sequence, stream: nil)
         case .waiters:
             guard blocked.isKnown(sequence) else { throw .invalid("answered waiter") }
             return blocked.awaits(sequence)
-        default: return try reads.wantsAnswer(to: sequence, stream: stream)
+        default: return try reads.wantsReply(to: sequence, stream: stream)
         }
     }
 
-    /// Adds a piece of a long answer if it continues that answer, or begins one. False when it does
+    /// Adds a piece of a long reply if it continues that reply, or begins one. False when it does
     /// neither.
-    public mutating func add(
+    mutating func add(
         _ piece: borrowing ReplyRecord, to queue: OriginQueue, from link: LinkID, now: Instant
     ) -> Bool {
         switch queue {
         case .writes:
             guard partialWriteReply.add(piece, from: link) else { return false }
-            writes.answerGotOn(now: now)
+            writes.replyProgressed(now: now)
         case .waiters: return partialWaiterReply.add(piece, from: link)
         default:
             guard partialReadReply.add(piece, from: link) else { return false }
-            reads.answerGotOn(now: now)
+            reads.replyProgressed(now: now)
         }
         return true
     }
 
-    /// Takes the whole long answer, after its last piece.
+    /// Takes the whole long reply, after its last piece.
     public mutating func takeReply(_ queue: OriginQueue) -> ByteBuffer {
         switch queue {
         case .writes: partialWriteReply.take()
@@ -290,21 +289,21 @@ public struct Route: ~Copyable {
         }
     }
 
-    /// Takes note of a command's answer; nil when it was answered before.
-    public mutating func answer(
+    /// Marks a command as replied to and returns it; nil if the reply is a duplicate.
+    public mutating func respond(
         _ queue: OriginQueue, _ sequence: UInt64, waitLimit: Interval, now: Instant
     ) -> CommandQueue.Item? {
         refusals = 0
         switch queue {
         case .writes:
-            let item = writes.answer(sequence, waitLimit: waitLimit, now: now)
-            largeCommands.answered(sequence, floor: writes.floor)
+            let item = writes.respond(sequence, waitLimit: waitLimit, now: now)
+            largeCommands.replied(sequence, floor: writes.floor)
             return item
-        case .reads: return reads.answer(sequence, waitLimit: waitLimit, now: now)
-        case .followerReads: return followerReads.answer(sequence, waitLimit: waitLimit, now: now)
+        case .reads: return reads.respond(sequence, waitLimit: waitLimit, now: now)
+        case .followerReads: return followerReads.respond(sequence, waitLimit: waitLimit, now: now)
         case .placedReads: return takePlacedRead(sequence)
         case .waiters:
-            guard let client = blocked.answer(sequence) else { return nil }
+            guard let client = blocked.respond(sequence) else { return nil }
             // The wait itself does not count as the command's duration.
             return CommandQueue.Item(
                 session: client.session, ticket: client.ticket, encodedBytes: 0,
@@ -314,7 +313,7 @@ public struct Route: ~Copyable {
 
     // MARK: Groups that were split
 
-    /// How far this node's commands to a group had come at some time.
+    /// The position of each of a route's queues at one point in time.
     struct Marks {
         fileprivate var writes, reads, followerReads, placedReads: UInt64
     }
@@ -330,22 +329,22 @@ public struct Route: ~Copyable {
             placedReads: placedReads.last?.number ?? 0)
     }
 
-    /// Whether everything before these marks is answered.
+    /// Whether every command before `marks` has its reply.
     func isPast(_ marks: Marks) -> Bool {
         writes.floor >= marks.writes && reads.floor >= marks.reads
             && followerReads.floor >= marks.followerReads
             && placedReads.first.map { $0.number > marks.placedReads } ?? true
     }
 
-    /// A client's commands to this group must not overtake its older ones to another one.
+    /// Sets a fence, so that a client's commands to this group do not overtake its older commands to `parent`.
     mutating func follow(_ parent: GroupID, _ marks: Marks) {
         fence = Fence(parent: parent, marks: marks)
     }
 
     mutating func endFence() { fence = nil }
 
-    /// A copy of an unanswered command as it is in a run, and the session that waits for it. `nil` for placed reads,
-    /// whose copies the replica has.
+    /// A copy of a pending command, encoded as in a run, and the session that waits for it. Nil for placed reads, whose
+    /// bytes the replica holds.
     public func copy(_ queue: OriginQueue, _ sequence: UInt64) -> (
         session: SessionID, bytes: [UInt8]
     )? {
@@ -358,7 +357,7 @@ public struct Route: ~Copyable {
         }
     }
 
-    /// Queues a command that came to another group, which does not have its keys any more. Returns its new number.
+    /// Queues a command that was first sent to a group that no longer owns its keys. Returns its new sequence number.
     public mutating func resend(
         _ item: CommandQueue.Item, _ kind: CommandKind, to queue: OriginQueue,
         after previous: UInt64, flags: LoggedCommand.Flags, database: Int, slotsEnd: UInt16,
@@ -397,13 +396,12 @@ public struct Route: ~Copyable {
         blocked.noteWaiting(number, command)
     }
     public mutating func abandonWait(_ number: UInt64) { blocked.abandon(number) }
-    public mutating func expireWaits(patience: Interval, now: Instant) {
+    public mutating func expireWaits(timeout: Interval, now: Instant) {
         blocked.expire(now: now)
-        blocked.repeatUnconfirmed(since: now - patience, now: now)
+        blocked.repeatUnconfirmed(since: now - timeout, now: now)
     }
 
     public mutating func endAllWaits(now: Instant) { blocked.endAll(now: now) }
-    mutating func tellWaitsAgain() { blocked.restart() }
 
     public mutating func endWait(_ number: UInt64, _ end: BlockedClients.End, now: Instant) -> Bool
     {
@@ -431,7 +429,7 @@ public struct Route: ~Copyable {
     }
 
     /// The next fragment of a large command was sent.
-    public mutating func sent(_ piece: Range<Int>, ofLarge position: Int, now: Instant) {
+    mutating func sent(_ piece: Range<Int>, ofLarge position: Int, now: Instant) {
         largeCommands.advance(position, past: piece, now: now)
     }
 
@@ -452,10 +450,10 @@ public struct Route: ~Copyable {
         return (large.session, write)
     }
 
-    /// Takes out the large command behind a reference that is not answered.
+    /// Removes and returns the large command that the pending write `write` refers to.
     public mutating func takeLarge(_ write: UInt64) -> LargeCommand? { largeCommands.take(write) }
 
-    /// Gives up the large commands that have made no progress since `limit` or longer.
+    /// Removes and returns the large commands that were dropped too often or have made no progress since `limit`.
     public mutating func giveUpLarge(since limit: Instant) -> [LargeCommand] {
         let commands = largeCommands.giveUp(since: limit)
         writesGivenUp += commands.count
@@ -464,7 +462,7 @@ public struct Route: ~Copyable {
 
     // MARK: Invariants
 
-    /// Counts the commands of each session that are without an answer.
+    /// Adds each session's number of pending commands to `counts`.
     func countAwaited(_ counts: inout [SessionID: Int]) {
         writes.countAwaited(&counts)
         reads.countAwaited(&counts)
@@ -476,7 +474,7 @@ public struct Route: ~Copyable {
         }
     }
 
-    public func checkInvariants() {
+    func checkInvariants() {
         invariant(
             writes.stream != reads.stream && reads.stream != followerReads.stream
                 && followerReads.stream != writes.stream,

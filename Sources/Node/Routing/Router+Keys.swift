@@ -11,7 +11,7 @@ extension Router {
     /// Whether there are groups that hold keys.
     public var hasDataGroups: Bool { routes.ids.count > 1 }
 
-    /// For commands that name no key.
+    /// The group for commands that name no key. Requires `hasDataGroups`.
     public var anyDataGroup: GroupID {
         guard let group = routes.ids.data.first else { invariantFailed("no group holds keys") }
         return group
@@ -35,7 +35,7 @@ extension Router {
         return isOne ? owner ?? anyDataGroup : nil
     }
 
-    /// The group that has all keys of a transaction, watched ones included; nil if there are several.
+    /// The group that owns all keys of a transaction, including watched keys; nil for a cross-group transaction.
     public func group(
         ofTransaction arguments: [[UInt8]], _ kind: CommandKind, _ context: borrowing NodeContext
     ) -> GroupID? {
@@ -81,10 +81,10 @@ extension Router {
         return owner.map { .one($0) } ?? .any
     }
 
-    /// The slots that the group must have to execute a command which the engine has composed; 0 for any.
+    /// The end of the slot range that the group must own to execute a command composed by the engine; 0 for any.
     ///
-    /// With several groups, a transaction that goes to one of them concerns only the keys that it names. It must not count
-    /// on more: the map divides a group before the group's log does.
+    /// With several groups, a single-group transaction depends only on the keys it names. It must not require more,
+    /// because the map records a split before the group's log does.
     public func slotsEnd(for kind: CommandKind, in group: GroupID, _ context: borrowing NodeContext)
         -> UInt16
     {
@@ -100,7 +100,7 @@ extension Router {
     public func admission(ofLargeCommand bytes: Int, _ context: borrowing NodeContext)
         -> LargeAdmission
     {
-        let inFlight = routes.awake.reduce(0) { $0 + routes[$1].largeCommands.byteCount }
+        let inFlight = routes.active.reduce(0) { $0 + routes[$1].largeCommands.byteCount }
         guard inFlight + bytes > context.capacity.memory.largeCommandBytes else { return .admitted }
         return inFlight > 0 ? .mustWait : .refused
     }

@@ -7,7 +7,7 @@ public import Replication
 
 /// What leaders send back: replies, acknowledgements, refusals, and notices of long-running scripts.
 extension Router {
-    /// What a record from a peer amounts to.
+    /// The outcome of accepting a reply record from a peer.
     public enum Arrival {
         /// Nothing to deliver: a duplicate, or a piece that is not the last.
         case nothing
@@ -19,17 +19,17 @@ extension Router {
 
     /// Checks a reply from a peer against its queue, and collects the pieces of a long one.
     ///
-    /// - Parameter stream: of the reads that are replied to; 0 for other queues.
+    /// - Parameter stream: the stream of the reads being replied to; 0 for other queues.
     /// - Throws: `.invalid` if no such command was sent.
     public mutating func accept(
         _ record: borrowing ReplyRecord, of group: GroupID, queue: OriginQueue, stream: UInt64,
         from peer: NodeID, over link: LinkID, _ context: borrowing NodeContext
     ) throws(DecodeError) -> Arrival {
-        guard try routes[group].wantsAnswer(to: record.sequence, in: queue, stream: stream) else {
+        guard try routes[group].wantsReply(to: record.sequence, in: queue, stream: stream) else {
             return .nothing
         }
         guard record.status == .piece || record.offset > 0 else { return .whole }
-        // An earlier leader may still be sending its replies, and would break into this one's.
+        // A former leader may still be sending replies, whose pieces must not mix with the current leader's.
         guard routes[group].target?.node == peer,
             routes[group].add(record, to: queue, from: link, now: context.now.boot),
             record.status != .piece
@@ -58,7 +58,7 @@ extension Router {
 
     /// The client's reply when its wait has ended without an element; nil if that is not certain.
     ///
-    /// - Parameter end: the leader's word.
+    /// - Parameter end: the leader's confirmation that the wait has ended.
     public func unservedReply(_ group: GroupID, _ number: UInt64, _ end: Span<UInt8>) -> [UInt8]? {
         guard let client = routes[group].blocked[number],
             (try? routes[group].blocked.isCurrent(end)) == true
@@ -69,7 +69,8 @@ extension Router {
         return Array((client.isRESP3 ? "_\r\n" : "*-1\r\n").utf8)
     }
 
-    /// Whether a read was answered ahead of an earlier command of its client that is to be sent again. So is the read then.
+    /// Whether a read was served ahead of an earlier command of its client that must be resent. If so, the read must be
+    /// resent too.
     public func followsMovedRead(_ group: GroupID, _ queue: OriginQueue, _ sequence: UInt64) -> Bool
     {
         guard !moved.clients.isEmpty, queue == .reads || queue == .followerReads,
@@ -102,7 +103,7 @@ extension Router {
         return busyNotices.script(in: group, of: leader)
     }
 
-    /// The group that is busy, if there is one.
+    /// The first data group with a long-running script, if any.
     public func busyGroup(_ replicas: borrowing LocalReplicas, _ context: borrowing NodeContext)
         -> GroupID?
     {
@@ -112,7 +113,7 @@ extension Router {
         return nil
     }
 
-    /// The script because of which a command on all groups must be refused.
+    /// The long-running script, if any, that forces a command on all groups to be refused.
     public func busyScript(
         refusing spec: CommandSpec, _ replicas: borrowing LocalReplicas,
         _ context: borrowing NodeContext
@@ -124,7 +125,7 @@ extension Router {
         }
         switch spec.scope {
         case .everyGroup(.scripts(.kill)): return nil
-        // FUNCTION STATS. In Redis, too, it tells only of functions.
+        // FUNCTION STATS. As in Redis, it reports only on functions.
         case .everyGroup(.scripts(.list)) where spec.flags.contains(.allowBusy):
             return script == .function ? nil : script
         default: return script

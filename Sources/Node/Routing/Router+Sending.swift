@@ -33,14 +33,14 @@ extension Router {
         if peers.isLinked(target.node) { forward(group, to: target, &peers, context) }
     }
 
-    /// Sends commands again to which no answer comes on an open link.
+    /// Retransmits commands that get no reply although the link is up.
     private mutating func restartWhenStuck(_ group: GroupID, _ context: inout NodeContext) {
         // This node's own replica loses nothing between queue and log.
         if routes[group].target?.node == context.id { return }
-        let patience = answerPatience(context)
+        let timeout = replyTimeout(context)
         let longest = max(
-            patience, Interval(nanoseconds: context.configuration.requestTimeout.nanoseconds / 4))
-        if routes[group].restartStuck(patience: patience, atMost: longest, now: context.now.boot) {
+            timeout, Interval(nanoseconds: context.configuration.requestTimeout.nanoseconds / 4))
+        if routes[group].restartStuck(timeout: timeout, atMost: longest, now: context.now.boot) {
             context.diagnostics.count(.routesRestarted)
         }
     }
@@ -65,7 +65,8 @@ extension Router {
         let isTooFast = backpressure.throttledGroup == group
         let holdsBack =
             isTooFast || backpressure.batches(bytes: routes[group].writes.unsentBytes)
-        while routes[group].writes.unsent > 0, !isRefused, !holdsBack, hasRoomHere(group, replicas)
+        while routes[group].writes.unsent > 0, !isRefused, !holdsBack,
+            hasCapacityHere(group, replicas)
         {
             var run = scratch.take()
             _ = routes[group].takeRun(
@@ -95,15 +96,16 @@ extension Router {
             retry(group, replicas, context)
             return
         }
-        routes[group].readsAreAnsweredHere()
+        routes[group].readsAreServedHere()
         takeReads(group, .reads, &replicas, context)
         takeReads(group, .followerReads, &replicas, context)
     }
 
-    /// Whether this node's replica takes another run. It does not when too much waits for a script. Reads go on,
-    /// because one of them may be SCRIPT KILL.
-    private func hasRoomHere(_ group: GroupID, _ replicas: borrowing LocalReplicas) -> Bool {
-        replicas[group].hasRoomForRun(of: EngineLimits.batchBytesMax + RunHeader.encodedBytesMax)
+    /// Whether this node's replica accepts another run. It applies backpressure when too much is queued behind a
+    /// script. Reads are exempt, because one of them may be SCRIPT KILL.
+    private func hasCapacityHere(_ group: GroupID, _ replicas: borrowing LocalReplicas) -> Bool {
+        replicas[group].hasCapacityForRun(
+            of: EngineLimits.batchBytesMax + RunHeader.encodedBytesMax)
     }
 
     /// Moves the unsent reads of a queue into the backlog of this node's own replica.
@@ -121,7 +123,7 @@ extension Router {
         scratch = run
     }
 
-    /// Tells the leader about the clients that begin and end to wait.
+    /// Tells the leader which clients have started or stopped waiting.
     private mutating func tellWaiters(
         _ group: GroupID, _ replicas: inout LocalReplicas, _ context: borrowing NodeContext
     ) {
@@ -141,12 +143,12 @@ extension Router {
         }
     }
 
-    /// Turns placed reads into ordinary ones if no write has followed them, and their clients'
-    /// previous writes are answered.
+    /// Turns placed reads into ordinary reads if no write has followed them and their clients' previous writes have
+    /// been replied to.
     private mutating func releasePlacedReads(_ group: GroupID, _ replicas: inout LocalReplicas) {
         let positions = readsToRelease(group, replicas)
         guard !positions.isEmpty else { return }
-        // The last one of each session.
+        // Each session's last released read.
         var last: [SessionID: UInt64] = [:]
         for read in replicas[group].takePlacedReads(at: positions) {
             guard let item = routes[group].takePlacedRead(read.number) else {
@@ -191,7 +193,7 @@ extension Router {
 
     // MARK: Another node leads
 
-    /// Bytes of commands that may wait for a link. The rest stays in its route.
+    /// Bytes of commands that may be queued on a link. Further commands stay in their routes.
     private static let linkQueueBytes = PeerLimits.clientWindowBytes * 2
 
     private mutating func forward(
@@ -207,7 +209,8 @@ extension Router {
                 _ = routes[group].takeNews(limit: batchBytes, now: instant, into: &$0)
             }
         }
-        // Writes must not keep reads back: one may be SCRIPT KILL, while the leader refuses writes because of the script.
+        // Writes must not block reads: a read may be the SCRIPT KILL for the script that makes the leader refuse
+        // writes.
         while routes[group].reads.unsent > 0,
             peers.queuedBytes(in: .client, to: peer) < Self.linkQueueBytes * 3 / 2
         {
@@ -269,14 +272,14 @@ extension Router {
 
     // MARK: After the turn's routing
 
-    /// Whether commands have arrived that could be sent at once. The node then needs another turn, which no event may cause
-    /// for a long time.
+    /// Whether commands are queued that could be sent right away. The node must then run another turn, because the next
+    /// event may be a long time off.
     public func hasUnrouted(
         _ backpressure: WriteBackpressure, _ replicas: borrowing LocalReplicas,
         _ peers: borrowing Peers, _ context: borrowing NodeContext
     ) -> Bool {
         guard context.cluster.isStarted, context.cluster.muteReason == nil else { return false }
-        for group in routes.awake where routes[group].retryAt == nil {
+        for group in routes.active where routes[group].retryAt == nil {
             if replicas.contains(group), !readsToRelease(group, atMost: 1, replicas).isEmpty {
                 return true
             }
@@ -302,7 +305,7 @@ extension Router {
         {
             return true
         }
-        guard backpressure.throttledGroup != group, hasRoomHere(group, replicas) else {
+        guard backpressure.throttledGroup != group, hasCapacityHere(group, replicas) else {
             return false
         }
         return routes[group].hasUnsentPieces

@@ -6,11 +6,11 @@ public import NodeCore
 public import Raft
 internal import Replication
 
-/// Commands of this node's clients on their way to the leaders of their groups, and the replies on their way back. It keeps each
-/// command until its reply has arrived, and sends it again when the leader or the link changes.
+/// Routes the commands of this node's clients to the leaders of their groups, and the replies back. It keeps each
+/// command until its reply arrives, and retransmits it when the leader or the link changes.
 ///
-/// It knows clients only by their `SessionID`. A leader on this node gets its commands through the lent `LocalReplicas`, in the
-/// same encoding as one on a peer.
+/// It knows clients only by their `SessionID`. A leader on this node receives its commands through the `LocalReplicas`
+/// that the caller passes in, in the same encoding as a leader on a peer.
 public struct Router: ~Copyable {
     /// A command has moved to another queue of its route, under a new number. Its session must be told.
     public enum Requeued {
@@ -22,17 +22,17 @@ public struct Router: ~Copyable {
 
     /// The route to each group of the cluster.
     public var routes = GroupTable<Route>()
-    /// Commands that came to a group which had given their keys away.
+    /// Commands that a group did not execute because their keys have moved or are locked.
     public var moved = MovedCommands()
-    /// Commands whose keys are in several groups.
+    /// Cross-group transactions that this node coordinates.
     public internal(set) var coordinated = CoordinatedCommands()
     /// What the leaders have reported of long-running scripts.
     var busyNotices = BusyNotices()
-    /// Groups that the cluster no longer has. Their clients are still to get replies.
+    /// Groups that the cluster no longer has, whose clients are still owed replies.
     var retiredGroups: [GroupID] = []
-    /// New groups that the map does not name yet: this node has applied the split before it knew of it.
+    /// New groups that the map does not name yet: this node applied the split before it received the new map.
     private var earlyGroups: [GroupID] = []
-    /// Groups that have given slots away, according to the newest map.
+    /// Groups that have been split, according to the newest map.
     public private(set) var splitGroups: [GroupID] = []
     public internal(set) var requeued: [Requeued] = []
     var scratch = ByteBuffer()
@@ -42,7 +42,7 @@ public struct Router: ~Copyable {
 
     // MARK: Groups
 
-    /// Adds the route to a group of which this node has got a replica, unless it exists.
+    /// Adds a route to the group, unless one exists.
     public mutating func addRoute(to group: GroupID, _ context: borrowing NodeContext) {
         guard !routes.contains(group) else { return }
         routes.add(group, Route())
@@ -61,8 +61,8 @@ public struct Router: ~Copyable {
         }
     }
 
-    /// The map divides the slots in another way. From now on commands go to the new groups, but none overtakes an earlier one
-    /// of its client that is still on its way to the old group.
+    /// Handles the splits between two maps. Commands go to the new groups from now on, but none overtakes an earlier
+    /// command of the same client that is still in flight to the parent group.
     public mutating func noteSplits(since former: ClusterMap, _ map: ClusterMap) {
         for group in map.groups where former.group(group.id) == nil {
             let parent = GroupID(former.group(for: group.slots.first))
@@ -89,11 +89,12 @@ public struct Router: ~Copyable {
 
     // MARK: Retries
 
-    /// For a command that timed out and was not executed, and for one that may have been.
+    /// The errors for a command that timed out: `downError` if it was not executed, `uncertainError` if it may have
+    /// been.
     public static let downError = Coordinator.downError
     public static let uncertainError = Coordinator.uncertainError
 
-    /// The link to a peer is new or gone: sends it everything again that has no reply.
+    /// The link to a peer came up or went down: retransmits all commands that are pending at that peer.
     public mutating func linkChanged(_ peer: NodeID, _ context: borrowing NodeContext) {
         busyNotices.forget(peer)
         for group in routes.ids where routes[group].target?.node == peer {
@@ -101,8 +102,9 @@ public struct Router: ~Copyable {
         }
     }
 
-    /// This node's replica has loaded a snapshot. Replies may have been in the entries that it skipped, and long ones come
-    /// only from its own log. So everything is sent again: the leader then says that such a reply is lost.
+    /// This node's replica has loaded a snapshot. The entries it skipped may have produced replies, and long replies
+    /// come only from its own log. So all pending commands are retransmitted; the leader then reports such a reply as
+    /// lost.
     public mutating func snapshotLoaded(_ group: GroupID, _ context: borrowing NodeContext) {
         routes[group].restart(now: context.now.boot)
     }
@@ -118,15 +120,15 @@ public struct Router: ~Copyable {
         }
     }
 
-    /// Sends everything unanswered again, after a moment.
+    /// Retransmits all pending commands after a delay.
     mutating func retry(
         _ group: GroupID, _ replicas: borrowing LocalReplicas, _ context: borrowing NodeContext
     ) {
         routes[group].refused(isFar: !replicas.contains(group), now: context.now.boot)
     }
 
-    /// The group skipped a command because an earlier one is missing: sends everything unanswered
-    /// again, unless that is about to happen.
+    /// The group skipped a command because an earlier one is missing: retransmits all pending commands, unless a
+    /// retransmission is already due.
     public mutating func sendSkippedAgain(
         _ group: GroupID, _ sequence: UInt64, _ replicas: borrowing LocalReplicas,
         _ context: borrowing NodeContext
@@ -134,12 +136,12 @@ public struct Router: ~Copyable {
         if routes[group].writes.isInFlight(sequence) { retry(group, replicas, context) }
     }
 
-    /// How long this node waits for an answer before it sends again.
-    public func answerPatience(_ context: borrowing NodeContext) -> Interval {
+    /// The retransmission timeout: three election timeouts.
+    public func replyTimeout(_ context: borrowing NodeContext) -> Interval {
         Interval(nanoseconds: context.configuration.electionTimeout.nanoseconds * 3)
     }
 
-    /// Gives up the group's oldest write or placed read, if it was queued at `limit` or earlier.
+    /// Times out the group's oldest write or placed read, if it was queued at `limit` or earlier.
     public mutating func giveUpOldest(
         _ group: GroupID, queuedBefore limit: Instant, _ replicas: inout LocalReplicas
     ) -> (item: CommandQueue.Item, neverSent: Bool)? {
@@ -155,13 +157,13 @@ public struct Router: ~Copyable {
 
     // MARK: Turns
 
-    /// When a command must be sent again, or given up.
+    /// When the next retransmission or timeout is due.
     public func nextDeadline(
         _ backpressure: WriteBackpressure, _ replicas: borrowing LocalReplicas,
         _ context: borrowing NodeContext
     ) -> Instant {
         var deadline = coordinated.deadline
-        for group in routes.awake {
+        for group in routes.active {
             if let retryAt = routes[group].retryAt { deadline = min(deadline, retryAt) }
             if !routes[group].isIdle {
                 deadline = min(deadline, context.now.boot + context.configuration.electionTimeout)
@@ -172,7 +174,7 @@ public struct Router: ~Copyable {
             deadline = min(
                 deadline,
                 routes[group].blocked.nextDeadline(
-                    patience: answerPatience(context), longest: context.configuration.requestTimeout
+                    timeout: replyTimeout(context), longest: context.configuration.requestTimeout
                 ))
             if let end = backpressure.batchUntil, routes[group].writes.unsent > 0,
                 replicas.contains(group),
@@ -185,10 +187,10 @@ public struct Router: ~Copyable {
             ? deadline : min(deadline, context.now.boot + context.configuration.electionTimeout)
     }
 
-    /// Bytes of long replies that have arrived in part.
+    /// Bytes of partially received long replies.
     public var partialReplyBytes: Int {
         var bytes = 0
-        for group in routes.awake { bytes += routes[group].partialReplyBytes }
+        for group in routes.active { bytes += routes[group].partialReplyBytes }
         return bytes
     }
 
@@ -209,7 +211,7 @@ public struct Router: ~Copyable {
     public func checkInvariants(includesQuiescent: Bool, _ replicas: borrowing LocalReplicas) {
         invariant(retiredGroups.isEmpty, "a node keeps a group that the cluster no longer has")
         invariant(requeued.isEmpty, "a session is not told what it waits for")
-        for group in includesQuiescent ? routes.ids : routes.awake {
+        for group in includesQuiescent ? routes.ids : routes.active {
             routes[group].checkInvariants()
             invariant(
                 routes[group].placedReads.count

@@ -24,7 +24,7 @@ extension Routes {
         }
     }
 
-    private struct Answer: Encodable {
+    private struct BatchReply: Encodable {
         struct Result: Encodable {
             var status = 200
             /// Whether there was such a key; nil for `set`.
@@ -57,7 +57,7 @@ extension Routes {
                 throw Failure(failure.status, "operation \(number + 1): \(failure.message)")
             }
         }
-        var answer = Answer()
+        var reply = BatchReply()
         var firstFailure: Failure?
         let fits = await Self.fitting(operations, commands, client)
         var outcomes = await client.executeInOrder(zip(commands, fits).filter(\.1).map(\.0))[...]
@@ -69,20 +69,20 @@ extension Routes {
                         "the batch reads more than \(Self.valueBytesMax >> 20) MB: get this key in another one"
                     )
                 }
-                answer.results.append(try Self.result(of: operation, outcome.get(), encoding))
-                answer.succeeded += 1
+                reply.results.append(try Self.result(of: operation, outcome.get(), encoding))
+                reply.succeeded += 1
             } catch {
                 let failure = Failure(any: error)
-                answer.results.append(.init(status: failure.status.code, error: failure.message))
-                answer.failed += 1
+                reply.results.append(.init(status: failure.status.code, error: failure.message))
+                reply.failed += 1
                 firstFailure = firstFailure ?? failure
             }
         }
-        answer.error = firstFailure?.message
-        return .json(answer, succeeded: answer.succeeded, firstFailure: firstFailure)
+        reply.error = firstFailure?.message
+        return .json(reply, succeeded: reply.succeeded, firstFailure: firstFailure)
     }
 
-    /// For each operation, whether the reply has room for its value. The first value is never too long.
+    /// For each operation, whether the reply has space for its value. The first value is never too long.
     private static func fitting(
         _ operations: [Operation], _ commands: [KeyCommand], _ client: SkeinClient
     ) async -> [Bool] {
@@ -105,7 +105,7 @@ extension Routes {
 
     private static func result(
         of operation: Operation, _ reply: Reply, _ encoding: Encoding
-    ) throws -> Answer.Result {
+    ) throws -> BatchReply.Result {
         switch operation.op {
         case .set: .init()
         case .get: .init(found: reply != .null, value: try reply.bytes.map(encoding.encode))
@@ -115,13 +115,13 @@ extension Routes {
 }
 
 extension Response {
-    /// An answer about many operations: 207 if only some succeeded. If none did, it has the first one's status.
+    /// A reply about many operations: 207 if only some succeeded. If none did, it has the first one's status.
     static func json(
-        _ answer: some Encodable, succeeded: Int, firstFailure: Failure?
+        _ reply: some Encodable, succeeded: Int, firstFailure: Failure?
     ) -> Response {
-        guard let firstFailure else { return .json(answer) }
-        if succeeded > 0 { return .json(answer, status: .multiStatus) }
-        var response = Response.json(answer, status: firstFailure.status)
+        guard let firstFailure else { return .json(reply) }
+        if succeeded > 0 { return .json(reply, status: .multiStatus) }
+        var response = Response.json(reply, status: firstFailure.status)
         response.headers.append(contentsOf: firstFailure.headers)
         return response
     }

@@ -67,7 +67,7 @@ final class Clients: Service, Sendable {
             if known.count > Self.knownMax {
                 let oldest = known.removeFirst().pair
                 Task {
-                    // Requests under way may still use it.
+                    // Requests in progress may still use it.
                     try? await Task.sleep(for: .seconds(60))
                     await oldest.close()
                 }

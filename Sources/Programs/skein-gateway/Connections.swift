@@ -4,7 +4,7 @@ import NIOCore
 
 extension HTTPServerBuilder {
     /// HTTP/1.1 that closes connections on which nothing happens: between requests, within a request, and when the caller
-    /// does not read the answer.
+    /// does not read the reply.
     static func http1(idleTimeout: TimeAmount) -> HTTPServerBuilder {
         .http1(
             configuration: .init(
@@ -14,7 +14,7 @@ extension HTTPServerBuilder {
     }
 }
 
-/// Closes a connection whose caller takes nothing of an answer that waits.
+/// Closes a connection whose caller takes nothing of a reply that waits.
 private final class StalledReader: ChannelInboundHandler, RemovableChannelHandler {
     typealias InboundIn = Any
 

@@ -3,7 +3,7 @@ import Hummingbird
 import NIOCore
 import Skein
 
-/// An answer other than success: a status, and a JSON object with the reason.
+/// A reply other than success: a status, and a JSON object with the reason.
 struct Failure: Error, HTTPResponseError {
     var status: HTTPResponse.Status
     var message: String

@@ -4,7 +4,7 @@ import Skein
 
 /// A stream of pairs to store, one JSON object per line.
 extension Routes {
-    /// The answer comes at the end: many clients read nothing before they have sent everything.
+    /// The reply comes at the end: many clients read nothing before they have sent everything.
     func importPairs(_ request: Request) async throws -> Response {
         let encoding = try Encoding(try Query(request))
         var upload = Upload(client: try clients.client(for: request))
@@ -39,7 +39,7 @@ private struct Upload {
         var command: Result<KeyCommand, any Error>
     }
 
-    private struct Answer: Encodable {
+    private struct ImportReply: Encodable {
         struct Failed: Encodable {
             var line, status: Int
             var error: String
@@ -60,8 +60,8 @@ private struct Upload {
     private let client: SkeinClient
     private var part: [Line] = []
     private var partBytes = 0
-    private var underWay: (lines: [Line], outcomes: Task<[Result<Reply, SkeinError>], Never>)?
-    private var answer = Answer()
+    private var inProgress: (lines: [Line], outcomes: Task<[Result<Reply, SkeinError>], Never>)?
+    private var reply = ImportReply()
     private var firstFailure: Failure?
     /// The cluster can store nothing now, or there were too many failures.
     private var mustEnd = false
@@ -81,17 +81,17 @@ private struct Upload {
     /// Ends the upload at a line that cannot be read.
     mutating func end(at number: Int, _ failure: Failure) async {
         _ = await add(number, .failure(failure), byteCount: 0)
-        if !mustEnd { answer.next_line = number + 1 }
+        if !mustEnd { reply.next_line = number + 1 }
     }
 
     mutating func finish() async throws -> Response {
         await send()
         await takeOutcomes()
-        guard answer.succeeded + answer.failed > 0 else {
+        guard reply.succeeded + reply.failed > 0 else {
             throw Failure(.badRequest, "the body has no pairs")
         }
-        answer.error = firstFailure?.message
-        return .json(answer, succeeded: answer.succeeded, firstFailure: firstFailure)
+        reply.error = firstFailure?.message
+        return .json(reply, succeeded: reply.succeeded, firstFailure: firstFailure)
     }
 
     /// Sends what was read when the part before it is stored.
@@ -99,33 +99,33 @@ private struct Upload {
         await takeOutcomes()
         guard let first = part.first else { return }
         if mustEnd {
-            answer.next_line = first.number
+            reply.next_line = first.number
         } else {
             let commands = part.compactMap { try? $0.command.get() }
-            underWay = (part, Task { [client] in await client.executeInOrder(commands) })
+            inProgress = (part, Task { [client] in await client.executeInOrder(commands) })
         }
         part = []
         partBytes = 0
     }
 
     private mutating func takeOutcomes() async {
-        guard let underWay else { return }
-        self.underWay = nil
-        var outcomes = await underWay.outcomes.value.makeIterator()
-        for line in underWay.lines {
+        guard let inProgress else { return }
+        self.inProgress = nil
+        var outcomes = await inProgress.outcomes.value.makeIterator()
+        for line in inProgress.lines {
             do {
                 _ = try line.command.get()
                 _ = try outcomes.next()?.get()
-                answer.succeeded += 1
+                reply.succeeded += 1
             } catch {
                 let failure = Failure(any: error)
-                answer.failed += 1
-                answer.failures.append(
+                reply.failed += 1
+                reply.failures.append(
                     .init(line: line.number, status: failure.status.code, error: failure.message))
                 firstFailure = firstFailure ?? failure
                 if failure.status.code >= 500 { mustEnd = true }
             }
         }
-        if answer.failed >= Self.failuresMax { mustEnd = true }
+        if reply.failed >= Self.failuresMax { mustEnd = true }
     }
 }

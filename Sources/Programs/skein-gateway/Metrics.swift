@@ -4,10 +4,10 @@ import Hummingbird
 import NIOCore
 import Skein
 
-/// `GET /metrics`: the node's figures for Prometheus. Names, units and types are those of redis_exporter and etcd, for
+/// `GET /metrics`: the node's metrics for Prometheus. Names, units and types are those of redis_exporter and etcd, for
 /// whatever both have; docs/monitoring.md explains the others.
 struct Metrics {
-    private let node: NodeFigures
+    private let node: NodeMetrics
     private var output = Exposition()
 
     /// Scrapes the node. If it does not answer, the result says so with `redis_up 0`; the request itself succeeds.
@@ -23,7 +23,7 @@ struct Metrics {
         } catch {
             problem = "\(error)"
         }
-        var metrics = Metrics(node: NodeFigures(info))
+        var metrics = Metrics(node: NodeMetrics(info))
         if problem.isEmpty { metrics.addAll() }
         metrics.addScrape(problem, took: ContinuousClock.now - begun)
         let headers: HTTPFields = [.contentType: "text/plain; version=0.0.4; charset=utf-8"]
@@ -179,7 +179,7 @@ struct Metrics {
             output.gauge(
                 "etcd_server_proposals_pending",
                 "Writes of this node's clients that the leader has not answered",
-                facts.number("unanswered_writes"), labels)
+                facts.number("unacknowledged_writes"), labels)
             output.counter(
                 "etcd_server_proposals_failed_total",
                 "Writes of this node's clients that got no answer in time",

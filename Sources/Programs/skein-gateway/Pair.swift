@@ -43,7 +43,7 @@ extension SkeinClient {
                 let error = error as? SkeinError ?? .notExecuted("\(error)")
                 outcomes += next.map { _ in .failure(error) }
             }
-            if outcomes.contains(where: \.isWithoutAnswer) {
+            if outcomes.contains(where: \.isReplyless) {
                 let rest = SkeinError.notExecuted("an earlier operation got no answer")
                 outcomes += commands[outcomes.count...].map { _ in .failure(rest) }
             }
@@ -53,7 +53,7 @@ extension SkeinClient {
 }
 
 extension Result<Reply, SkeinError> {
-    fileprivate var isWithoutAnswer: Bool {
+    fileprivate var isReplyless: Bool {
         switch self {
         case .success, .failure(.refused): false
         case .failure: true

@@ -32,12 +32,12 @@ struct ProtectedMode: RouterMiddleware {
     /// Asks the node at most once a second, for all callers.
     private actor Setting {
         private let node: SkeinClient
-        private var answer: (at: ContinuousClock.Instant, isOn: Task<Bool, any Error>)?
+        private var reply: (at: ContinuousClock.Instant, isOn: Task<Bool, any Error>)?
 
         init(node: SkeinClient) { self.node = node }
 
         func isOn() async throws -> Bool {
-            if let answer, answer.at + .seconds(1) > .now { return try await answer.isOn.value }
+            if let reply, reply.at + .seconds(1) > .now { return try await reply.isOn.value }
             let isOn = Task { [node] in
                 do {
                     return try await node.command("CONFIG", "GET", "protected-mode")[
@@ -47,7 +47,7 @@ struct ProtectedMode: RouterMiddleware {
                     return false
                 }
             }
-            answer = (.now, isOn)
+            reply = (.now, isOn)
             return try await isOn.value
         }
     }

@@ -208,7 +208,7 @@ struct Routes: Sendable {
         var groups: [Group]
     }
 
-    /// The state of this node's replicas. The figures at the top are those of the first group with keys.
+    /// The state of this node's replicas. The metrics at the top are those of the first group with keys.
     private func stats(_ request: Request) async throws -> Response {
         let lines =
             try await clients.pair(for: request).node.command("INFO", "raft").string?.split(
@@ -229,14 +229,14 @@ struct Routes: Sendable {
                 let pair = fact.split(separator: "=", maxSplits: 1)
                 if pair.count == 2 { facts[pair[0]] = pair[1] }
             }
-            func figure(_ name: Substring) -> Int64 { facts[name].flatMap { Int64($0) } ?? 0 }
+            func metric(_ name: Substring) -> Int64 { facts[name].flatMap { Int64($0) } ?? 0 }
             groups.append(
                 Stats.Group(
                     group: number, role: String(facts["role"] ?? ""),
                     leader: String(facts["leader"] ?? ""),
-                    term: figure("term"), commit_index: figure("commit"),
-                    applied_index: figure("applied"),
-                    lag: figure("lag")))
+                    term: metric("term"), commit_index: metric("commit"),
+                    applied_index: metric("applied"),
+                    lag: metric("lag")))
         }
         // A drained node has only the system group.
         guard let first = groups.first(where: { $0.group > 0 }) ?? groups.first else {

@@ -13,7 +13,7 @@ struct BackupDownload {
     private static let pieceBytes = 256 << 10
     /// A node without progress for this long is abandoned. It may have to write other groups'
     /// snapshots first.
-    private static let patienceSeconds = 900
+    private static let timeoutSeconds = 900
 
     private static let attemptsMax = 10
 
@@ -150,7 +150,7 @@ struct BackupDownload {
         var question = mark.map { ["MARKED", "\(group)", $0] } ?? ["TAKE", "\(group)"]
         var written = 0
         var waited = 0
-        while waited < Self.patienceSeconds * 5 {
+        while waited < Self.timeoutSeconds * 5 {
             let state = ReplyFields(try node.call(question))
             if mark == nil { question = ["TAKE", "\(group)", state["index"]] }
             if state.integer("snapshot-index") > 0 {
@@ -168,7 +168,7 @@ struct BackupDownload {
         }
         throw Failure(
             address: node.address,
-            reason: "it has written no snapshot for \(Self.patienceSeconds) seconds")
+            reason: "it has written no snapshot for \(Self.timeoutSeconds) seconds")
     }
 
     private mutating func copy(_ snapshot: NodeSnapshot, from node: Source) throws {

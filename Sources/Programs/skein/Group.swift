@@ -59,7 +59,7 @@ struct Group: ParsableCommand {
 
         func run() throws {
             try member.run { connection in
-                // The first answer tells whether the slot is one of this group.
+                // The first reply tells whether the slot is one of this group.
                 var slot: Int?
                 for _ in 0..<max(1, wait * 5) {
                     let new = try GroupLine.all(through: connection).first {

@@ -67,7 +67,7 @@ final class NodeConnection {
     private let descriptor: Int32
     private var parser = ReplyParser()
 
-    /// Connects, and sends the password if there is one. Each answer may take `seconds` at most.
+    /// Connects, and sends the password if there is one. Each reply may take `seconds` at most.
     init(host: String, port: Int, password: String?, seconds: Int = 15) throws {
         descriptor = try Self.connect(host, port, seconds: seconds)
         if let password { _ = try call(["AUTH", password]) }

@@ -87,7 +87,7 @@ enum Examples {
             try String(contentsOf: Self.here.appending(path: "Examples.swift"), encoding: .utf8))
         let files = try FileManager.default.contentsOfDirectory(atPath: folder.path)
         #expect(files.sorted() == Examples.pages.map { $0 + ".md" }.sorted())
-        for file in files + ["../../../README.md"] {
+        for file in files + ["../../../../README.md"] {
             let page = try String(contentsOf: folder.appending(path: file), encoding: .utf8)
             let blocks = page.components(separatedBy: "```swift\n").dropFirst()
             #expect(!blocks.isEmpty, "\(file) has no example")

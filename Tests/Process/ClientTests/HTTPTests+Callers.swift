@@ -81,7 +81,7 @@ extension HTTPTests {
         #expect(next.first == "200")
         #expect(try #require(next.last.flatMap { Double($0) }) > 0.5)
 
-        // One who stops reading an answer.
+        // One who stops reading a reply.
         let client = try SkeinClient(nodes: cluster.nodes)
         let value = [UInt8](repeating: UInt8(ascii: "x"), count: 1_000_000)
         for number in 0..<50 { try await client.set("large:\(number)", to: value) }

@@ -86,8 +86,8 @@ struct HTTPTests {
         waitUntil { !http.ask("/health").hasPrefix("200 ") }
         #expect(http.ask("/health").hasPrefix("503 "))
         #expect(http.ask("/livez").hasPrefix("200 "))
-        let answer = http.ask("/api/set", "-i -X POST " + json(#"{"key":"a","value":"1"}"#))
-        #expect(answer.hasPrefix("503 ") || answer.hasPrefix("504 "))
+        let reply = http.ask("/api/set", "-i -X POST " + json(#"{"key":"a","value":"1"}"#))
+        #expect(reply.hasPrefix("503 ") || reply.hasPrefix("504 "))
         // An upload ends with the first part that cannot be stored, and says where.
         let lines = "seq 3000 | sed 's/.*/{\"key\":\"&\",\"value\":\"1\"}/'"
         let upload = http.ask("/api/import", "-X POST -T -", input: lines)
@@ -111,7 +111,7 @@ struct HTTPTests {
         return Task.detached { try shell(command).code }
     }
 
-    @Test func `the gateway stops in time although a download is under way`() async throws {
+    @Test func `the gateway stops in time although a download is in progress`() async throws {
         let cluster = try ExampleCluster()
         let http = try GatewayProcess(cluster.nodes[0])
         try await storeLargeValues(cluster)
@@ -149,9 +149,9 @@ struct HTTPTests {
             path: "skein-\(UUID().uuidString)")
         try requests.joined(separator: "next\n").write(to: file, atomically: true, encoding: .utf8)
         defer { try? FileManager.default.removeItem(at: file) }
-        let answers = try shell("curl -K '\(file.path)'").output.split(separator: "\n")
-        #expect(answers.count == 10_000)
-        #expect(answers.allSatisfy { $0.hasPrefix("4") }, "\(Set(answers))")
+        let replies = try shell("curl -K '\(file.path)'").output.split(separator: "\n")
+        #expect(replies.count == 10_000)
+        #expect(replies.allSatisfy { $0.hasPrefix("4") }, "\(Set(replies))")
         #expect(http.ask("/api/list") == #"200 {"pairs":[]}"#)
     }
 }

@@ -22,7 +22,7 @@ import Testing
         job.take(replies[...], failure: failure)
     }
 
-    @Test func `a lost answer ends only a write that may not be repeated`() {
+    @Test func `a lost reply ends only a write that may not be repeated`() {
         for (repetition, isOver) in [(Repetition.harmless, false), (.once, false), (.never, true)] {
             var job = Self.job(repetition)
             Self.send(&job, [], failure: "gone")

@@ -170,7 +170,7 @@ extension ProcessTests {
             #expect(check.code == 0, "\(check.output)")
         }
 
-        @Test func `a backup has each command over several groups whole or not at all`() throws {
+        @Test func `a backup has each cross-group command whole or not at all`() throws {
             let old = try TestCluster.running(directives: [
                 "initial-groups 8", "replication-factor 2",
             ])

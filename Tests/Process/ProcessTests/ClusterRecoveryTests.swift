@@ -168,15 +168,15 @@ extension ProcessTests {
             last.kill()
             try last.loseData()
             try last.start()
-            var answers: Set<String> = []
+            var replies: Set<String> = []
             let isBack = eventually(within: .seconds(20)) {
                 let reply = try RESPClient(port: port).call("GET", keys[0])
-                answers.insert(reply.string ?? "nothing")
+                replies.insert(reply.string ?? "nothing")
                 return reply == .text(keys[0])
             }
             #expect(isBack, "\(last.log.suffix(2000))")
             // Clients never saw an empty database.
-            #expect(!answers.contains("nothing"), "\(answers)")
+            #expect(!replies.contains("nothing"), "\(replies)")
             #expect(try missing(keys, through: last) == [])
         }
 

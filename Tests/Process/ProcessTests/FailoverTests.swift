@@ -36,7 +36,7 @@ extension ProcessTests {
                 #expect(history.errors == [])
                 #expect(history.surprises == [])
                 #expect(history.acknowledged > 100)
-                #expect(history.longestWait < election + .milliseconds(200) * Binary.patience)
+                #expect(history.longestWait < election + .milliseconds(200) * Binary.slowdown)
             }
             #expect(try missing(acknowledged, through: survivors[0]) == [])
         }
@@ -88,7 +88,7 @@ extension ProcessTests {
             let reply = try client.call("SET", "kept", "2").string ?? ""
             let took = ContinuousClock.now - start
             #expect(reply.hasPrefix("CLUSTERDOWN") || reply.hasPrefix("UNCERTAIN"), "\(reply)")
-            #expect(took < .milliseconds(2000) * Binary.patience)
+            #expect(took < .milliseconds(2000) * Binary.slowdown)
             try cluster.nodes[1].start()
             #expect(
                 eventually(within: .seconds(10)) { try cluster.acceptsWrites(cluster.nodes[0]) })

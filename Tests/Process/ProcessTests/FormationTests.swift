@@ -13,7 +13,7 @@ extension ProcessTests {
             let took = ContinuousClock.now - start
             record("first write through every node after start", "\(Int(milliseconds(took))) ms")
             #expect(formed, "no writes: \(cluster.nodes[0].log.suffix(1000))")
-            #expect(took < .seconds(2) * Binary.patience)
+            #expect(took < .seconds(2) * Binary.slowdown)
         }
 
         @Test func `a write through one node is read through every other`() throws {
@@ -62,7 +62,7 @@ extension ProcessTests {
             record("longest wait over a clean stop", "\(Int(milliseconds(history.longestWait))) ms")
             #expect(history.errors == [])
             #expect(history.surprises == [])
-            #expect(history.longestWait < .milliseconds(400) * Binary.patience)
+            #expect(history.longestWait < .milliseconds(400) * Binary.slowdown)
         }
     }
 }

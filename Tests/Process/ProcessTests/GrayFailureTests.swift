@@ -6,7 +6,7 @@ extension ProcessTests {
     /// A node that is slow but not dead: busy for long, or with a disk that hangs.
     @Suite struct GrayFailures {
         /// The leader and term of every group, according to a node.
-        private func standing(_ node: NodeProcess) throws -> [String] {
+        private func status(_ node: NodeProcess) throws -> [String] {
             let text = try node.client().call("INFO", "raft").string ?? ""
             return text.split(separator: "\r\n").filter { $0.hasPrefix("raft_group") }
                 .flatMap { $0.split(separator: ",") }
@@ -19,13 +19,13 @@ extension ProcessTests {
         ) throws {
             let leader = try #require(cluster.leader())
             let follower = try #require(cluster.followers().first)
-            let before = try standing(follower)
+            let before = try status(follower)
             #expect(before.count >= 4)
             let start = ContinuousClock.now
             try work(leader)
             record(name, "\(Int(milliseconds(ContinuousClock.now - start))) ms")
             usleep(700_000)
-            #expect(try standing(follower) == before, "\(name) cost an election")
+            #expect(try status(follower) == before, "\(name) cost an election")
             #expect(try cluster.acceptsWrites(follower))
         }
 
@@ -94,7 +94,7 @@ extension ProcessTests {
             #expect(isTransferred, "\(leader.log.suffix(2000))")
             record("another leader after the disk hung", "\(Int(milliseconds(took))) ms")
             // The limit covers disk-stall-limit and an election.
-            #expect(took < .milliseconds(4500) * Binary.patience)
+            #expect(took < .milliseconds(4500) * Binary.slowdown)
             #expect(eventually(within: .seconds(10)) { try cluster.acceptsWrites(leader) })
             for history in [counting.stopAndJoin(), near.stopAndJoin()] {
                 record(

@@ -40,8 +40,8 @@ extension ProcessTests {
                 writer.encoded([Array("SET".utf8), Array("big".utf8), value])
                     + writer.encoded([Array("GET".utf8), Array("big".utf8)]))
             writer.endSending()
-            let answer = try writer.untilClosed()
-            #expect(answer.count == 5 + 10 + value.count + 2)
+            let reply = try writer.untilClosed()
+            #expect(reply.count == 5 + 10 + value.count + 2)
             #expect(try node.client().call("DBSIZE") == .integer(count + 1))
         }
     }

@@ -16,7 +16,7 @@ extension ProcessTests {
 
             // Other work on the machine can delay a PING too,
             // but a server that blocks delays it every time.
-            let limit = Duration.milliseconds(50) * Binary.patience
+            let limit = Duration.milliseconds(50) * Binary.slowdown
             var longest = Duration.seconds(999)
             for _ in 0..<3 where longest >= limit {
                 longest = try longestPing(of: cluster, during: "SET of 100 MB") {
@@ -42,7 +42,7 @@ extension ProcessTests {
         ) throws {
             let cluster = try TestCluster.running(nodes: nodes)
             let client = try #require(cluster.leader()).client(timeout: .seconds(60))
-            let limit = Duration.milliseconds(50) * Binary.patience
+            let limit = Duration.milliseconds(50) * Binary.slowdown
             var longest = Duration.seconds(999)
             for _ in 0..<3 where longest >= limit {
                 longest = try longestPing(of: cluster, during: "collections of 100,000 elements") {

@@ -34,7 +34,7 @@ extension ProcessTests {
                     let reply = try client.call(bytes: command.map { Array($0.utf8) })
                     let took = ContinuousClock.now - start
                     #expect(reply.isError, "\(command) was answered by \(reply) without a majority")
-                    #expect(took < (Self.requestTimeout + .milliseconds(500)) * Binary.patience)
+                    #expect(took < (Self.requestTimeout + .milliseconds(500)) * Binary.slowdown)
                 }
             }
 

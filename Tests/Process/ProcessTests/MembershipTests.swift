@@ -158,18 +158,18 @@ extension ProcessTests {
                 #expect(run.code == 1 && run.output.contains(reason), "\(run.output)")
             }
             let other = try TestCluster.running(nodes: 1)
-            let stranger = other.nodes[0]
-            #expect(try stranger.client().call("SET", "own", "1") == .simple("OK"))
-            for node in [cluster.nodes[1], stranger] {
+            let outsider = other.nodes[0]
+            #expect(try outsider.client().call("SET", "own", "1") == .simple("OK"))
+            for node in [cluster.nodes[1], outsider] {
                 node.stop()
                 try node.start("--join", "127.0.0.1:\(member.port)")
             }
             #expect(
                 eventually(within: .seconds(10)) {
-                    stranger.log.contains("belongs to another cluster")
+                    outsider.log.contains("belongs to another cluster")
                 })
             #expect(!cluster.nodes[1].log.contains("join-refused"))
-            #expect(try stranger.client().call("GET", "own") == .text("1"))
+            #expect(try outsider.client().call("GET", "own") == .text("1"))
             #expect(
                 eventually(within: .seconds(10)) { shares(cluster)?.map(\.groups) == [2, 2, 2] })
         }

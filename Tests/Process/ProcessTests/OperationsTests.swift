@@ -79,7 +79,7 @@ extension ProcessTests {
             let begun = ContinuousClock.now
             let refused = try tool(add)
             #expect(refused.code == 1 && refused.output.contains("empty it"), "\(refused.output)")
-            #expect(ContinuousClock.now - begun < .seconds(5) * Binary.patience)
+            #expect(ContinuousClock.now - begun < .seconds(5) * Binary.slowdown)
             old.stop()
             try old.loseData()
             try old.start()

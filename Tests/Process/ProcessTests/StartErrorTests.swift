@@ -117,11 +117,11 @@ extension ProcessTests {
 
         @Test func `a node with the directory of another cluster does not join`() throws {
             let (ours, theirs) = (try TestCluster.running(), try TestCluster.running())
-            let (node, stranger) = (ours.nodes[2], theirs.nodes[2])
+            let (node, outsider) = (ours.nodes[2], theirs.nodes[2])
             node.stop()
-            stranger.kill()
+            outsider.kill()
             // It has the same name and address as a member, but the log of another cluster.
-            try node.start("--dir", stranger.dataFolder.path)
+            try node.start("--dir", outsider.dataFolder.path)
             usleep(1_500_000)
             #expect(try ours.acceptsWrites(ours.nodes[0]))
             let refused = eventually(within: .seconds(3)) {

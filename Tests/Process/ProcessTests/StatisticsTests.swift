@@ -62,7 +62,7 @@ extension ProcessTests {
             COMMAND COUNT
             """
 
-        private func figures(port: Int) throws -> [String] {
+        private func metrics(port: Int) throws -> [String] {
             let cli = "redis-cli -p \(port)"
             _ = try shell("\(cli) CONFIG RESETSTAT")
             // Use one connection, and none of the commands that redis-cli sends by itself.
@@ -103,11 +103,11 @@ extension ProcessTests {
             try #require(
                 eventually(within: .seconds(5)) { try RESPClient(port: port).call("PING") != .null }
             )
-            let expected = try figures(port: port)
+            let expected = try metrics(port: port)
             #expect(expected.count > 30)
             let cluster = try TestCluster.running()
             for node in cluster.nodes {
-                let found = try figures(port: node.port)
+                let found = try metrics(port: node.port)
                 let missing = Set(expected).subtracting(found).sorted()
                 let added = Set(found).subtracting(expected).sorted()
                 #expect(missing == [] && added == [], "redis: \(missing)\nskein: \(added)")

@@ -22,7 +22,7 @@ extension ProcessTests {
             usleep(500_000)
             let took = stopTime(of: wiped)
             record("stop of a mute node", "\(Int(milliseconds(took))) ms")
-            #expect(took < .milliseconds(200) * Binary.patience)
+            #expect(took < .milliseconds(200) * Binary.slowdown)
         }
 
         @Test func `a node that waits for other founders stops at once`() throws {
@@ -30,7 +30,7 @@ extension ProcessTests {
             let node = cluster.nodes[0]
             try node.start()
             try #require(eventually(within: .seconds(5)) { node.log.contains("peer-unreachable") })
-            #expect(stopTime(of: node) < .milliseconds(200) * Binary.patience)
+            #expect(stopTime(of: node) < .milliseconds(200) * Binary.slowdown)
         }
 
         @Test func `a node without a majority stops at once`() throws {
@@ -38,7 +38,7 @@ extension ProcessTests {
             let node = try #require(cluster.followers().first)
             for other in cluster.nodes where other !== node { other.kill() }
             usleep(700_000)
-            #expect(stopTime(of: node) < .milliseconds(200) * Binary.patience)
+            #expect(stopTime(of: node) < .milliseconds(200) * Binary.slowdown)
         }
 
         /// A resolver that does not answer blocks libuv's thread, and nothing can interrupt it.
@@ -74,7 +74,7 @@ extension ProcessTests {
             let took = stopTime(of: node)
             record("stop while names are looked up", "\(Int(milliseconds(took))) ms")
             #expect(node.log.contains("stopped reason=shutdown"))
-            #expect(took < .milliseconds(600) * Binary.patience)
+            #expect(took < .milliseconds(600) * Binary.slowdown)
         }
     }
 }

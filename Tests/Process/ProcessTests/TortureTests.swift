@@ -23,7 +23,7 @@ extension ProcessTests {
             let script = Binary.projectRoot.appending(path: "scripts/test").path
             let (code, output) = try shell(
                 "SKEIN_TORTURE='\(Program.path)' SKEIN_SERVER='\(Binary.path)'"
-                    + " SKEIN_PATIENCE=\(Binary.patience) '\(script)' torture --minutes 0.5 2>&1")
+                    + " SKEIN_SLOWDOWN=\(Binary.slowdown) '\(script)' torture --minutes 0.5 2>&1")
             for line in output.split(separator: "\n") {
                 // Faults that this machine does not allow. With
                 // SKEIN_REQUIRE_ALL=1 the script fails instead.

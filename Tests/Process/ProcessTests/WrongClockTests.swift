@@ -41,7 +41,7 @@ extension ProcessTests {
             let life = ContinuousClock.now - begun
             record("life of a lock of 2 s, one clock at \(offset)", "\(Int(milliseconds(life))) ms")
             #expect(isGone && life > .milliseconds(1700))
-            #expect(life < .milliseconds(2500) * Binary.patience)
+            #expect(life < .milliseconds(2500) * Binary.slowdown)
         }
 
         @Test(arguments: ["+1h", "-30s"])

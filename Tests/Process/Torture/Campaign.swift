@@ -17,7 +17,7 @@ struct Campaign {
     private let cluster: Cluster
     private let board: FleetBoard
     private let available: [Fault]
-    private let patience: Double
+    private let slowdown: Double
     private var random: SeededGenerator
     private(set) var accounts: [Fault: Account] = [:]
     private(set) var findings: [String] = []
@@ -31,12 +31,12 @@ struct Campaign {
     private static let termsMax: UInt64 = 6
 
     init(
-        _ cluster: Cluster, _ board: FleetBoard, available: [Fault], patience: Double, seed: UInt64
+        _ cluster: Cluster, _ board: FleetBoard, available: [Fault], slowdown: Double, seed: UInt64
     ) {
         self.cluster = cluster
         self.board = board
         self.available = available
-        self.patience = patience
+        self.slowdown = slowdown
         random = SeededGenerator(seed: seed ^ 0x5EED)
     }
 
@@ -98,7 +98,7 @@ struct Campaign {
     }
 
     private mutating func judge(_ faults: [Fault], told: String) {
-        let isLevel = TrueTime.eventually(within: Self.recoveryLimit * patience) { self.isLevel }
+        let isLevel = TrueTime.eventually(within: Self.recoveryLimit * slowdown) { self.isLevel }
         let waits = board.takeWaits()
         let wasUnsettled = isUnsettled
         isUnsettled = false
@@ -118,7 +118,7 @@ struct Campaign {
         // When faults coincide, the longest of their limits applies.
         let limits = faults.map(\.limit)
         if !limits.contains(nil), let limit = limits.compactMap({ $0 }).max() {
-            let most = limit * patience
+            let most = limit * slowdown
             if waits.leaderless > most {
                 findings.append("\(told): \(waits.leaderless.tenths) s without a leader")
             }

@@ -51,7 +51,7 @@ enum Fault: String, CaseIterable {
         }
     }
 
-    /// The longest time without a leader, or without an answer, that it
+    /// The longest time without a leader, or without a reply, that it
     /// may cause, in seconds; nil if the wait lasts until members
     /// restart. A stalled disk is noticed after `disk-stall-limit`, 3 s.
     var limit: Double? {

@@ -6,7 +6,7 @@ import Simulator
 /// workloads over real sockets and record the histories.
 ///
 /// A client always uses the same member, so that every member gets requests all the time. If the
-/// connection is lost, or no answer comes within `patience`, the calls in flight have an unknown
+/// connection is lost, or no reply comes within `timeout`, the calls in flight have an unknown
 /// outcome and a new session begins.
 final class Fleet {
     struct Settings: Sendable {
@@ -29,14 +29,14 @@ final class Fleet {
         var line: Line?
         var session = 0
         var inFlight: [InFlight] = []
-        var answered = 0
+        var replied = 0
         var wakeAt: Moment
         var givesUpAt = Moment.never
         var random: SeededGenerator
     }
 
     /// Longer than `request-timeout`, so that the member answers first.
-    private static let patience = Interval.seconds(15)
+    private static let timeout = Interval.seconds(15)
     private static let pipelineMax = 4
     /// A turn of the loop takes at most 20 ms when nothing happens.
     private static let stall = Interval.milliseconds(500)
@@ -81,7 +81,7 @@ final class Fleet {
             verdict.violations += found.violations.map(\.description)
             verdict.undecided += found.undecided
             verdict.objects.append(
-                "\(workload.name): \(found.answered) answered, \(found.rejected) refused, "
+                "\(workload.name): \(found.replied) answered, \(found.rejected) refused, "
                     + "\(found.unknown) unknown")
         }
         board.finish(verdict)
@@ -130,9 +130,9 @@ final class Fleet {
             bytes += call.command.encoded
         }
         clients[number].state = .waiting
-        clients[number].answered = 0
+        clients[number].replied = 0
         clients[number].wakeAt = .never
-        clients[number].givesUpAt = now + Self.patience
+        clients[number].givesUpAt = now + Self.timeout
         clients[number].line?.send(bytes)
     }
 
@@ -173,11 +173,11 @@ final class Fleet {
         let isOpen = line.receive()
         let now = TrueTime.now
         do {
-            while clients[number].answered < clients[number].inFlight.count,
+            while clients[number].replied < clients[number].inFlight.count,
                 let reply = try line.next()
             {
-                let call = clients[number].inFlight[clients[number].answered]
-                clients[number].answered += 1
+                let call = clients[number].inFlight[clients[number].replied]
+                clients[number].replied += 1
                 let outcome = Outcome(of: reply)
                 workloads[call.workload].finish(call.token, outcome, now: now)
                 board.note(outcome, at: now)
@@ -186,10 +186,10 @@ final class Fleet {
             fatalError("a member does not speak RESP: \(error)")
         }
         if clients[number].state == .waiting,
-            clients[number].answered == clients[number].inFlight.count
+            clients[number].replied == clients[number].inFlight.count
         {
             clients[number].inFlight.removeAll(keepingCapacity: true)
-            clients[number].answered = 0
+            clients[number].replied = 0
             clients[number].state = .ready
             let think = Int64(clients[number].random.below(20_000))
             clients[number].wakeAt = now + .microseconds(think)
@@ -199,12 +199,12 @@ final class Fleet {
 
     /// The connection is gone, so the outcome of the calls in flight is unknown.
     private func lose(_ number: Int, now: Moment) {
-        for call in clients[number].inFlight.dropFirst(clients[number].answered) {
+        for call in clients[number].inFlight.dropFirst(clients[number].replied) {
             workloads[call.workload].finish(call.token, .unknown, now: now)
             board.note(.unknown, at: now)
         }
         clients[number].inFlight.removeAll(keepingCapacity: true)
-        clients[number].answered = 0
+        clients[number].replied = 0
         clients[number].line = nil
         clients[number].state = .idle
         clients[number].wakeAt = now + .milliseconds(50)
@@ -247,7 +247,7 @@ final class Fleet {
         }
         guard let line = reader?.line else { return .unknown }
         line.send(call.command.encoded)
-        let end = TrueTime.now + Self.patience
+        let end = TrueTime.now + Self.timeout
         while TrueTime.now < end {
             var polls = [line.poll]
             _ = poll(&polls, 1, 100)

@@ -13,7 +13,7 @@ final class FleetBoard: Sendable {
 
     /// What clients had to endure since the last query.
     struct Waits: Sendable {
-        /// The longest time without an answer that needs a majority, in seconds.
+        /// The longest time without a reply that needs a majority, in seconds.
         var silence = 0.0
         /// The longest time in which no member claimed to lead, in seconds.
         var leaderless = 0.0
@@ -22,7 +22,7 @@ final class FleetBoard: Sendable {
     }
 
     struct Totals: Sendable {
-        var answered = 0
+        var replied = 0
         var rejected = 0
         var unknown = 0
         /// How often, and for how long in total, this program itself was not scheduled.
@@ -40,7 +40,7 @@ final class FleetBoard: Sendable {
     private struct State {
         var isEnding = false
         var sightings: [Sighting]
-        var lastAnswer = TrueTime.now
+        var lastReply = TrueTime.now
         var lastLeader = TrueTime.now
         var waits = Waits()
         var maxTerm: UInt64 = 0
@@ -62,10 +62,10 @@ final class FleetBoard: Sendable {
         state.withLock { state in
             switch outcome {
             case .reply:
-                state.totals.answered += 1
-                let silence = now.seconds - state.lastAnswer.seconds
+                state.totals.replied += 1
+                let silence = now.seconds - state.lastReply.seconds
                 state.waits.silence = max(state.waits.silence, silence)
-                state.lastAnswer = now
+                state.lastReply = now
             case .rejected: state.totals.rejected += 1
             case .unknown: state.totals.unknown += 1
             }
@@ -90,7 +90,7 @@ final class FleetBoard: Sendable {
         state.withLock { state in
             state.totals.stalls += 1
             state.totals.stalledSeconds += now.seconds - begin.seconds
-            state.lastAnswer = max(state.lastAnswer, now)
+            state.lastReply = max(state.lastReply, now)
             state.lastLeader = max(state.lastLeader, now)
         }
     }
@@ -123,7 +123,7 @@ final class FleetBoard: Sendable {
         state.withLock { state in
             let now = TrueTime.now.seconds
             var waits = state.waits
-            waits.silence = max(waits.silence, now - state.lastAnswer.seconds)
+            waits.silence = max(waits.silence, now - state.lastReply.seconds)
             waits.leaderless = max(waits.leaderless, now - state.lastLeader.seconds)
             waits.terms = state.maxTerm - state.termBefore
             state.termBefore = state.maxTerm

@@ -1,4 +1,5 @@
 import Foundation
+import RESP
 import Simulator
 
 /// A non-blocking client connection: bytes in, replies out.
@@ -76,5 +77,5 @@ final class Line {
     }
 
     /// The next complete reply.
-    func next() throws -> Reply? { try parser.next() }
+    func next() throws -> ParsedReply? { try parser.next() }
 }

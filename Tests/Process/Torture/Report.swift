@@ -29,7 +29,7 @@ struct Report {
         let times = campaign.accounts.values.reduce(0) { $0 + $1.times }
         print(
             "faults=\(times) of which before all had recovered=\(campaign.impatientRounds) "
-                + "operations=\(totals.answered) refused=\(totals.rejected) "
+                + "operations=\(totals.replied) refused=\(totals.rejected) "
                 + "ambiguous=\(totals.unknown) undecided=\(verdict.undecided)")
         if totals.stalls > 0 {
             print(

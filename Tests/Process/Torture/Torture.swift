@@ -39,7 +39,7 @@ struct Torture: ParsableCommand {
     var directive: [String] = []
 
     @Option(help: "Multiplies the limits on waits.")
-    var patience = 1.0
+    var slowdown = 1.0
 
     @Flag(help: "Fail where this machine does not allow some of the faults.")
     var requireAll = false
@@ -67,13 +67,13 @@ struct Torture: ParsableCommand {
         thread.stackSize = 64 << 20
         thread.start()
         guard
-            TrueTime.eventually(within: 20, { board.leader != nil && board.totals.answered > 100 })
+            TrueTime.eventually(within: 20, { board.leader != nil && board.totals.replied > 100 })
         else {
             throw CommandFailed(command: "start", output: "the cluster does not begin to serve")
         }
 
         var campaign = Campaign(
-            cluster, board, available: available, patience: patience, seed: seed)
+            cluster, board, available: available, slowdown: slowdown, seed: seed)
         try campaign.play(seconds: minutes * 60)
         try cluster.heal()
         board.beginEnd()

@@ -1,4 +1,5 @@
 import Bytes
+import RESP
 import Simulator
 
 /// Keeps asking one member for its state: who leads, in which term, and how much it has applied.

@@ -14,7 +14,7 @@ public enum Fault: Int, CaseIterable, Sendable, Comparable {
     case clockRate, wallJump
     /// All wall clocks jumped together.
     case wallJumpEverywhere
-    case diskStall, slowDisk, diskFull, reserveUsed, waitedForRoom, syncFailed, readFailed
+    case diskStall, slowDisk, diskFull, reserveUsed, waitedForCapacity, syncFailed, readFailed
     case processKilled, powerCut, powerCutEverywhere, tornSectors, restart, wipe
     case shutdown
     /// `unsyncedCut`: a machine lost power with unsynced writes. `majorityLoss`: so many did at

@@ -11,7 +11,7 @@ public struct Report: Sendable {
     /// How fast the healed majority elected leaders.
     public var progress = CoreProgress()
     /// Calls that were answered, rejected without being executed, and of unknown outcome.
-    public var answered = 0
+    public var replied = 0
     public var rejected = 0
     public var unknown = 0
     /// Objects whose history exceeded the step limit of the linearizability check.
@@ -57,7 +57,7 @@ public struct Report: Sendable {
 
     mutating func add(_ verdict: WorkloadVerdict) {
         violations += verdict.violations
-        answered += verdict.answered
+        replied += verdict.replied
         rejected += verdict.rejected
         unknown += verdict.unknown
         undecided += verdict.undecided
@@ -71,7 +71,7 @@ public struct Report: Sendable {
     /// A one-line summary of the run.
     public var summary: String {
         "seed=\(seed) \(isClean ? "ok" : "FAILED") events=\(events) "
-            + "simulated=\(simulated.milliseconds / 1000)s answered=\(answered) "
+            + "simulated=\(simulated.milliseconds / 1000)s answered=\(replied) "
             + "rejected=\(rejected) unknown=\(unknown) undecided=\(undecided) "
             + "leaders=\(leaderships) hashes=\(comparisons) "
             + "snapshots=\(snapshotsWritten)/\(snapshotsLoaded)/\(snapshotsInstalled) "

@@ -1,5 +1,6 @@
 internal import Bytes
 internal import DequeModule
+internal import RESP
 
 /// The clients: they connect, send pipelines, read replies,
 /// time out, and finally read every object once more.
@@ -93,8 +94,8 @@ extension Simulation {
         clients[number].generation += 1
         network.send(bytes, over: clients[number].connection, towards: 1, now: now)
         queue.schedule(
-            .patienceEnds(number, generation: clients[number].generation),
-            at: now + options.client.patience)
+            .timeoutAt(number, generation: clients[number].generation),
+            at: now + options.client.timeout)
     }
 
     /// Takes note of a command that is being sent. Returns its bytes.
@@ -135,7 +136,7 @@ extension Simulation {
         pipelineEnded(client: number)
     }
 
-    private func take(_ reply: Reply, client number: Int) {
+    private func take(_ reply: ParsedReply, client number: Int) {
         guard let call = clients[number].inFlight.popFirst() else {
             fail("protocol", "client \(number) got \(reply.summary) and had asked for nothing")
             return
@@ -181,7 +182,7 @@ extension Simulation {
         lost(client: number, connection: clients[number].connection)
     }
 
-    func losePatience(client number: Int, generation: Int) {
+    func timeOut(client number: Int, generation: Int) {
         guard clients[number].generation == generation, clients[number].state == .waiting else {
             return
         }

@@ -26,14 +26,14 @@ extension Simulation {
             on: node.disk,
             batchesMax: phase == .safety ? options.disk.batchesPerSyncMax : .max,
             mode: options.disk.mode,
-            hasRoom: !isFull || node.segmentsLeft > 0,
+            hasCapacity: !isFull || node.segmentsLeft > 0,
             mayWrite: !(isFull && node.diskCopiesOnWrite))
         switch begun {
         case .nothing: break
-        case .full: waitForRoom(process, on: node)
+        case .full: waitForCapacity(process, on: node)
         case .work(let taken, let syncs):
-            if node.waitsForRoom {
-                node.waitsForRoom = false
+            if node.waitsForCapacity {
+                node.waitsForCapacity = false
                 node.note("\(now) log-goes-on")
             }
             if isFull, node.disk.segments.count > segments {
@@ -101,10 +101,10 @@ extension Simulation {
     // A full disk
 
     /// The log thread retries every second. Meanwhile it does not count as stalled.
-    private func waitForRoom(_ process: SimulatedProcess, on node: SimulatedNode) {
-        if !node.waitsForRoom {
-            node.waitsForRoom = true
-            counts.add(.waitedForRoom)
+    private func waitForCapacity(_ process: SimulatedProcess, on node: SimulatedNode) {
+        if !node.waitsForCapacity {
+            node.waitsForCapacity = true
+            counts.add(.waitedForCapacity)
             node.note("\(now) log-disk-full")
             trace.record(.wal, at: now, who: node.number, text: "no room for the log")
         }
@@ -122,22 +122,22 @@ extension Simulation {
         node.snapshots.capacity =
             node.diskFullUntil > now && node.segmentsLeft == 0 ? 0 : .max
         let space: LogSpace =
-            node.waitsForRoom
+            node.waitsForCapacity
             ? .full : node.segmentsLeft < SimulatedNode.segmentsAhead ? .low : .ample
         guard space != node.toldSpace else { return }
         if node.toldSpace == .ample {
-            schedule(.roomIsLookedFor(node: node.number, life: process.life), after: .seconds(1))
+            schedule(.isSpaceCheckDue(node: node.number, life: process.life), after: .seconds(1))
         }
         node.toldSpace = space
         node.note("\(now) log-space \(space)")
         deliver(.logSpace(space), to: node.number, life: process.life)
     }
 
-    func lookForRoom(on number: Int, life: Int) {
+    func checkFreeSpace(on number: Int, life: Int) {
         let node = nodes[number]
         guard let process = process(number, life: life), node.toldSpace != .ample else { return }
-        schedule(.roomIsLookedFor(node: number, life: life), after: .seconds(1))
-        if node.waitsForRoom { startSync(on: node) } else { tellSpace(process, on: node) }
+        schedule(.isSpaceCheckDue(node: number, life: life), after: .seconds(1))
+        if node.waitsForCapacity { startSync(on: node) } else { tellSpace(process, on: node) }
     }
 
     /// Fills the disk: only the preallocated segment and the reserve can still be written. With

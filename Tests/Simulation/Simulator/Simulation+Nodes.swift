@@ -80,7 +80,7 @@ extension Simulation {
         }
         node.pausedUntil = .zero
         node.loopStalledUntil = .zero
-        node.waitsForRoom = false
+        node.waitsForCapacity = false
         node.toldSpace = .ample
         node.heldLiveness = []
     }
@@ -148,7 +148,8 @@ extension Simulation {
             return
         }
         let outbound = process.endTurn(now: node.clock.reading(at: now))
-        inspect(process, on: node, hasSplit: outbound.lines.contains { $0.hasPrefix("group-born") })
+        inspect(
+            process, on: node, hasSplit: outbound.lines.contains { $0.hasPrefix("group-created") })
         carryOut(outbound, of: process, on: node)
     }
 
@@ -160,7 +161,7 @@ extension Simulation {
                 for workload in workloads { workload.clocksStarted(at: now) }
             }
             node.note("\(now) \(line)")
-            if line.hasPrefix("node-given-up") { counts.add(.givenUp) }
+            if line.hasPrefix("node-declared-dead") { counts.add(.givenUp) }
             if line.contains("snapshot-damaged") { counts.add(.snapshotDamaged) }
             if line.contains("state-lost") {
                 counts.add(.stateLost)
@@ -221,7 +222,7 @@ extension Simulation {
     private func ended(_ node: SimulatedNode, _ exit: Outbound.Exit) {
         node.note("\(now) exit \(exit)")
         if exit == .orderly {
-            node.process?.log.stop(on: node.disk, hasRoom: node.diskFullUntil <= now)
+            node.process?.log.stop(on: node.disk, hasCapacity: node.diskFullUntil <= now)
         }
         crash(node.number, powerCut: false)
         switch exit {
@@ -266,7 +267,7 @@ extension Simulation {
 
     // Old entries
 
-    func answer(_ wish: LogReadWish, on number: Int, life: Int) {
+    func respond(_ wish: LogReadWish, on number: Int, life: Int) {
         let node = nodes[number]
         guard process(number, life: life) != nil else { return }
         if phase == .safety, node.random.happens(options.disk.readFailure) {
@@ -350,10 +351,10 @@ extension Simulation {
             node.heldLiveness.append((source, bytes))
             return
         }
-        let answer = process.receiveLiveness(bytes, now: node.clock.reading(at: now))
+        let reply = process.receiveLiveness(bytes, now: node.clock.reading(at: now))
         trace.record(.live, at: now, who: number, UInt64(source), UInt64(bytes.count))
-        if let answer {
-            network.sendLiveness(from: number, to: source, bytes: answer, now: now)
+        if let reply {
+            network.sendLiveness(from: number, to: source, bytes: reply, now: now)
         }
     }
 

@@ -7,7 +7,7 @@ public import Bytes
 /// step by step with `advance`, `crash`, `block` and so on.
 ///
 /// Phases:
-/// - *safety*: faults are injected, and no wrong answer is allowed.
+/// - *safety*: faults are injected, and no wrong reply is allowed.
 /// - *healing*: faults end, first for a majority of the nodes, which must elect leaders within a
 ///   bound, then for all nodes.
 /// - *draining*: calls in flight must be answered within a bound.
@@ -23,12 +23,12 @@ public final class Simulation {
         case syncEnds(node: Int, life: Int)
         case backgroundSyncBegins(node: Int, life: Int)
         case backgroundSyncEnds(node: Int, life: Int, upTo: UInt64)
-        case roomIsLookedFor(node: Int, life: Int)
+        case isSpaceCheckDue(node: Int, life: Int)
         case logRead(node: Int, life: Int, LogReadWish)
         case snapshotStep(node: Int, life: Int)
         case livenessTimer(node: Int, life: Int)
         case client(Int, generation: Int)
-        case patienceEnds(Int, generation: Int)
+        case timeoutAt(Int, generation: Int)
         case disaster
         case relief(Relief)
         case restart(node: Int)
@@ -182,13 +182,13 @@ public final class Simulation {
         case .backgroundSyncBegins(let node, let life): beginBackgroundSync(on: node, life: life)
         case .backgroundSyncEnds(let node, let life, let batch):
             backgroundSyncEnded(on: node, life: life, upTo: batch)
-        case .roomIsLookedFor(let node, let life): lookForRoom(on: node, life: life)
-        case .logRead(let node, let life, let wish): answer(wish, on: node, life: life)
+        case .isSpaceCheckDue(let node, let life): checkFreeSpace(on: node, life: life)
+        case .logRead(let node, let life, let wish): respond(wish, on: node, life: life)
         case .snapshotStep(let node, let life): snapshotStepped(on: node, life: life)
         case .livenessTimer(let node, let life): sendPings(from: node, life: life)
         case .client(let number, let generation): act(client: number, generation: generation)
-        case .patienceEnds(let number, let generation):
-            losePatience(client: number, generation: generation)
+        case .timeoutAt(let number, let generation):
+            timeOut(client: number, generation: generation)
         case .disaster: strike()
         // In later phases a leftover relief would reconnect nodes that healing leaves out.
         case .relief(let relief): if phase == .safety { relieve(relief) }
@@ -357,7 +357,7 @@ public final class Simulation {
 }
 
 extension Simulation {
-    /// Whether a node that is up has locks or decisions of transactions over several groups.
+    /// Whether a node that is up has locks or decisions of cross-group transactions.
     var hasOpenTransactions: Bool {
         presentNodes.contains { nodes[$0].process?.hasOpenTransactions == true }
     }

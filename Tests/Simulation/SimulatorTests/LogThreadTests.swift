@@ -76,14 +76,14 @@ import Testing
         thread.add(Self.batch(2, at: 512))
         thread.add(Self.batch(3, at: 0, segment: 2, opens: true))
         var begun = thread.begin(
-            on: disk, batchesMax: 8, mode: .always, hasRoom: false, mayWrite: false)
+            on: disk, batchesMax: 8, mode: .always, hasCapacity: false, mayWrite: false)
         #expect(begun == .full)
-        begun = thread.begin(on: disk, batchesMax: 8, mode: .always, hasRoom: false)
+        begun = thread.begin(on: disk, batchesMax: 8, mode: .always, hasCapacity: false)
         #expect(begun == .work(taken: 1, syncs: true))
         _ = thread.finish(on: disk)
-        begun = thread.begin(on: disk, batchesMax: 8, mode: .always, hasRoom: false)
+        begun = thread.begin(on: disk, batchesMax: 8, mode: .always, hasCapacity: false)
         #expect(begun == .full)
-        thread.stop(on: disk, hasRoom: true)
+        thread.stop(on: disk, hasCapacity: true)
         #expect(thread.isIdle && disk.segments == [1, 2] && disk.dirtyOffsets.count == 0)
     }
 }

@@ -1,4 +1,5 @@
 import Bytes
+import RESP
 import Testing
 
 @testable import Simulator
@@ -8,10 +9,10 @@ import Testing
 @Suite struct `The workload of SKEIN.ONCE` {
     enum Fault: CaseIterable {
         case none
-        /// Sometimes executes a repeated request again, but returns the first answer.
+        /// Sometimes executes a repeated request again, but returns the first reply.
         case executesTwice
         /// Sometimes executes a repeated request again and returns the new answer.
-        case answersAnew
+        case repliesAnew
         /// Forgets a session and accepts its requests again.
         case forgetsSessions
         /// Executes requests that it refuses.
@@ -26,7 +27,7 @@ import Testing
         let fault: Fault
         var random: SeededGenerator
         var opened = 0
-        var answers: [String: [String: Int64]] = [:]
+        var replies: [String: [String: Int64]] = [:]
         var gone: Set<String> = []
         var lists: [String: [String]] = [:]
         var counters: [String: Int64] = [:]
@@ -38,11 +39,11 @@ import Testing
 
         private mutating func strikes() -> Bool { random.happens(0.05) }
 
-        mutating func run(_ words: [String]) -> Reply {
+        mutating func run(_ words: [String]) -> ParsedReply {
             switch words[0] {
             case "SKEIN.SESSION":
                 opened += fault == .repeatsIDs && random.happens(0.5) ? 0 : 1
-                answers["s\(opened)"] = [:]
+                replies["s\(opened)"] = [:]
                 return .bulk(Array("s\(opened)".utf8))
             case "GET":
                 return counters[words[1]].map { .bulk(Array("\($0)".utf8)) } ?? .null
@@ -52,29 +53,31 @@ import Testing
             }
         }
 
-        private mutating func once(_ id: String, _ sequence: String, _ words: [String]) -> Reply {
+        private mutating func once(_ id: String, _ sequence: String, _ words: [String])
+            -> ParsedReply
+        {
             if random.happens(0.004) {
                 gone.insert(id)
-                if fault == .forgetsSessions { answers[id] = [:] }
+                if fault == .forgetsSessions { replies[id] = [:] }
             }
             if gone.contains(id), fault != .forgetsSessions {
                 if fault == .executesRefused { _ = execute(words) }
                 return .error("ONCEEXPIRED The session is unknown or has expired")
             }
-            if let first = answers[id]?[sequence] {
+            if let first = replies[id]?[sequence] {
                 if fault == .executesTwice, strikes() { _ = execute(words) }
-                if fault == .answersAnew, strikes() { return .integer(execute(words)) }
+                if fault == .repliesAnew, strikes() { return .integer(execute(words)) }
                 return .integer(first)
             }
-            let answer =
+            let reply =
                 fault == .loses && strikes()
                 ? Int64(
                     words[0] == "INCR"
                         ? counters[words[1], default: 0] + 1
                         : Int64(lists[words[1], default: []].count + 1))
                 : execute(words)
-            answers[id, default: [:]][sequence] = answer
-            return .integer(answer)
+            replies[id, default: [:]][sequence] = reply
+            return .integer(reply)
         }
 
         private mutating func execute(_ words: [String]) -> Int64 {
@@ -116,7 +119,7 @@ import Testing
     @Test(arguments: 1...10) func `a correct store passes`(seed: UInt64) {
         let verdict = play(.none, seed: seed)
         #expect(verdict.violations.isEmpty, "\(verdict.violations.prefix(3))")
-        #expect(verdict.answered > 1000 && verdict.unknown > 300)
+        #expect(verdict.replied > 1000 && verdict.unknown > 300)
     }
 
     @Test(arguments: Fault.allCases.filter { $0 != .none })

@@ -164,7 +164,7 @@ struct Session {
     private var progress = CoreProgress()
     private var events = 0
     private var simulatedSeconds = 0.0
-    private var answered = 0
+    private var replied = 0
     private var unknown = 0
     private var undecided = 0
     private var faults = FaultCounts()
@@ -253,7 +253,7 @@ struct Session {
         runs += 1
         events += report.events
         simulatedSeconds += Double(report.simulatedMilliseconds) / 1000
-        answered += report.answered
+        replied += report.replied
         unknown += report.unknown
         undecided += report.undecided
         faults.add(report.faults)
@@ -291,7 +291,7 @@ struct Session {
     private mutating func printTotals() {
         let elapsed = max(0.001, Clock.seconds - started)
         print(
-            "runs=\(runs) seeds=\(runs - scenarios) failures=\(failures) answered=\(answered) unknown=\(unknown) undecided=\(undecided)"
+            "runs=\(runs) seeds=\(runs - scenarios) failures=\(failures) answered=\(replied) unknown=\(unknown) undecided=\(undecided)"
         )
         print("faults: \(faults.summary)")
         print("progress: \(progress.summary)")

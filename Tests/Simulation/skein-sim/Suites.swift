@@ -1,7 +1,7 @@
 import Glibc
 import Simulator
 
-// The directed suites: their trials and result tables. Each suite checks at the end that everything
+// The directed suites: their speculative executions and result tables. Each suite checks at the end that everything
 // requested really happened.
 
 extension Session {

@@ -50,7 +50,7 @@ def idle(cluster, options):
     port = cluster.ports[0]
     wait(lambda: time.sleep(2) or is_led(port) and all(step["what"] == "notice" for step in table(port, "SKEIN.BALANCE")),
          "the leaders keep moving", 120)
-    wait(lambda: time.sleep(1) or all(info(each, "all")["raft_groups_awake"] == "1" for each in cluster.ports),
+    wait(lambda: time.sleep(1) or all(info(each, "all")["raft_groups_active"] == "1" for each in cluster.ports),
          "the groups do not fall asleep", 30)
 
     def sent():

@@ -119,7 +119,7 @@ import Testing
         }
     }
 
-    @Test func `bytes move a replica, unless it rests, figures are missing or nobody has room`()
+    @Test func `bytes move a replica, unless it rests, figures are missing or nobody has space`()
         throws
     {
         let map = try map(nodes: 6, groups(4, on: 6))
@@ -161,7 +161,7 @@ import Testing
     }
 
     @Test
-    func `a missing replica goes to a node with room, or else to the one that it fills least`()
+    func `a missing replica goes to a node with space, or else to the one that it fills least`()
         throws
     {
         var groups = groups(1, on: 3)
@@ -229,7 +229,7 @@ import Testing
         let share = 3 * count / nodes
         #expect(moves <= joined * (share + 1))
         #expect(
-            members.allSatisfy { abs(planner.burden(of: $0.id).count - share) <= 1 + share / 16 })
+            members.allSatisfy { abs(planner.cost(of: $0.id).count - share) <= 1 + share / 16 })
         // A map this large is refused, but its size is linear in nodes and groups.
         func size(_ nodes: Int, _ count: Int) throws -> Int {
             var bytes = ByteBuffer()

@@ -108,7 +108,7 @@ import Testing
             map = try #require(map.applying(.add(new, replacing: nil)))
         }
         #expect(PlacementPlanner.recipients(map) == [4, 5])
-        // Also while every decision waits for a move under way.
+        // Also while every decision waits for a move in progress.
         while let next = PlacementPlanner.next(map) {
             map = try #require(map.applying(next.change))
         }

@@ -54,7 +54,7 @@ import Testing
         #expect(runner(isOrdered: false, keys: 0)("SKEIN.RANGE", "", "").hasPrefix("-NOINDEX "))
     }
 
-    /// The names in an answer to KEYS or SCAN, sorted.
+    /// The names in a reply to KEYS or SCAN, sorted.
     private func names(_ reply: String) -> [String] {
         reply.split(separator: "\r\n").filter { $0.contains(":") }.map(String.init).sorted()
     }

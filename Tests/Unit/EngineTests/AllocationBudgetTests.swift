@@ -51,7 +51,7 @@ import Testing
         ] {
             let cluster = try EngineCluster.formed { $0.maxMemory = 320_000 }
             let all = try replies((0..<20).map(wrap).joined(), on: cluster)
-            // The tables take memory, too, so there may be no room for a second one.
+            // The tables take memory, too, so there may be no space for a second one.
             let admitted = 20 - all.count { $0.contains("OOM") }
             #expect((1...2).contains(admitted))
             #expect(try replies("DBSIZE\r\n", on: cluster) == [":\(admitted)"])
@@ -322,7 +322,7 @@ import Testing
         #expect(cluster.run(until: cluster.isConverged))
     }
 
-    @Test func `beyond maxmemory, commands over several groups that Redis allows still work`()
+    @Test func `beyond maxmemory, cross-group commands that Redis allows still work`()
         throws
     {
         let cluster = try EngineCluster.formed(nodes: 1, groups: 4)

@@ -69,7 +69,7 @@ import Testing
         #expect(cluster.run(until: cluster.isConverged))
     }
 
-    /// More than an entry has room for.
+    /// More than an entry has space for.
     @Test func `hundreds of clients are served by one push`() throws {
         let cluster = try EngineCluster.formed { $0.maxclients = 2000 }
         let clients = try (0..<600).map { try cluster.open($0 % 3) }
@@ -111,11 +111,11 @@ import Testing
         ("SET k 1", "BLPOP x -1", "-ERR timeout is negative\r\n"),
         ("SET k 1", "BLMOVE x y up down z", "-ERR syntax error\r\n"),
     ])
-    func `what is there is answered at once`(write: String, read: String, answer: String) throws {
+    func `what is there is answered at once`(write: String, read: String, reply: String) throws {
         let cluster = try EngineCluster.formed()
         let client = try cluster.open(cluster.follower())
         _ = cluster.ask(write + "\r\n", client)
-        #expect(cluster.expect(answer, to: read + "\r\n", client) == nil)
+        #expect(cluster.expect(reply, to: read + "\r\n", client) == nil)
     }
 
     /// The client waits for the key `k`, which each command fills in its own way.
@@ -214,7 +214,7 @@ import Testing
         let node = cluster.follower()
         let (client, other) = (try cluster.open(node), try cluster.open(node))
         let id = cluster.ask("CLIENT ID\r\n", client).dropFirst().dropLast()
-        for (reason, answer) in [
+        for (reason, reply) in [
             ("", "*-1\r\n"), (" TIMEOUT", "*-1\r\n"),
             (" error", "-UNBLOCKED client unblocked via CLIENT UNBLOCK\r\n"),
         ] {
@@ -225,7 +225,7 @@ import Testing
                 cluster.expect(
                     ":1\r\n:0\r\n", to: "CLIENT UNBLOCK \(id)\(reason)\r\nCLIENT UNBLOCK \(id)\r\n",
                     other) == nil)
-            #expect(cluster.expect(answer, to: "", client) == nil)
+            #expect(cluster.expect(reply, to: "", client) == nil)
             #expect(cluster.ask("INFO clients\r\n", other).contains("blocked_clients:0\r\n"))
         }
         #expect(
@@ -242,10 +242,10 @@ import Testing
             "BZPOPMIN a 0",
         ]
         let queued = String(repeating: "+QUEUED\r\n", count: commands.count)
-        let answer = "*5\r\n*-1\r\n$-1\r\n$-1\r\n*-1\r\n*-1\r\n"
+        let reply = "*5\r\n*-1\r\n$-1\r\n$-1\r\n*-1\r\n*-1\r\n"
         #expect(
             cluster.expect(
-                "+OK\r\n" + queued + answer,
+                "+OK\r\n" + queued + reply,
                 to: "MULTI\r\n" + commands.map { $0 + "\r\n" }.joined() + "EXEC\r\n", client) == nil
         )
     }
@@ -334,11 +334,11 @@ import Testing
         cluster.send("RPUSH k 1 2\r\n", writer)
         for _ in 0..<steps { cluster.step() }
         cluster.stop(old)
-        var answer = ""
+        var reply = ""
         #expect(
             cluster.run {
-                answer += cluster.output(writer)
-                return answer == ":2\r\n"
+                reply += cluster.output(writer)
+                return reply == ":2\r\n"
             })
         cluster.run(milliseconds: 500)
         #expect(cluster.expect(":4\r\n", to: "RPUSH k 3 4 5 6\r\n", writer) == nil)
@@ -384,7 +384,7 @@ import Testing
         #expect(cluster.expect(Self.popped("k", "2"), to: "", silent, seconds: 1) == nil)
     }
 
-    /// The answer of a leader that was deposed without knowing it would be wrong: the list has an element
+    /// The reply of a leader that was deposed without knowing it would be wrong: the list has an element
     /// all the time.
     @Test func `a timeout misses no element that was there before`() throws {
         let cluster = try EngineCluster.formed()
@@ -414,7 +414,7 @@ import Testing
     }
 
     /// Timeouts, pushes, lost links and disconnections meet at every stage. Nothing is lost but what went
-    /// to clients that were closed while an answer was on its way.
+    /// to clients that were closed while a reply was on its way.
     @Test(arguments: 1..<6 as Range<UInt64>)
     func `elements are counted while everything happens at once`(seed: UInt64) throws {
         let cluster = try EngineCluster.formed(seed: seed)
@@ -425,10 +425,10 @@ import Testing
         var (pushed, closed) = (0, 0)
         var seen: [Int] = []
         func take(_ client: EngineCluster.Client, next: String) {
-            let answer = cluster.output(client)
-            if answer.isEmpty { return }
-            if answer.hasPrefix("*2") { seen.append(Int(answer.split(separator: "\r\n").last!)!) }
-            if answer.hasPrefix("-UNCERTAIN") { closed += 1 }
+            let reply = cluster.output(client)
+            if reply.isEmpty { return }
+            if reply.hasPrefix("*2") { seen.append(Int(reply.split(separator: "\r\n").last!)!) }
+            if reply.hasPrefix("-UNCERTAIN") { closed += 1 }
             cluster.send(next, client)
         }
         for step in 0..<3000 {

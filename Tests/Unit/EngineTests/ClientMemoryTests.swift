@@ -27,20 +27,20 @@ import Testing
         let client = try cluster.open(node)
         let read = command("LRANGE", "jobs", "0", "-1")
         if form == "transaction" {
-            let answer = cluster.ask(
+            let reply = cluster.ask(
                 command("MULTI") + read + read + command("INCR", "n") + command("SELECT", "0")
                     + command("EXEC"), client)
             let queued = String(repeating: "+QUEUED\r\n", count: 4)
-            #expect(answer.hasPrefix("+OK\r\n\(queued)*4\r\n*1000\r\n"))
+            #expect(reply.hasPrefix("+OK\r\n\(queued)*4\r\n*1000\r\n"))
             // Replies to the node's own commands are in order.
-            #expect(answer.hasSuffix("e\r\n:1\r\n+OK\r\n"))
-            #expect(answer.utf8.count > 2_000_000)
+            #expect(reply.hasSuffix("e\r\n:1\r\n+OK\r\n"))
+            #expect(reply.utf8.count > 2_000_000)
         } else {
             let id = cluster.ask(command("SKEIN.SESSION", "OPEN"), client)
                 .split(separator: "\r\n")[1]
             let once = command("SKEIN.ONCE", String(id), "1", "LRANGE", "jobs", "0", "-1")
-            let answer = cluster.ask(once, client)
-            #expect(answer.hasPrefix("*1000\r\n") && answer.utf8.count > 1_000_000)
+            let reply = cluster.ask(once, client)
+            #expect(reply.hasPrefix("*1000\r\n") && reply.utf8.count > 1_000_000)
             // No replica keeps a reply of this length.
             let again = cluster.ask(once, try cluster.open((node + 1) % 3))
             #expect(again.hasPrefix("-ONCEDONE "), "\(again.prefix(100))")

@@ -51,7 +51,7 @@ import Testing
         table.apply(limits)
         var time: Int64 = 1_700_000_000_000
         var sessions: [OnceSession] = []
-        var answers: [OnceSession: [UInt64: [UInt8]?]] = [:]
+        var replies: [OnceSession: [UInt64: [UInt8]?]] = [:]
         var counts = (fresh: 0, repeated: 0, expired: 0, behind: 0, dropped: 0)
         for step in 0..<3000 {
             time += Int64(random.below(20))
@@ -68,20 +68,20 @@ import Testing
                 }
             }
             let session = random.pick(random.happens(0.7) ? sessions.suffix(4) : sessions)
-            let sequence = 1 + random.below(UInt64(1 + answers[session, default: [:]].count + 8))
+            let sequence = 1 + random.below(UInt64(1 + replies[session, default: [:]].count + 8))
             let reply: [UInt8]? =
                 random.happens(0.1)
                 ? nil : (0..<Int(random.below(400))).map { UInt8(truncatingIfNeeded: $0 + step) }
             switch run(&table, session, sequence, reply, at: time) {
             case .fresh:
-                #expect(answers[session]?[sequence] == nil, "executed twice")
-                answers[session, default: [:]][sequence] = .some(reply)
+                #expect(replies[session]?[sequence] == nil, "executed twice")
+                replies[session, default: [:]][sequence] = .some(reply)
                 counts.fresh += 1
             case .repeated(let first):
-                #expect(answers[session]?[sequence] == .some(.some(first)))
+                #expect(replies[session]?[sequence] == .some(.some(first)))
                 counts.repeated += 1
-            case .answerDropped:
-                #expect(answers[session]?[sequence] != nil)
+            case .replyDropped:
+                #expect(replies[session]?[sequence] != nil)
                 counts.dropped += 1
             case .expired: counts.expired += 1
             case .behind: counts.behind += 1
@@ -161,7 +161,7 @@ import Testing
         #expect(run(&table, session, 3) == .fresh)
         #expect(run(&table, session, 100) == .fresh)
         #expect(run(&table, session, 6) == .behind)
-        #expect(table.byteCount == ClientSessions.sessionBytes + ClientSessions.answerBytes + 1)
+        #expect(table.byteCount == ClientSessions.sessionBytes + ClientSessions.replyBytes + 1)
     }
 
     @Test func `a sequence that is used for another command is refused`() {
@@ -170,14 +170,14 @@ import Testing
         #expect(table.admit(session, 1, digest: 7, at: 1) == .fresh)
         table.record(session, 1, digest: 7, reply: nil)
         #expect(table.admit(session, 1, digest: 8, at: 1) == .mismatch)
-        #expect(table.admit(session, 1, digest: 7, at: 1) == .answerDropped)
+        #expect(table.admit(session, 1, digest: 7, at: 1) == .replyDropped)
         #expect(table.knows(session, 1))
         #expect(!table.knows(session, 2))
     }
 
     @Test func `the longest idle sessions are evicted first`() {
         var table = ClientSessions()
-        let size = ClientSessions.sessionBytes + ClientSessions.answerBytes + 1
+        let size = ClientSessions.sessionBytes + ClientSessions.replyBytes + 1
         table.apply(ClientSessions.Limits(bytes: 3 * size, idleMilliseconds: 1 << 40))
         let sessions = (0..<4).map { _ in table.open(window: 4, group: 1, at: 1) }
         for session in sessions[..<3] { #expect(run(&table, session, 1) == .fresh) }
@@ -197,8 +197,8 @@ import Testing
         for sequence in 1...10 { #expect(run(&table, session, UInt64(sequence), reply) == .fresh) }
         #expect(run(&table, session, 10) == .repeated(reply))
         #expect(run(&table, session, 8) == .repeated(reply))
-        #expect(run(&table, session, 7) == .answerDropped)
-        #expect(run(&table, session, 1) == .answerDropped)
+        #expect(run(&table, session, 7) == .replyDropped)
+        #expect(run(&table, session, 1) == .replyDropped)
     }
 
     @Test func `session numbers keep rising after the log has lost its end`() {

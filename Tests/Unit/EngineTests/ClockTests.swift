@@ -19,8 +19,8 @@ private let hour: Int64 = 3_600_000
         return cluster.leader() == node
     }
 
-    private func time(_ answer: String) -> Int64 {
-        Int64(answer.filter { $0 == "-" || $0.isNumber }) ?? .min
+    private func time(_ reply: String) -> Int64 {
+        Int64(reply.filter { $0 == "-" || $0.isNumber }) ?? .min
     }
 
     @Test(arguments: [hour, -30_000]) func `two seconds are two seconds on every leader`(

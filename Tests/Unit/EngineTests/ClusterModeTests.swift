@@ -6,7 +6,7 @@ import Testing
 
 @testable import Engine
 
-/// CLUSTER on `redirect-port`. The forms of the answers and the errors are those of a cluster of redis-server 7.0.
+/// CLUSTER on `redirect-port`. The forms of the replies and the errors are those of a cluster of redis-server 7.0.
 @Suite struct ClusterModeTests {
     private static func lone(
         _ change: (inout Configuration) -> Void = { _ in }

@@ -1,6 +1,7 @@
 import Cluster
 import Configuration
 import PeerProtocol
+import RESP
 import Raft
 import Simulator
 import Testing

@@ -26,7 +26,7 @@ import Testing
             var previous: UInt64
             var isAbandoned = false
             var wasEverSent = false
-            var isAnswered = false
+            var hasReply = false
         }
 
         var items: [Item] = []
@@ -36,7 +36,7 @@ import Testing
         var givenUp: [SessionID: UInt64] = [:]
 
         func isOpen(_ sequence: UInt64) -> Bool {
-            items.contains { $0.sequence == sequence && !$0.isAnswered }
+            items.contains { $0.sequence == sequence && !$0.hasReply }
         }
 
         /// The session's last command that it waits for; 0 if there is none.
@@ -68,12 +68,12 @@ import Testing
             case 5, 6:
                 takeRun(&queue, &model, limit: 1 + Int(random.below(300)))
             case 7, 8:
-                answer(at: 0, &queue, &model, now)
+                respond(at: 0, &queue, &model, now)
             case 9:
                 // Skip the oldest.
                 let at = Int(random.below(max(1, UInt64(model.items.count))))
-                answer(at: at, &queue, &model, now)
-                #expect(queue.answer(queue.head - 1, now: now) == nil)
+                respond(at: at, &queue, &model, now)
+                #expect(queue.respond(queue.head - 1, now: now) == nil)
             case 10:
                 queue.restart(now: now)
                 model.sent = 0
@@ -108,10 +108,10 @@ import Testing
         do throws(DecodeError) {
             let header = try RunHeader(from: &reader)
             #expect(header.origin == Self.origin)
-            #expect(header.answered.floor == model.items[0].sequence)
-            if header.answered.ranges.count < RunHeader.rangesMax {
+            #expect(header.replied.floor == model.items[0].sequence)
+            if header.replied.ranges.count < RunHeader.rangesMax {
                 for sequence in 1..<model.next {
-                    #expect(header.answered.contains(sequence) != model.isOpen(sequence))
+                    #expect(header.replied.contains(sequence) != model.isOpen(sequence))
                 }
             }
             #expect(header.first == model.items[model.sent].sequence)
@@ -138,19 +138,19 @@ import Testing
         }
     }
 
-    private func answer(
+    private func respond(
         at position: Int, _ queue: inout CommandQueue, _ model: inout Model, _ now: Instant
     ) {
         // Only a sent command can be answered, and only once.
         guard model.items.indices.contains(position), model.items[position].wasEverSent else {
             return
         }
-        let (sequence, isLate) = (model.items[position].sequence, model.items[position].isAnswered)
-        let item = queue.answer(sequence, now: now)
+        let (sequence, isLate) = (model.items[position].sequence, model.items[position].hasReply)
+        let item = queue.respond(sequence, now: now)
         #expect(item?.session == (isLate ? nil : model.items[position].session))
-        model.items[position].isAnswered = true
+        model.items[position].hasReply = true
         model.items[position].session = .none
-        while model.items.first?.isAnswered == true {
+        while model.items.first?.hasReply == true {
             model.items.removeFirst()
             model.sent = max(0, model.sent - 1)
         }
@@ -194,7 +194,7 @@ import Testing
             let sequence = append(["GET", "k"], to: &queue, Self.session(number), now)
             output.removeAll()
             _ = queue.takeRun(origin: Self.origin, limit: .max, into: &output)
-            let item = queue.answer(sequence, now: now)
+            let item = queue.respond(sequence, now: now)
             #expect(item?.session == Self.session(number))
             let bytes = queue.byteCount
             #expect(bytes < 100_000)
@@ -208,10 +208,10 @@ import Testing
         var reader = ByteReader(output.readable)
         let header = try? RunHeader(from: &reader)
         #expect(isSent && header?.first == slow && header?.count == 1)
-        // The group learns that all other answers have arrived.
-        #expect(header?.answered.floor == slow)
-        #expect(header?.answered.ranges == [2..<60_000])
-        let item = queue.answer(slow, now: now)
+        // The group learns that all other replies have arrived.
+        #expect(header?.replied.floor == slow)
+        #expect(header?.replied.ranges == [2..<60_000])
+        let item = queue.respond(slow, now: now)
         #expect(item?.session == Self.session(1))
         let isEmpty = queue.isEmpty
         #expect(isEmpty)
@@ -227,7 +227,7 @@ import Testing
             let sequence = append(
                 ["SET", "k", value], to: &queue, Self.session(number), Self.start)
             _ = queue.takeRun(origin: Self.origin, limit: .max, into: &output)
-            _ = queue.answer(sequence, now: Self.start)
+            _ = queue.respond(sequence, now: Self.start)
         }
         let (item, neverSent) = queue.giveUp()
         #expect(item.session == Self.session(1) && !neverSent)
@@ -243,17 +243,17 @@ import Testing
             let header = try RunHeader(from: &reader)
             let command = try LoggedCommand(from: &reader)
             #expect(header.first == sequence && header.count == 1)
-            #expect(header.answered.floor == slow)
+            #expect(header.replied.floor == slow)
             let (flags, distance) = (command.flags, command.after)
             #expect(flags.contains(.abandoned) == isAbandoned)
             #expect(distance == after)
         }
         let areSent = queue.isInFlight(slow) && queue.isInFlight(next)
         #expect(areSent)
-        let sessions = [slow, next].map { queue.answer($0, now: Self.start)?.session }
+        let sessions = [slow, next].map { queue.respond($0, now: Self.start)?.session }
         #expect(sessions == [SessionID.none, Self.session(1)])
-        let (isEmpty, unanswered) = (queue.isEmpty, queue.unanswered(0, of: Self.session(1)))
-        #expect(isEmpty && unanswered == 0)
+        let (isEmpty, outstanding) = (queue.isEmpty, queue.outstanding(0, of: Self.session(1)))
+        #expect(isEmpty && outstanding == 0)
     }
 
     @Test func `answers between many open commands are confirmed in turn`() throws {
@@ -264,7 +264,7 @@ import Testing
         }
         _ = queue.takeRun(origin: Self.origin, limit: .max, into: &output)
         for sequence in stride(from: UInt64(2), through: 100, by: 2) {
-            _ = queue.answer(sequence, now: Self.start)
+            _ = queue.respond(sequence, now: Self.start)
         }
         var confirmed = NumberSet()
         for number in 1...4 {
@@ -272,7 +272,7 @@ import Testing
             output.removeAll()
             _ = queue.takeRun(origin: Self.origin, limit: .max, into: &output)
             var reader = ByteReader(output.readable)
-            confirmed.formUnion(try RunHeader(from: &reader).answered)
+            confirmed.formUnion(try RunHeader(from: &reader).replied)
         }
         #expect(confirmed.ranges.count == 50)
         #expect(confirmed.floor == 1 && confirmed.last == 100)

@@ -198,8 +198,8 @@ import Testing
         // Two waited 350 microseconds for the end of the turn, one 50.
         let latency = Self.lines(info, "latency_percentiles_usec_get:")[0].split(separator: ",")
         #expect(latency.map { $0.prefix { $0 != "=" } } == ["p50", "p99", "p99.9"])
-        let figures = latency.compactMap { Double($0.split(separator: "=")[1]) }
-        #expect(figures.count == 3 && figures.allSatisfy { $0 >= 350 && $0 < 373 })
+        let metrics = latency.compactMap { Double($0.split(separator: "=")[1]) }
+        #expect(metrics.count == 3 && metrics.allSatisfy { $0 >= 350 && $0 < 373 })
     }
 
     @Test func `waiting for the log counts as latency, not as time of the loop`() throws {

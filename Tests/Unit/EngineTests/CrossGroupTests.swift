@@ -193,7 +193,7 @@ import Testing
         #expect(time < .seconds(10))
     }
 
-    @Test func `a long pipeline over groups gets deeper while its answers are short`() throws {
+    @Test func `a long pipeline over groups gets deeper while its replies are short`() throws {
         let cluster = try EngineCluster.formed(groups: 4)
         let client = try cluster.open(0)
         func steps(_ count: Int) -> Int {
@@ -205,7 +205,7 @@ import Testing
         #expect(long < 15 * short)
     }
 
-    @Test func `values may be longer than an entry, and than a kept answer`() throws {
+    @Test func `values may be longer than an entry, and than a kept reply`() throws {
         let cluster = try EngineCluster.formed(groups: 4)
         let value = String(repeating: "v", count: 100_000)
         let commands = command("MSET", "a", value, "b", "1") + "RENAME a c\r\nMGET a c\r\n"

@@ -14,7 +14,7 @@ import Testing
         var order: [UInt64] = []
         var replies: [UInt64: [UInt8]] = [:]
         var cost: Int {
-            replies.values.reduce(0) { $0 + $1.count + KeptAnswers.overheadBytes }
+            replies.values.reduce(0) { $0 + $1.count + KeptReplies.overheadBytes }
         }
 
         mutating func forget(_ number: UInt64) {
@@ -38,7 +38,7 @@ import Testing
         buffer.append(reply)
         table.record(
             number, origin: origin, reply: buffer, from: start,
-            isKept: reply.count <= ReplicationLimits.keptAnswerBytesMax)
+            isKept: reply.count <= ReplicationLimits.keptReplyBytesMax)
     }
 
     private static func reply(
@@ -80,7 +80,7 @@ import Testing
         var random = SeededGenerator(seed: seed)
         var table = DeduplicationTable()
         var models: [UInt16: Model] = [:]
-        let longest = ReplicationLimits.keptAnswerBytesMax
+        let longest = ReplicationLimits.keptReplyBytesMax
         for step in 0..<1500 {
             let node = UInt16(1 + random.below(3))
             var boot = models[node]?.boot ?? 1
@@ -93,23 +93,23 @@ import Testing
             var model = models[node] ?? Model(boot: boot)
             if boot > model.boot { model = Model(boot: boot) }
             // Some of the finished commands are confirmed, and sometimes one that was never sent.
-            var answered = NumberSet()
+            var replied = NumberSet()
             if random.below(3) == 0 {
                 let share = 1 + random.below(4)
                 for number in model.finished.sorted() where random.below(share) == 0 {
-                    answered.insert(number..<number + 1)
+                    replied.insert(number..<number + 1)
                 }
                 let unsent = 1 + random.below(60)
-                if random.below(10) == 0 { answered.insert(unsent..<unsent + 1) }
+                if random.below(10) == 0 { replied.insert(unsent..<unsent + 1) }
             }
-            table.confirm(answered, by: origin)
+            table.confirm(replied, by: origin)
             let number = 1 + random.below(UInt64(20 + step / 4))
             let arrival = table.arrival(of: number, origin: origin)
             guard boot == model.boot else {
                 #expect(arrival == .forgotten)
                 continue
             }
-            for number in 1..<answered.last + 1 where answered.contains(number) {
+            for number in 1..<replied.last + 1 where replied.contains(number) {
                 model.finished.insert(number)
                 model.forget(number)
             }
@@ -126,7 +126,7 @@ import Testing
                 Self.record(reply, number, origin, in: &table)
                 model.finished.insert(number)
                 if size <= longest {
-                    let most = ReplicationLimits.keptReplyBytesMax - KeptAnswers.overheadBytes
+                    let most = ReplicationLimits.keptBytesPerOriginMax - KeptReplies.overheadBytes
                     while model.cost + size > most { model.forget(model.order[0]) }
                     model.order.append(number)
                     model.replies[number] = reply
@@ -165,9 +165,9 @@ import Testing
     @Test func `replies have a byte limit, and the oldest are dropped first`() {
         var table = DeduplicationTable()
         let origin = Origin(node: 1, boot: 1)
-        let size = ReplicationLimits.keptAnswerBytesMax
+        let size = ReplicationLimits.keptReplyBytesMax
         let most = UInt64(
-            ReplicationLimits.keptReplyBytesMax / (size + KeptAnswers.overheadBytes))
+            ReplicationLimits.keptBytesPerOriginMax / (size + KeptReplies.overheadBytes))
         table.confirm(NumberSet(), by: origin)
         // Command 1 takes long. Its reply is the newest one then, not the oldest.
         for number in [2...most + 6, 1...1].joined() {
@@ -186,7 +186,7 @@ import Testing
     @Test func `a command whose reply is too large to keep is still executed once`() {
         var table = DeduplicationTable()
         let origin = Origin(node: 1, boot: 1)
-        let large = [UInt8](repeating: 1, count: ReplicationLimits.keptAnswerBytesMax + 1)
+        let large = [UInt8](repeating: 1, count: ReplicationLimits.keptReplyBytesMax + 1)
         table.confirm(NumberSet(), by: origin)
         Self.record([7], 1, origin, in: &table)
         Self.record(large, 2, origin, in: &table)
@@ -206,7 +206,7 @@ import Testing
         Self.record([2], 2, origin, in: &table)
         #expect(table.arrival(of: 3, after: 2, origin: origin) == .fresh)
         #expect(table.skipped == 1)
-        // What the origin needs no answer to is finished, too.
+        // What the origin needs no reply to is finished, too.
         #expect(table.arrival(of: 9, after: 8, origin: origin) == .early)
         table.confirm(Self.numbers(8..<9), by: origin)
         #expect(table.arrival(of: 9, after: 8, origin: origin) == .fresh)
@@ -232,11 +232,11 @@ import Testing
     @Test func `a command that stays open for ten million others costs no memory`() throws {
         var table = DeduplicationTable()
         let origin = Origin(node: 1, boot: 1)
-        var answered = NumberSet()
-        table.confirm(answered, by: origin)
-        // Command 1 has no answer. Each run has a hundred commands, of which two take effect here.
+        var replied = NumberSet()
+        table.confirm(replied, by: origin)
+        // Command 1 has no reply. Each run has a hundred commands, of which two take effect here.
         for first in stride(from: UInt64(2), to: 10_000_000, by: 100) {
-            table.confirm(answered, by: origin)
+            table.confirm(replied, by: origin)
             for number in first..<first + 2 {
                 guard table.arrival(of: number, origin: origin) == .fresh else {
                     Issue.record("command \(number) is not new")
@@ -244,7 +244,7 @@ import Testing
                 }
                 Self.record([43, 79, 75, 13, 10], number, origin, in: &table)
             }
-            answered.insert(first..<first + 100)
+            replied.insert(first..<first + 100)
         }
         #expect(Self.image(table).count < 100)
         #expect(table.arrival(of: 5_000_002, origin: origin) == .forgotten)
@@ -255,17 +255,17 @@ import Testing
     }
 
     @Test func `the memory of confirmed replies is freed although an older one stays`() {
-        var answers = KeptAnswers()
-        answers.append([1, 2, 3].span, to: 1)
+        var replies = KeptReplies()
+        replies.append([1, 2, 3].span, to: 1)
         let reply = [UInt8](repeating: 7, count: 1000)
         for number in 2...20_000 as ClosedRange<UInt64> {
-            answers.append(reply.span, to: number)
-            answers.remove(number..<number + 1)
+            replies.append(reply.span, to: number)
+            replies.remove(number..<number + 1)
         }
-        #expect(answers.count == 1)
-        #expect(answers.heldBytes < 200_000)
+        #expect(replies.count == 1)
+        #expect(replies.heldBytes < 200_000)
         var buffer = ByteBuffer()
-        answers.copy(1, to: &buffer)
+        replies.copy(1, to: &buffer)
         #expect(buffer.copyBytes() == [1, 2, 3])
     }
 
@@ -320,8 +320,8 @@ import Testing
 
     @Test func `ranges and replies that contradict each other are refused`() {
         // Each is one origin, node 1 of boot 1: floor 3, one range, and a reply.
-        func refuses(_ finished: [UInt8], _ answers: [UInt8]) -> Bool {
-            let bytes = [1, 1, 1] + finished + answers
+        func refuses(_ finished: [UInt8], _ replies: [UInt8]) -> Bool {
+            let bytes = [1, 1, 1] + finished + replies
             var reader = ByteReader(bytes.span)
             return (try? DeduplicationTable(decoding: &reader)) == nil
         }

@@ -74,12 +74,12 @@ import Testing
         let third = [1, 2, 3].first { $0 != old && $0 != node }!
         let writer = try cluster.open(third)
         #expect(cluster.ask("SET k 2\r\n", writer, milliseconds: 3000) == "+OK\r\n")
-        var answer = ""
+        var reply = ""
         cluster.run(seconds: 10) {
-            answer += cluster.output(reader)
-            return !answer.isEmpty
+            reply += cluster.output(reader)
+            return !reply.isEmpty
         }
-        #expect(answer == "$1\r\n1\r\n" || answer == "$1\r\n2\r\n")
+        #expect(reply == "$1\r\n1\r\n" || reply == "$1\r\n2\r\n")
         #expect(cluster.expect("$1\r\n2\r\n", to: "GET k\r\n", reader) == nil)
         cluster.heal()
         #expect(cluster.expect("$1\r\n2\r\n", to: "GET k\r\n", reader) == nil)

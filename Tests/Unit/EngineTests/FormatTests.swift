@@ -145,7 +145,7 @@ import Testing
                 kind: .sessionOpening, arguments: Self.encoded(Self.words("SKEIN.SESSION OPEN"))),
         ]
         let header = RunHeader(
-            origin: Origin(node: 3, boot: 300), answered: NumberSet(), first: 1, count: 5)
+            origin: Origin(node: 3, boot: 300), replied: NumberSet(), first: 1, count: 5)
         let bytes = golden(
             Self.payload(header, commands),
             """
@@ -181,10 +181,10 @@ import Testing
             Command(flags: [.large, .resp3], arguments: large),
             Command(flags: [.large, .growthRefused], arguments: [2] + large),
         ]
-        var answered = NumberSet()
-        for range in [0..<300, 301..<302, 400..<1000] as [Range<UInt64>] { answered.insert(range) }
+        var replied = NumberSet()
+        for range in [0..<300, 301..<302, 400..<1000] as [Range<UInt64>] { replied.insert(range) }
         let header = RunHeader(
-            origin: Origin(node: 65535, boot: 1), answered: answered, first: 1000, count: 3)
+            origin: Origin(node: 65535, boot: 1), replied: replied, first: 1000, count: 3)
         let bytes = golden(
             Self.payload(header, commands),
             """
@@ -234,10 +234,11 @@ import Testing
         #expect(piece == [1, 2, 3])
     }
 
-    @Test func `an audit`() throws {
+    @Test func `a consistency check`() throws {
         let bytes = golden(
-            Self.written { AuditPayload(firstSlot: 1000, slots: 7).encode(into: &$0) }, "03e80707")
-        let decoded = try AuditPayload(decoding: bytes.span)
+            Self.written { ConsistencyCheckPayload(firstSlot: 1000, slots: 7).encode(into: &$0) },
+            "03e80707")
+        let decoded = try ConsistencyCheckPayload(decoding: bytes.span)
         #expect(decoded.firstSlot == 1000 && decoded.slots == 7)
     }
 
@@ -305,12 +306,12 @@ import Testing
 
     @Test func `a deduplication table`() throws {
         var table = DeduplicationTable()
-        var answered = NumberSet()
-        for range in [0..<5, 8..<10] as [Range<UInt64>] { answered.insert(range) }
+        var replied = NumberSet()
+        for range in [0..<5, 8..<10] as [Range<UInt64>] { replied.insert(range) }
         for (origin, numbers) in [
             (Origin(node: 1, boot: 300), [12, 6, 5]), (Origin(node: 3, boot: 1), [15]),
         ] as [(Origin, [UInt64])] {
-            table.confirm(answered, by: origin)
+            table.confirm(replied, by: origin)
             for number in numbers {
                 let reply = ByteBuffer([43, UInt8(number)])
                 table.record(number, origin: origin, reply: reply, from: 0, isKept: number != 6)

@@ -8,8 +8,8 @@ import Testing
 /// Commands forwarded from an origin to a leader: each takes effect once, and each reply arrives
 /// once and in order, whatever happens to nodes and links.
 @Suite struct ForwardingTests {
-    /// As after SIGSTOP and SIGCONT, or on a machine that was asleep. The answer has arrived, but timers run first.
-    @Test func `a node that was suspended gives its clients their answers, and no timeouts`() throws
+    /// As after SIGSTOP and SIGCONT, or on a machine that was quiescent. The reply has arrived, but timers run first.
+    @Test func `a node that was suspended gives its clients their replies, and no timeouts`() throws
     {
         let cluster = try EngineCluster.formed()
         let node = cluster.follower()
@@ -29,19 +29,19 @@ import Testing
         seconds: Double = 15, fault: (Int) throws -> Void
     ) throws {
         let client = try cluster.open(node)
-        var answer = ""
+        var reply = ""
         for step in 0..<steps {
             cluster.send(String(repeating: command("INCR", "c"), count: perStep), client)
             try fault(step)
             cluster.step()
-            answer += cluster.output(client)
+            reply += cluster.output(client)
         }
         let expected = (1...steps * perStep).map { ":\($0)\r\n" }.joined()
         cluster.run(seconds: seconds) {
-            answer += cluster.output(client)
-            return answer.utf8.count >= expected.utf8.count
+            reply += cluster.output(client)
+            return reply.utf8.count >= expected.utf8.count
         }
-        #expect(answer == expected)
+        #expect(reply == expected)
     }
 
     @Test func `each increment counts once when the leader dies`() throws {
@@ -176,12 +176,12 @@ import Testing
         cluster.send("SETRANGE other 10 x\r\n", again)
         cluster.run(milliseconds: 100)
         cluster.heal()
-        var answer = ""
+        var reply = ""
         cluster.run(seconds: 5) {
-            answer += cluster.output(again)
-            return !answer.isEmpty
+            reply += cluster.output(again)
+            return !reply.isEmpty
         }
-        #expect(answer == ":11\r\n")
+        #expect(reply == ":11\r\n")
     }
 
     // MARK: Timeouts
@@ -197,8 +197,8 @@ import Testing
         // Long enough to notice that there is no leader.
         cluster.run(milliseconds: 700)
         let client = try cluster.open(node)
-        let answer = cluster.ask("SET a 1\r\nINCR b\r\nGET a\r\n", client, milliseconds: 2500)
-        #expect(answer == Self.down + Self.down + Self.down)
+        let reply = cluster.ask("SET a 1\r\nINCR b\r\nGET a\r\n", client, milliseconds: 2500)
+        #expect(reply == Self.down + Self.down + Self.down)
         for other in 0..<3 where other != node { try cluster.start(other) }
         #expect(cluster.run(until: { cluster.isServing() }))
         #expect(cluster.ask("EXISTS a b\r\n", client) == ":0\r\n")
@@ -264,13 +264,13 @@ import Testing
         let questions = ["GET a\r\n", "DBSIZE\r\n", "SET b 1\r\n"]
         let expected = ["$-1\r\n", ":0\r\n", "+OK\r\n"]
         for at in 0..<2 { cluster.send(questions[at], clients[at]) }
-        var answers = ["", "", ""]
+        var replies = ["", "", ""]
         cluster.run(seconds: 5) {
-            for at in 0..<2 { answers[at] += cluster.output(clients[at]) }
-            return answers[0] == expected[0] && answers[1] == expected[1]
+            for at in 0..<2 { replies[at] += cluster.output(clients[at]) }
+            return replies[0] == expected[0] && replies[1] == expected[1]
         }
-        answers[2] = cluster.ask(questions[2], clients[2])
-        #expect(answers == expected)
+        replies[2] = cluster.ask(questions[2], clients[2])
+        #expect(replies == expected)
         // Wait longer than the request timeout.
         cluster.run(milliseconds: 6000)
         for client in clients {
@@ -336,8 +336,8 @@ import Testing
         var cursor = "0"
         var keys = 0
         for _ in 0..<1000 {
-            let answer = cluster.ask("SCAN \(cursor) COUNT 3\r\n", client, milliseconds: 60)
-            let lines = answer.split(separator: "\r\n", omittingEmptySubsequences: false)
+            let reply = cluster.ask("SCAN \(cursor) COUNT 3\r\n", client, milliseconds: 60)
+            let lines = reply.split(separator: "\r\n", omittingEmptySubsequences: false)
             guard lines.count > 3 else { return -1 }
             cursor = String(lines[2])
             keys += Int(lines[3].dropFirst()) ?? -1000
@@ -372,7 +372,7 @@ import Testing
         cluster.nodes[second].isDiskFast = false
         cluster.nodes[third].isDiskFast = false
         cluster.hold(from: third, to: second)
-        let answer = cluster.ask("FLUSHALL\r\nDBSIZE\r\n", client, milliseconds: 3000)
-        #expect(!answer.hasPrefix("+OK") && !answer.hasPrefix("-CLUSTERDOWN"))
+        let reply = cluster.ask("FLUSHALL\r\nDBSIZE\r\n", client, milliseconds: 3000)
+        #expect(!reply.hasPrefix("+OK") && !reply.hasPrefix("-CLUSTERDOWN"))
     }
 }

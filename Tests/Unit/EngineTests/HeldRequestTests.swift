@@ -11,11 +11,11 @@ import Testing
 /// A request that stays unanswered for a minute holds up nobody else.
 @Suite struct HeldRequestTests {
     enum Request: CaseIterable {
-        /// The leader's answer is lost, and the origin's replica does not get the entry.
+        /// The leader's reply is lost, and the origin's replica does not get the entry.
         case write
         /// The leader never gets the fragments.
         case largeWrite
-        /// The answer's last piece is lost.
+        /// The reply's last piece is lost.
         case largeRead
     }
 
@@ -72,17 +72,17 @@ import Testing
         #expect((1...8).contains(restarts), "\(restarts)")
         #expect(cluster.output(patient) == "")
         cluster.replace = nil
-        var answer = ""
+        var reply = ""
         cluster.breakWires(leader, node)
         cluster.run {
-            answer += cluster.output(patient)
-            return answer.utf8.count >= expected.utf8.count
+            reply += cluster.output(patient)
+            return reply.utf8.count >= expected.utf8.count
         }
-        #expect(answer == expected)
+        #expect(reply == expected)
         #expect(cluster.run(until: cluster.isConverged))
     }
 
-    /// The long answer is lost with the link, and asked for again after both keys have changed. The
+    /// The long reply is lost with the link, and asked for again after both keys have changed. The
     /// short one was already there before: it must not be older than the long one.
     @Test func `a later read of a pipeline never has an older answer`() throws {
         let cluster = try EngineCluster.formed()
@@ -102,7 +102,7 @@ import Testing
             guard from == leader, to == node,
                 (try? PeerFrame(in: frame.span))?.kind == .readReply
             else { return frame }
-            // The answers that overtake the long one arrive.
+            // The replies that overtake the long one arrive.
             isCut = isCut || frame.count > 30_000
             return isCut ? nil : frame
         }
@@ -112,18 +112,18 @@ import Testing
         set("b")
         cluster.replace = nil
         cluster.breakWires(leader, node)
-        var answer = ""
+        var reply = ""
         let expected = 9 + 200_002 + 7
         cluster.run {
-            answer += cluster.output(reader)
-            return answer.utf8.count >= expected
+            reply += cluster.output(reader)
+            return reply.utf8.count >= expected
         }
-        #expect(answer.utf8.count == expected)
-        #expect(answer.hasPrefix("$200000\r\nb"))
-        #expect(answer.hasSuffix("$1\r\nb\r\n"))
+        #expect(reply.utf8.count == expected)
+        #expect(reply.hasPrefix("$200000\r\nb"))
+        #expect(reply.hasSuffix("$1\r\nb\r\n"))
     }
 
-    /// Each refusal has all commands sent again, also the reads whose answers follow it.
+    /// Each refusal has all commands sent again, also the reads whose replies follow it.
     @Test func `reads are answered while the leader refuses writes`() throws {
         let cluster = try EngineCluster.formed { $0.requestTimeout = .seconds(600) }
         let (leader, node) = (cluster.leader()!, cluster.follower())
@@ -160,13 +160,13 @@ import Testing
         guard let frame = try? PeerFrame(in: bytes.span) else { return bytes }
         switch (request, frame.kind) {
         case (.write, .raft), (.largeWrite, .fragment): return nil
-        case (.write, .reply): return try? answers(in: frame.body, without: held)
+        case (.write, .reply): return try? replies(in: frame.body, without: held)
         case (.largeRead, .readReply): return bytes.count > 30_000 ? nil : bytes
         default: return bytes
         }
     }
 
-    private static func answers(in body: Span<UInt8>, without held: UInt64) throws -> [UInt8] {
+    private static func replies(in body: Span<UInt8>, without held: UInt64) throws -> [UInt8] {
         var reader = ByteReader(body)
         var writer = FrameWriter()
         writer.open(.reply, group: GroupID(UInt32(try reader.readVarint())))

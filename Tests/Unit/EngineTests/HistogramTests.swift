@@ -89,13 +89,13 @@ import Testing
             Self.values("raft_group1", in: cluster.ask("INFO raft\r\n", client))
         }
         #expect(group(client)["leader_changes"] == 1)
-        #expect(group(client)["unanswered_writes"] == 0)
+        #expect(group(client)["unacknowledged_writes"] == 0)
 
         cluster.isolate(leader)
         cluster.send("SET a 1\r\n", client)
         cluster.run(milliseconds: 100)
         let other = try cluster.open(leader)
-        #expect(group(other)["unanswered_writes"] == 1)
+        #expect(group(other)["unacknowledged_writes"] == 1)
         cluster.run(milliseconds: 1000)
         #expect(cluster.output(client).hasPrefix("-UNCERTAIN"))
         #expect(group(other)["failed_writes"] == 1)
@@ -103,7 +103,7 @@ import Testing
         cluster.heal()
         #expect(cluster.run { cluster.isServing() })
         #expect(group(client)["leader_changes"] == 2)
-        #expect(group(client)["unanswered_writes"] == 0)
+        #expect(group(client)["unacknowledged_writes"] == 0)
     }
 
     @Test func `traffic and round trips count by peer`() throws {

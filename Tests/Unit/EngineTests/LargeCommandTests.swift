@@ -78,9 +78,9 @@ import Testing
     @Test func `a command for all groups has a size limit`() throws {
         let cluster = try EngineCluster.formed(groups: 4)
         let client = try cluster.open(cluster.follower())
-        let answer = cluster.ask(command("KEYS", Self.text(70_000)) + command("PING"), client)
+        let reply = cluster.ask(command("KEYS", Self.text(70_000)) + command("PING"), client)
         #expect(
-            answer == "-ERR the command is too large to be asked of every group\r\n+PONG\r\n")
+            reply == "-ERR the command is too large to be asked of every group\r\n+PONG\r\n")
     }
 
     @Test func `other clients are served while a large command travels`() throws {
@@ -89,14 +89,14 @@ import Testing
         let large = try cluster.open(follower)
         let small = try cluster.open(follower)
         cluster.send(command("SET", "big", Self.text(8 << 20)), large)
-        var answered = 0
+        var replied = 0
         for _ in 0..<20 where cluster.output(large).isEmpty {
             guard
                 cluster.expect("+OK\r\n", to: command("SET", "s", "v"), small, seconds: 0.1) == nil
             else { break }
-            answered += 1
+            replied += 1
         }
-        #expect(answered >= 3)
+        #expect(replied >= 3)
     }
 
     @Test func `a large reply through a follower is complete, and later ones are in order`() throws
@@ -137,11 +137,11 @@ import Testing
         cluster.send(command("RPUSH", "l", Self.text(6 << 20)) + command("LLEN", "l"), client)
         cluster.run(milliseconds: 20)
         cluster.stop(leader)
-        var answer = ""
+        var reply = ""
         cluster.run(seconds: 10) {
-            answer += cluster.output(client)
-            return answer.utf8.count >= 8
+            reply += cluster.output(client)
+            return reply.utf8.count >= 8
         }
-        #expect(answer == ":1\r\n:1\r\n")
+        #expect(reply == ":1\r\n:1\r\n")
     }
 }

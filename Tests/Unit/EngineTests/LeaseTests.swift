@@ -27,13 +27,13 @@ import Testing
         _ = endTurn(cluster, leader, after: 290)
         #expect(cluster.nodes[leader].process!.engine.leaseReadsTakenBack > before)
         #expect(cluster.output(client) == "")
-        var answer = ""
+        var reply = ""
         let expected = "$1\r\n1\r\n$-1\r\n+PONG\r\n:1\r\n:2\r\n$1\r\n2\r\n"
         cluster.run(seconds: 5) {
-            answer += cluster.output(client)
-            return answer.utf8.count >= expected.utf8.count
+            reply += cluster.output(client)
+            return reply.utf8.count >= expected.utf8.count
         }
-        #expect(answer == expected)
+        #expect(reply == expected)
     }
 
     @Test func `a suppressed reply stays suppressed when its read is repeated`() throws {
@@ -43,11 +43,11 @@ import Testing
         #expect(cluster.ask("SET a 1\r\n", client) == "+OK\r\n")
         cluster.send("CLIENT REPLY SKIP\r\nGET a\r\nGET none\r\n", client)
         _ = endTurn(cluster, leader, after: 290)
-        var answer = cluster.output(client)
-        #expect(answer == "")
+        var reply = cluster.output(client)
+        #expect(reply == "")
         cluster.run(milliseconds: 2000)
-        answer += cluster.output(client)
-        #expect(answer == "$-1\r\n")
+        reply += cluster.output(client)
+        #expect(reply == "$-1\r\n")
     }
 
     @Test func `a peer's reads are discarded too`() throws {
@@ -68,12 +68,12 @@ import Testing
         let before = cluster.nodes[leader].process!.engine.leaseReadsTakenBack
         _ = endTurn(cluster, leader, after: 290)
         #expect(cluster.nodes[leader].process!.engine.leaseReadsTakenBack > before)
-        var answer = ""
+        var reply = ""
         cluster.run(seconds: 5) {
-            answer += cluster.output(client)
-            return answer.utf8.count >= 140
+            reply += cluster.output(client)
+            return reply.utf8.count >= 140
         }
-        #expect(answer == String(repeating: "$1\r\n1\r\n", count: 20))
+        #expect(reply == String(repeating: "$1\r\n1\r\n", count: 20))
     }
 
     @Test func `a deposed leader answers no read from stale state`() throws {
@@ -89,12 +89,12 @@ import Testing
         cluster.run(milliseconds: 1000)
         #expect(cluster.output(old) == "")
         cluster.heal()
-        var answer = ""
+        var reply = ""
         cluster.run(seconds: 4) {
-            answer += cluster.output(old)
-            return !answer.isEmpty
+            reply += cluster.output(old)
+            return !reply.isEmpty
         }
-        #expect(answer == "$3\r\nnew\r\n")
+        #expect(reply == "$3\r\nnew\r\n")
     }
 
     @Test func `a promise survives a restart with a shorter election-timeout`() throws {
@@ -136,17 +136,17 @@ import Testing
             #expect(cluster.expect("+OK\r\n", to: "SET k v PX 60\r\n", client) == nil)
             // Many reads poll the key at once. After one sees that it has expired, no later read
             // finds it.
-            var answer = ""
+            var reply = ""
             for _ in 0..<40 {
                 cluster.send(String(repeating: "EXISTS k\r\n", count: 5), client)
                 cluster.step()
-                answer += cluster.output(client)
+                reply += cluster.output(client)
             }
             cluster.run(seconds: 2) {
-                answer += cluster.output(client)
-                return answer.utf8.count >= 800
+                reply += cluster.output(client)
+                return reply.utf8.count >= 800
             }
-            let digits = answer.filter { $0 == "0" || $0 == "1" }
+            let digits = reply.filter { $0 == "0" || $0 == "1" }
             #expect(digits.count == 200)
             #expect(!digits.contains("01") && digits.contains("10"))
             // Without reads, the key is deleted anyway.

@@ -3,7 +3,7 @@ import Testing
 
 @testable import Engine
 
-/// `requirepass`, AUTH and HELLO. The answers are those of redis-server 7.0.
+/// `requirepass`, AUTH and HELLO. The replies are those of redis-server 7.0.
 @Suite struct LoginTests {
     private static let noAuth = "-NOAUTH Authentication required.\r\n"
     private static let wrong =
@@ -30,10 +30,10 @@ import Testing
         ("HELLO 3 AUTH default x FOO", wrong),
         ("HELLO 3 FOO", "-ERR Syntax error in HELLO option 'FOO'\r\n"),
         ("HELLO 9", "-NOPROTO unsupported protocol version\r\n"),
-    ]) func `a stranger gets nothing`(request: String, answer: String) throws {
+    ]) func `an unauthenticated client gets nothing`(request: String, reply: String) throws {
         let node = try node()
         let client = try node.open()
-        #expect(node.ask("\(request)\r\n", client) == answer)
+        #expect(node.ask("\(request)\r\n", client) == reply)
         #expect(node.ask("GET a\r\n", client) == (request == "QUIT" ? "" : Self.noAuth))
     }
 
@@ -62,9 +62,9 @@ import Testing
         ("*11\r\n", "-ERR Protocol error: unauthenticated multibulk length\r\n"),
         ("*2\r\n$16385\r\n", "-ERR Protocol error: unauthenticated bulk length\r\n"),
         ("*10\r\n$16384\r\n", ""),
-    ]) func `strangers cannot fill the memory`(input: String, answer: String) throws {
+    ]) func `unauthenticated clients cannot fill the memory`(input: String, reply: String) throws {
         let node = try node()
-        #expect(node.ask(input, try node.open()) == answer)
+        #expect(node.ask(input, try node.open()) == reply)
     }
 
     @Test func `CONFIG SET changes the password for those who come later`() throws {
@@ -74,11 +74,11 @@ import Testing
         #expect(node.ask("AUTH default x\r\nAUTH joe x\r\n", old) == "+OK\r\n" + Self.wrong)
         #expect(node.ask("CONFIG SET requirepass one\r\nGET a\r\n", old) == "+OK\r\n$-1\r\n")
         #expect(node.ask("GET a\r\n", new) == "$-1\r\n")
-        let stranger = try node.open()
-        #expect(node.ask("GET a\r\nAUTH two\r\n", stranger) == Self.noAuth + Self.wrong)
+        let anonymous = try node.open()
+        #expect(node.ask("GET a\r\nAUTH two\r\n", anonymous) == Self.noAuth + Self.wrong)
         #expect(node.ask("CONFIG SET requirepass \"\"\r\n", old) == "+OK\r\n")
         let words = String(repeating: " b", count: 20)
-        #expect(node.ask("GET a\r\nDEL a\(words)\r\n", stranger) == "$-1\r\n:0\r\n")
+        #expect(node.ask("GET a\r\nDEL a\(words)\r\n", anonymous) == "$-1\r\n:0\r\n")
         #expect(
             node.ask("CONFIG SET requirepass \"\\xff\"\r\n", old).hasPrefix(
                 "-ERR CONFIG SET failed"))

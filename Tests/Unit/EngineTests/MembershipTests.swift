@@ -58,9 +58,9 @@ import Testing
         let reason = process.engine.muteReason ?? "none"
         #expect(reason.contains("data directory is empty"))
         let client = try cluster.open(2)
-        let answer = cluster.ask("GET a\r\nSET a 1\r\nDBSIZE\r\nPING\r\n", client)
+        let reply = cluster.ask("GET a\r\nSET a 1\r\nDBSIZE\r\nPING\r\n", client)
         #expect(
-            answer.split(separator: "\r\n").map { $0.prefix(12) } == [
+            reply.split(separator: "\r\n").map { $0.prefix(12) } == [
                 "-CLUSTERDOWN", "-CLUSTERDOWN", "-CLUSTERDOWN", "+PONG",
             ])
         #expect(process.engine.replicas.allSatisfy { $0.role != .leader && $0.commit == 0 })

@@ -11,8 +11,8 @@ import Testing
 
 /// SKEIN.RANGE over all groups of a cluster.
 @Suite struct `Listings of names` {
-    /// The answer that lists these names.
-    private func answer(_ names: [String]) -> String {
+    /// The reply that lists these names.
+    private func respond(_ names: [String]) -> String {
         "*\(names.count)\r\n" + names.map { "$\($0.utf8.count)\r\n\($0)\r\n" }.joined()
     }
 
@@ -26,7 +26,7 @@ import Testing
         #expect(cluster.expect("+OK\r\n", to: command("SET", "o", "v"), try cluster.open(0)) == nil)
         let isWritten = cluster.run { cluster.isConverged() && keyCount(cluster) == 2501 }
         try #require(isWritten)
-        // Keys that have expired do not shorten the answer.
+        // Keys that have expired do not shorten the reply.
         for name in names[1..<700] {
             cluster.send(command("PEXPIRE", name, "1"), writer)
         }
@@ -39,7 +39,7 @@ import Testing
                 let request =
                     "*\(words.count + 1)\r\n$11\r\nSKEIN.RANGE\r\n"
                     + words.map { "$\($0.utf8.count)\r\n\($0)\r\n" }.joined()
-                let wrong = cluster.expect(answer(Array(names)), to: request, client)
+                let wrong = cluster.expect(respond(Array(names)), to: request, client)
                 #expect(wrong == nil, "\(words): \(wrong?.prefix(200) ?? "")")
             }
             try expect(left, "n:", "n;", "LIMIT", "5000")

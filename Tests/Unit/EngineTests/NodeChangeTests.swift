@@ -447,7 +447,7 @@ import WAL
         #expect(Self.consists(cluster, of: [0, 1, 2]))
         #expect(cluster.nodes[double].process!.engine.muteReason != nil)
         #expect(cluster.lines.contains { $0.contains("node-name n2 is that of node 2") })
-        for (text, answer) in [
+        for (text, response) in [
             ("SKEIN.MEET 10.0.0.9 0", "-ERR Invalid base port"),
             ("SKEIN.MEET 10.0.0.9 60000", "-ERR Invalid bus port"),
             ("SKEIN.FORGET nobody", "-ERR Unknown node nobody"),
@@ -455,7 +455,7 @@ import WAL
             ("CLUSTER KEYSLOT a", "-ERR This instance has cluster support disabled"),
         ] {
             let reply = cluster.ask(text + "\r\n", client, milliseconds: 100)
-            #expect(reply.hasPrefix(answer), "\(text): \(reply)")
+            #expect(reply.hasPrefix(response), "\(text): \(reply)")
         }
     }
 

@@ -101,9 +101,9 @@ import Testing
         let other = try cluster.open(cluster.leader()!)
         let session = try open(cluster, client)
         let transfer = "MULTI\r\nDECRBY {t}a 5\r\nINCRBY {t}b 5\r\nSKEIN.ONCE \(session) 1 EXEC\r\n"
-        let answer = "+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n:-5\r\n:5\r\n"
-        #expect(cluster.expect(answer, to: transfer, client) == nil)
-        #expect(cluster.expect(answer, to: transfer, other) == nil)
+        let reply = "+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n:-5\r\n:5\r\n"
+        #expect(cluster.expect(reply, to: transfer, client) == nil)
+        #expect(cluster.expect(reply, to: transfer, other) == nil)
         #expect(cluster.expect("$1\r\n5\r\n", to: "GET {t}b\r\n", client) == nil)
         #expect(
             cluster.expect(
@@ -118,9 +118,9 @@ import Testing
         let value = String(repeating: "v", count: 60_000)
         let large =
             "MULTI\r\nSET {t}big \(value)\r\nINCR {t}n\r\nSKEIN.ONCE \(session) 2 EXEC\r\n"
-        let largeAnswer = "+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n+OK\r\n:1\r\n"
+        let largeReply = "+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n+OK\r\n:1\r\n"
         for client in [client, other] {
-            #expect(cluster.expect(largeAnswer, to: large, client) == nil)
+            #expect(cluster.expect(largeReply, to: large, client) == nil)
         }
         #expect(cluster.run(until: cluster.isConverged))
     }
@@ -236,7 +236,7 @@ import Testing
         #expect(cluster.run(until: cluster.isConverged))
     }
 
-    @Test func `large commands and large answers`() throws {
+    @Test func `large commands and large replies`() throws {
         let cluster = try EngineCluster.formed()
         let client = try cluster.open(cluster.follower())
         let session = try open(cluster, client)
@@ -281,12 +281,12 @@ import Testing
         }
         for client in clients {
             let expected = (1...40).map { ":\($0)\r\n" }.joined()
-            var answer = ""
+            var reply = ""
             cluster.run(seconds: 10) {
-                answer += cluster.output(client)
-                return answer.utf8.count >= expected.utf8.count
+                reply += cluster.output(client)
+                return reply.utf8.count >= expected.utf8.count
             }
-            #expect(answer == expected)
+            #expect(reply == expected)
         }
         #expect(cluster.run(until: cluster.isConverged))
     }

@@ -16,7 +16,7 @@ import Testing
         var queue = CommandQueue()
         var now = Instant(nanoseconds: 1_000_000_000)
         let limit: Interval
-        var (answered, refused, late) = (0, 0, 0)
+        var (replied, refused, late) = (0, 0, 0)
         var longest = Interval.seconds(0)
 
         init(limit: Interval) { self.limit = limit }
@@ -49,12 +49,12 @@ import Testing
             }
             for _ in 0..<served(millisecond) {
                 guard
-                    let item = server.queue.answer(
+                    let item = server.queue.respond(
                         server.queue.head, waitLimit: server.limit, now: server.now)
                 else {
                     break
                 }
-                server.answered += 1
+                server.replied += 1
                 let waited = server.now - item.queuedAt
                 server.longest = max(server.longest, waited)
                 if waited > .seconds(1) { server.late += 1 }
@@ -78,7 +78,7 @@ import Testing
     ) {
         let server = Server(limit: .milliseconds(500))
         play(server, milliseconds: 10_000, arriving: load) { _ in 40 }
-        #expect(server.answered > 399_000)
+        #expect(server.replied > 399_000)
         // Overload is detected when a command has waited for a quarter of the limit. Commands that
         // arrived before that are served, but late if the load was ten times too high.
         let onset = Interval.milliseconds(Int64(130 * load / 40))
@@ -98,7 +98,7 @@ import Testing
         play(server, milliseconds: 600, arriving: 20) { _ in 0 }
         play(server, milliseconds: 2000, arriving: 20) { _ in 40 }
         #expect(server.refused == 0)
-        // The same holds for a pause some time into an overload, because there is room in the
+        // The same holds for a pause some time into an overload, because there is space in the
         // queue.
         play(server, milliseconds: 2000, arriving: 80) { _ in 40 }
         let before = server.refused
@@ -115,7 +115,7 @@ import Testing
         }
         let (leader, node) = (cluster.leader()!, cluster.follower())
         let clients = try (0..<4).map { _ in try cluster.open(node) }
-        var answers = clients.map { _ in "" }
+        var replies = clients.map { _ in "" }
         var sent = clients.map { _ in 0 }
         for step in 0..<240 {
             // Replies come in bursts, 60 ms apart.
@@ -125,19 +125,19 @@ import Testing
                 sent[at] += 10
             }
             cluster.step()
-            for at in clients.indices { answers[at] += cluster.output(clients[at]) }
+            for at in clients.indices { replies[at] += cluster.output(clients[at]) }
         }
         cluster.heal()
         cluster.run(seconds: 3) {
-            for at in clients.indices { answers[at] += cluster.output(clients[at]) }
+            for at in clients.indices { replies[at] += cluster.output(clients[at]) }
             return clients.indices.allSatisfy {
-                answers[$0].split(separator: "\r\n").count >= sent[$0]
+                replies[$0].split(separator: "\r\n").count >= sent[$0]
             }
         }
         var executed = 0
         var refused = 0
         for at in clients.indices {
-            let lines = answers[at].split(separator: "\r\n")
+            let lines = replies[at].split(separator: "\r\n")
             #expect(lines.count == sent[at])
             let numbers = lines.compactMap { $0.first == ":" ? Int($0.dropFirst()) : nil }
             #expect(zip(numbers, numbers.dropFirst()).allSatisfy { $0 < $1 })
@@ -171,20 +171,20 @@ import Testing
         let cluster = try EngineCluster.formed { $0.queueWaitLimit = .milliseconds(30) }
         let (leader, node) = (cluster.leader()!, cluster.follower())
         let client = try cluster.open(node)
-        var answer = ""
+        var reply = ""
         for step in 0..<240 {
             if step % 12 == 0 { cluster.heal() } else { cluster.hold(from: leader, to: node) }
             cluster.send(String(repeating: "INCR c\r\n", count: 40), client)
             cluster.step()
-            answer += cluster.output(client)
+            reply += cluster.output(client)
         }
         cluster.heal()
         let expected = (1...9600).map { ":\($0)\r\n" }.joined()
         cluster.run(seconds: 5) {
-            answer += cluster.output(client)
-            return answer.utf8.count >= expected.utf8.count
+            reply += cluster.output(client)
+            return reply.utf8.count >= expected.utf8.count
         }
-        #expect(answer == expected)
+        #expect(reply == expected)
     }
 
     @Test func `clients that wait for each reply are never refused, however slow it is`() throws {
@@ -198,10 +198,10 @@ import Testing
             if step % 24 == 0 { cluster.heal() } else { cluster.hold(from: leader, to: node) }
             cluster.step()
             for at in clients.indices {
-                let answer = cluster.output(clients[at])
-                #expect(!answer.contains("-"), "\(answer)")
+                let reply = cluster.output(clients[at])
+                #expect(!reply.contains("-"), "\(reply)")
                 // The reply to GET comes last.
-                guard answer.contains("$") else { continue }
+                guard reply.contains("$") else { continue }
                 executed[at] += 3
                 cluster.send(request, clients[at])
             }

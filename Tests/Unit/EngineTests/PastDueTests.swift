@@ -40,12 +40,12 @@ import Testing
     /// Milliseconds until a client gets output; nil if there is none within a second.
     private func delay(_ cluster: EngineCluster, _ client: EngineCluster.Client) -> Int? {
         let start = cluster.now.wall
-        var answer = ""
+        var reply = ""
         let isThere = cluster.run(seconds: 1) {
-            answer += cluster.output(client)
-            return !answer.isEmpty
+            reply += cluster.output(client)
+            return !reply.isEmpty
         }
-        return isThere && !answer.hasPrefix("-") ? Int(cluster.now.wall - start) : nil
+        return isThere && !reply.hasPrefix("-") ? Int(cluster.now.wall - start) : nil
     }
 
     @Test func `KEYS finishes while keys expire, and delays no other client`() throws {
@@ -103,15 +103,15 @@ import Testing
             let before = try lookups(cluster, client.node)
             cluster.send(exists, client)
             let start = cluster.now.wall
-            var (answer, others) = ("", 0)
+            var (reply, others) = ("", 0)
             // Other clients keep reading, and each reply brings a later time.
-            while answer.isEmpty, cluster.now.wall < start + 1000 {
+            while reply.isEmpty, cluster.now.wall < start + 1000 {
                 cluster.send("GET none\r\n", busy)
                 others += 1
                 cluster.step()
-                answer += cluster.output(client)
+                reply += cluster.output(client)
             }
-            #expect(answer.hasPrefix(":"), "after \(cluster.now.wall - start) ms")
+            #expect(reply.hasPrefix(":"), "after \(cluster.now.wall - start) ms")
             #expect(cluster.now.wall - start <= 100)
             #expect(
                 cluster.expect(String(repeating: "$-1\r\n", count: others), to: "", busy) == nil)
@@ -127,12 +127,12 @@ import Testing
         // The leader has the request, but cannot commit its time entry.
         cluster.step()
         cluster.isolate(old)
-        var answer = ""
+        var reply = ""
         cluster.run(seconds: 4) {
-            answer += cluster.output(client)
-            return !answer.isEmpty
+            reply += cluster.output(client)
+            return !reply.isEmpty
         }
-        #expect(answer.hasPrefix(":"))
+        #expect(reply.hasPrefix(":"))
         #expect(cluster.leader() != old)
         cluster.heal()
         #expect(cluster.run(until: cluster.isConverged))

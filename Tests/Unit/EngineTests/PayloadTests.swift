@@ -9,13 +9,13 @@ import Testing
 
 @Suite struct PayloadTests {
     private func header(
-        _ origin: Origin = Origin(node: 1, boot: 1), floor: UInt64, _ answered: Range<UInt64>...,
+        _ origin: Origin = Origin(node: 1, boot: 1), floor: UInt64, _ replied: Range<UInt64>...,
         first: UInt64, count: Int
     ) -> RunHeader {
         var numbers = NumberSet()
         numbers.insert(0..<floor)
-        for range in answered { numbers.insert(range) }
-        return RunHeader(origin: origin, answered: numbers, first: first, count: count)
+        for range in replied { numbers.insert(range) }
+        return RunHeader(origin: origin, replied: numbers, first: first, count: count)
     }
 
     private func run(_ header: RunHeader, commands: Int) -> [UInt8] {

@@ -69,7 +69,7 @@ import Testing
             #expect(large.applied == 20)
             now = now + .seconds(2)
             let isSentAgain = large.restartIfStuck(
-                patience: .seconds(1), atMost: .seconds(1), now: now)
+                timeout: .seconds(1), atMost: .seconds(1), now: now)
             #expect(isSentAgain)
             large.confirm(upTo: 0, now: now)
             #expect(large.isGivenUp == (attempt == 3))
@@ -91,7 +91,7 @@ import Testing
         let links = try #require(cluster.nodes[leader].process)
         var waiting = 0
         for at in 0..<links.engine.peers.links.slotCount {
-            waiting += links.engine.peers.links[at].answerBytes
+            waiting += links.engine.peers.links[at].replyBytes
         }
         #expect(waiting >= 60 << 20 && waiting <= 73 << 20, "\(waiting >> 20) MiB wait")
         cluster.heal()

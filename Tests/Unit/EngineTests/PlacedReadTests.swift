@@ -42,13 +42,13 @@ import Testing
             }
             var seen: [Int] = []
             for (number, client) in clients.enumerated() {
-                var answer = ""
+                var reply = ""
                 cluster.run {
-                    answer += cluster.output(client)
-                    return answer.split(separator: "\r\n").count >= 9
+                    reply += cluster.output(client)
+                    return reply.split(separator: "\r\n").count >= 9
                 }
-                let lines = answer.split(separator: "\r\n").map(String.init)
-                try #require(lines.count == 9, "\(answer)")
+                let lines = reply.split(separator: "\r\n").map(String.init)
+                try #require(lines.count == 9, "\(reply)")
                 let mine = "\(number)-\(round)"
                 #expect(lines[2] == mine && lines[7] == mine)
                 let counts = [lines[3].dropFirst(), lines[5][...], lines[8].dropFirst()]
@@ -70,9 +70,9 @@ import Testing
             cluster.nodes[number].process?.engine.logSpaceChanged(to: .full, now: cluster.now)
         }
         cluster.run(milliseconds: 200)
-        let answer = cluster.ask("GET k\r\nSET k 2\r\nGET k\r\n", client)
-        #expect(answer.hasPrefix("$1\r\n1\r\n-MISCONF "))
-        #expect(answer.hasSuffix("\r\n$1\r\n1\r\n"))
+        let reply = cluster.ask("GET k\r\nSET k 2\r\nGET k\r\n", client)
+        #expect(reply.hasPrefix("$1\r\n1\r\n-MISCONF "))
+        #expect(reply.hasSuffix("\r\n$1\r\n1\r\n"))
     }
 
     @Test func `a later write waits for a read whose place was never used`() throws {
@@ -83,19 +83,19 @@ import Testing
             cluster.nodes[number].process?.engine.logSpaceChanged(to: .low, now: cluster.now)
         }
         cluster.run(milliseconds: 200)
-        // Only DEL finds room, and the read reaches the leader late.
+        // Only DEL finds space, and the read reaches the leader late.
         cluster.replace = { bytes, _, _ in
             (try? PeerFrame(in: bytes.span))?.kind == .forwardRead ? nil : bytes
         }
         cluster.send("GET k\r\nSET k 2\r\nDEL k\r\n", client)
         cluster.run(milliseconds: 300)
         cluster.replace = nil
-        var answer = ""
+        var reply = ""
         cluster.run {
-            answer += cluster.output(client)
-            return answer.hasSuffix("\r\n:1\r\n")
+            reply += cluster.output(client)
+            return reply.hasSuffix("\r\n:1\r\n")
         }
-        #expect(answer.hasPrefix("$1\r\n1\r\n-MISCONF "))
+        #expect(reply.hasPrefix("$1\r\n1\r\n-MISCONF "))
     }
 
     @Test func `a read whose place was never used waits for no other client`() throws {
@@ -107,7 +107,7 @@ import Testing
         cluster.run(milliseconds: 200)
         let (leader, node) = (cluster.leader()!, cluster.follower())
         let (held, client) = (try cluster.open(node), try cluster.open(node))
-        // Only DEL finds room, and nothing tells the node that it was executed.
+        // Only DEL finds space, and nothing tells the node that it was executed.
         cluster.replace = { bytes, from, to in
             guard from == leader, to == node, let frame = try? PeerFrame(in: bytes.span) else {
                 return bytes
@@ -117,20 +117,20 @@ import Testing
         cluster.send("DEL other\r\nGET k\r\nSET k 2\r\n", held)
         cluster.run(milliseconds: 50)
         cluster.send("GET k\r\nSET k 2\r\n", client)
-        var answer = ""
+        var reply = ""
         cluster.run(seconds: 1) {
-            answer += cluster.output(client)
-            return answer.hasPrefix("$1\r\n1\r\n-MISCONF ")
+            reply += cluster.output(client)
+            return reply.hasPrefix("$1\r\n1\r\n-MISCONF ")
         }
-        #expect(answer.hasPrefix("$1\r\n1\r\n-MISCONF "))
+        #expect(reply.hasPrefix("$1\r\n1\r\n-MISCONF "))
         #expect(cluster.output(held) == "")
         cluster.replace = nil
-        answer = ""
+        reply = ""
         cluster.run {
-            answer += cluster.output(held)
-            return answer.hasPrefix(":0\r\n$1\r\n1\r\n-MISCONF ")
+            reply += cluster.output(held)
+            return reply.hasPrefix(":0\r\n$1\r\n1\r\n-MISCONF ")
         }
-        #expect(answer.hasPrefix(":0\r\n$1\r\n1\r\n-MISCONF "))
+        #expect(reply.hasPrefix(":0\r\n$1\r\n1\r\n-MISCONF "))
     }
 
     @Test func `a read is refused if a snapshot skips its position in the log`() throws {
@@ -151,13 +151,13 @@ import Testing
         // Lose everything that is still in transit.
         for other in 0..<3 where other != node { cluster.breakWires(other, node) }
         cluster.heal()
-        var answer = ""
+        var reply = ""
         cluster.run {
-            answer += cluster.output(client)
-            return answer.hasSuffix("$1\r\n2\r\n")
+            reply += cluster.output(client)
+            return reply.hasSuffix("$1\r\n2\r\n")
         }
-        #expect(answer.hasPrefix("-TRYAGAIN The node's data was replaced meanwhile"))
-        #expect(answer.hasSuffix("\r\n+OK\r\n$1\r\n2\r\n"))
+        #expect(reply.hasPrefix("-TRYAGAIN The node's data was replaced meanwhile"))
+        #expect(reply.hasSuffix("\r\n+OK\r\n$1\r\n2\r\n"))
     }
 
     @Test func `commands that time out are refused in order`() throws {
@@ -167,12 +167,12 @@ import Testing
         #expect(cluster.expect("+OK\r\n", to: "SET k 1\r\n", client) == nil)
         cluster.isolate(node)
         cluster.send("SET k 2\r\nGET k\r\nSET k 3\r\nGET k\r\n", client)
-        var answer = ""
+        var reply = ""
         cluster.run {
-            answer += cluster.output(client)
-            return answer.split(separator: "\r\n").count >= 4
+            reply += cluster.output(client)
+            return reply.split(separator: "\r\n").count >= 4
         }
-        let errors = answer.split(separator: "\r\n").map { $0.prefix { $0 != " " } }
+        let errors = reply.split(separator: "\r\n").map { $0.prefix { $0 != " " } }
         #expect(errors == ["-UNCERTAIN", "-CLUSTERDOWN", "-UNCERTAIN", "-CLUSTERDOWN"])
         cluster.heal()
         #expect(cluster.run { cluster.isServing() && cluster.isConverged() })

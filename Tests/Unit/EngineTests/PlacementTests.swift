@@ -70,7 +70,7 @@ import Testing
         #expect(cluster.run { self.equalStates(cluster, groups: 4) })
     }
 
-    @Test func `long answers and messages of scripts come from the leader where no replica is`()
+    @Test func `long replies and messages of scripts come from the leader where no replica is`()
         throws
     {
         let cluster = try formed(groups: 1)

@@ -59,13 +59,13 @@ import Testing
         cluster.stop(old)
         // Nobody is sent to the dead leader. One of the two nodes executes both commands.
         for client in clients { cluster.send("INCR k\r\n", client) }
-        var answers = ["", ""]
+        var replies = ["", ""]
         #expect(
             cluster.run {
-                for (at, client) in clients.enumerated() { answers[at] += cluster.output(client) }
-                return answers.allSatisfy { !$0.isEmpty }
+                for (at, client) in clients.enumerated() { replies[at] += cluster.output(client) }
+                return replies.allSatisfy { !$0.isEmpty }
             })
-        #expect(answers.sorted() == [":1\r\n", ":2\r\n"])
+        #expect(replies.sorted() == [":1\r\n", ":2\r\n"])
         let new = cluster.leader()!
         let other = clients.first { $0.node != new }!
         #expect(cluster.ask("GET k\r\n", other) == Self.moved(to: new))

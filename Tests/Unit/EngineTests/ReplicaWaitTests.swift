@@ -3,9 +3,9 @@ import Configuration
 import Engine
 import Testing
 
-/// WAIT: the answer is the number of other nodes that have the client's writes on disk.
+/// WAIT: the reply is the number of other nodes that have the client's writes on disk.
 @Suite struct ReplicaWaitTests {
-    @Test func `the answer comes at once, through every node`() throws {
+    @Test func `the reply comes at once, through every node`() throws {
         let cluster = try EngineCluster.formed()
         for node in 0..<3 {
             let client = try cluster.open(node)
@@ -38,10 +38,10 @@ import Testing
         cluster.send("SET k v\r\nWAIT 2 0\r\n", client)
         cluster.run(milliseconds: 100)
         cluster.heal()
-        var (rounds, answers) = (0, "")
-        while !answers.hasSuffix(":2\r\n"), rounds < 5000 {
+        var (rounds, replies) = (0, "")
+        while !replies.hasSuffix(":2\r\n"), rounds < 5000 {
             rounds += 1
-            answers += cluster.output(client)
+            replies += cluster.output(client)
             if rounds % 2 == 0 { cluster.send("INCR n\r\n", other) }
             cluster.step()
         }
@@ -54,13 +54,13 @@ import Testing
         let node = try #require(cluster.leader())
         let (client, other) = (try cluster.open(node), try cluster.open(node))
         let id = cluster.ask("CLIENT ID\r\n", client).dropFirst().dropLast()
-        for (reason, answer) in [
+        for (reason, reply) in [
             ("", ":1\r\n"), (" TIMEOUT", ":1\r\n"),
             (" ERROR", "-UNBLOCKED client unblocked via CLIENT UNBLOCK\r\n"),
         ] {
             #expect(cluster.ask("WAIT 2 0\r\n", client, milliseconds: 200) == "")
             #expect(cluster.expect(":1\r\n", to: "CLIENT UNBLOCK \(id)\(reason)\r\n", other) == nil)
-            #expect(cluster.expect(answer, to: "", client, seconds: 0.2) == nil)
+            #expect(cluster.expect(reply, to: "", client, seconds: 0.2) == nil)
             #expect(cluster.expect(":0\r\n", to: "CLIENT UNBLOCK \(id)\r\n", other) == nil)
         }
     }
@@ -81,7 +81,7 @@ import Testing
     @Test func `wrong arguments, and MULTI`() throws {
         let cluster = try EngineCluster.formed()
         let client = try cluster.open(0)
-        for (command, answer) in [
+        for (command, reply) in [
             ("WAIT a 0", "-ERR value is not an integer or out of range\r\n"),
             ("WAIT 1 b", "-ERR timeout is not an integer or out of range\r\n"),
             ("WAIT 1 -1", "-ERR timeout is negative\r\n"),
@@ -90,7 +90,7 @@ import Testing
             ("MULTI", "+OK\r\n"),
             ("WAIT 0 0", "-ERR Command not allowed inside a transaction\r\n"),
         ] {
-            #expect(cluster.expect(answer, to: command + "\r\n", client) == nil)
+            #expect(cluster.expect(reply, to: command + "\r\n", client) == nil)
         }
     }
 

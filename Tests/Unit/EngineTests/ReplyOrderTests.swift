@@ -13,14 +13,14 @@ import Testing
         #expect(cluster.expect("+OK\r\n", to: "SET small 1\r\n", quick) == nil)
         cluster.send("GET large\r\nGET small\r\nSTRLEN large\r\n", patient)
         cluster.run(milliseconds: 20)
-        var answered = 0
+        var replied = 0
         var whole = ""
-        while whole.isEmpty, answered < 1000 {
+        while whole.isEmpty, replied < 1000 {
             #expect(cluster.expect("$1\r\n1\r\n", to: "GET small\r\n", quick) == nil)
-            answered += 1
+            replied += 1
             whole = cluster.output(patient)
         }
-        #expect(answered > 3, "the large answer was there before the small ones")
+        #expect(replied > 3, "the large answer was there before the small ones")
         cluster.run {
             whole += cluster.output(patient)
             return whole.hasSuffix(":8000000\r\n")

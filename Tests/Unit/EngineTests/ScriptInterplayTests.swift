@@ -39,7 +39,7 @@ import Testing
     }
 
     /// There is never a turn in which no script waits.
-    @Test func `an endless stream of scripts leaves room for those who wait`() throws {
+    @Test func `an endless stream of scripts leaves space for those who wait`() throws {
         let cluster = try EngineCluster.formed()
         let busy = try (0..<6).map { try cluster.open($0 % 3) }
         let (waiter, other) = (try cluster.open(0), try cluster.open(1))
@@ -95,7 +95,7 @@ import Testing
         #expect(cluster.expect("+OK\r\n+QUEUED\r\n*-1\r\n", to: transaction, client) == nil)
     }
 
-    /// The answer to the first copy is late, so its node sends the command again. The second copy would find the
+    /// The reply to the first copy is late, so its node sends the command again. The second copy would find the
     /// key, and write.
     @Test func `a script that has only read is not run again`() throws {
         let cluster = try EngineCluster.formed()
@@ -125,7 +125,7 @@ import Testing
         #expect(cluster.expect("$-1\r\n", to: "GET n\r\n", other) == nil)
     }
 
-    /// The client's node has not applied the entry that serves it, and asks the leader again. The answer is too
+    /// The client's node has not applied the entry that serves it, and asks the leader again. The reply is too
     /// long to be kept there.
     @Test func `a long element reaches a client whose node lags`() throws {
         let cluster = try EngineCluster.formed()
@@ -144,12 +144,12 @@ import Testing
         cluster.run(milliseconds: 600)
         #expect(cluster.output(client) == "")
         cluster.replace = nil
-        var answer = ""
+        var reply = ""
         cluster.run(seconds: 10) {
-            answer += cluster.output(client)
-            return answer.utf8.count >= value.utf8.count
+            reply += cluster.output(client)
+            return reply.utf8.count >= value.utf8.count
         }
-        #expect(answer == command("l", value), "\(answer.prefix(100))")
+        #expect(reply == command("l", value), "\(reply.prefix(100))")
         #expect(cluster.expect(":0\r\n", to: "LLEN l\r\n", other) == nil)
     }
 
@@ -172,13 +172,13 @@ import Testing
             let killed = cluster.expect("+OK\r\n", to: "SCRIPT KILL\r\n", killer)
             #expect(killed == nil)
             let last = ":\(count * value.utf8.count)\r\n"
-            var answers = ""
+            var replies = ""
             cluster.run(seconds: 10) {
-                answers += cluster.output(writer)
-                return answers.hasSuffix(last)
+                replies += cluster.output(writer)
+                return replies.hasSuffix(last)
             }
-            #expect(answers.split(separator: "\r\n").count == count)
-            #expect(answers.hasSuffix(last))
+            #expect(replies.split(separator: "\r\n").count == count)
+            #expect(replies.hasSuffix(last))
             let isSet = cluster.run { cluster.output(large) == "+OK\r\n" }
             #expect(isSet)
             let removed = cluster.ask("DEL s\r\n", killer)

@@ -307,8 +307,8 @@ import Testing
         #expect(cluster.run(until: cluster.isConverged))
         let whole = "LRANGE from 0 -1\r\nLLEN to\r\n"
         // The lost client's command may be sent again and take effect, but once.
-        let answer = cluster.ask(whole, client)
+        let reply = cluster.ask(whole, client)
         #expect(
-            answer == "*1\r\n$1\r\nc\r\n:2\r\n" || answer == "*0\r\n:3\r\n", "\(answer)")
+            reply == "*1\r\n$1\r\nc\r\n:2\r\n" || reply == "*0\r\n:3\r\n", "\(reply)")
     }
 }

@@ -3,7 +3,7 @@ import Testing
 
 @testable import Engine
 
-/// SENTINEL and ROLE. The forms of the answers are those of redis-server 7.0 with --sentinel.
+/// SENTINEL and ROLE. The forms of the replies are those of redis-server 7.0 with --sentinel.
 @Suite struct SentinelTests {
     @Test func `a node that is alone names itself`() throws {
         var configuration = Configuration()

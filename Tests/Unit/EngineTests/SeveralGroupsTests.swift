@@ -67,19 +67,18 @@ import Testing
         cluster.run(milliseconds: 300)
         #expect(cluster.ask("GET \(b)\r\n", other) == "$1\r\n2\r\n")
         #expect(cluster.output(client) == "")
-        var answer = ""
+        var reply = ""
         cluster.run {
-            answer += cluster.output(client)
-            return answer.hasSuffix("$1\r\n3\r\n")
+            reply += cluster.output(client)
+            return reply.hasSuffix("$1\r\n3\r\n")
         }
         let lost = ForwardingTests.uncertain
         #expect(
-            answer
+            reply
                 == "\(lost):1\r\n\(lost):2\r\n+OK\r\n+QUEUED\r\n*1\r\n:3\r\n$1\r\n3\r\n")
     }
 
-    @Test func `a command over several groups does not overtake a write that has timed out`() throws
-    {
+    @Test func `a cross-group command does not overtake a write that has timed out`() throws {
         let cluster = try EngineCluster.formed(groups: 2) { $0.requestTimeout = .milliseconds(300) }
         let (first, second) = try keys(cluster)
         let client = try cluster.open(cluster.follower(1))
@@ -112,12 +111,12 @@ import Testing
         cluster.replace = nil
         let reply = "$500000\r\n\(value)\r\n"
         let expected = ":1\r\n" + String(repeating: reply, count: 10)
-        var answer = ""
+        var response = ""
         cluster.run {
-            answer += cluster.output(client)
-            return answer.utf8.count >= expected.utf8.count
+            response += cluster.output(client)
+            return response.utf8.count >= expected.utf8.count
         }
-        #expect(answer == expected)
+        #expect(response == expected)
     }
 
     @Test func `one silent group holds back only a few replies of others`() throws {
@@ -187,7 +186,7 @@ import Testing
         let client = try cluster.open(node)
         var random = SeededGenerator(seed: UInt64(seed))
         var counts = Array(repeating: 0, count: 8)
-        var (answer, expected) = ("", "")
+        var (reply, expected) = ("", "")
         for step in 0..<300 {
             var sent = ""
             for _ in 0..<random.below(20) {
@@ -212,13 +211,13 @@ import Testing
             cluster.send(sent, client)
             if step % 50 == 20 { cluster.breakWires(node, (node + 1) % 3) }
             cluster.step()
-            answer += cluster.output(client)
+            reply += cluster.output(client)
         }
         cluster.run {
-            answer += cluster.output(client)
-            return answer.utf8.count >= expected.utf8.count
+            reply += cluster.output(client)
+            return reply.utf8.count >= expected.utf8.count
         }
-        #expect(answer == expected)
+        #expect(reply == expected)
         #expect(cluster.run(until: cluster.isConverged))
     }
 }

@@ -32,15 +32,15 @@ import Testing
         for _ in 0..<3 { node.turn() }
         #expect(node.output(client).isEmpty)
         node.isDiskFast = true
-        var answers = 0
+        var replies = 0
         var turns = 0
-        while answers < 600, turns < 100 {
+        while replies < 600, turns < 100 {
             node.makeDurable()
             let now = node.output(client).utf8.count / 5
             #expect(now <= 65)
             if now > 0 { turns += 1 }
-            answers += now
-            if node.undurable.isEmpty, answers < 600 {
+            replies += now
+            if node.undurable.isEmpty, replies < 600 {
                 let isLeft = node.engine.hasMoreWork
                 #expect(isLeft)
                 node.engine.tick(now: node.now)
@@ -48,10 +48,10 @@ import Testing
                 let more = node.output(client).utf8.count / 5
                 #expect(more <= 65)
                 if more > 0 { turns += 1 }
-                answers += more
+                replies += more
             }
         }
-        #expect(answers == 600)
+        #expect(replies == 600)
         #expect(turns >= 9)
     }
 }

@@ -31,8 +31,8 @@ import Testing
                 // Runs are logged in any order, some of them twice, and some answers are lost.
                 guard !runs.isEmpty else { continue }
                 let at = Int(random.below(UInt64(runs.count)))
-                let answers = group.apply(runs[at])
-                if random.below(3) > 0 { group.answer(answers) }
+                let replies = group.apply(runs[at])
+                if random.below(3) > 0 { group.respond(replies) }
                 if random.below(3) > 0 { runs.remove(at: at) }
             default:
                 if random.below(5) == 0 { group.queue.restart(now: group.now) }
@@ -43,7 +43,7 @@ import Testing
         while group.queue.count > 0, rounds < 10 {
             rounds += 1
             group.queue.restart(now: group.now)
-            while let run = group.takeRun(limit: 100) { group.answer(group.apply(run)) }
+            while let run = group.takeRun(limit: 100) { group.respond(group.apply(run)) }
         }
         let left = group.queue.count
         #expect(left == 0)
@@ -51,22 +51,22 @@ import Testing
         #expect(table.skipped > 0 && table.duplicates > 0)
         for session in counts.indices {
             group.send(["GET", "k\(session)"], from: session)
-            let answers = group.apply(group.takeRun()!)
+            let replies = group.apply(group.takeRun()!)
             let expected = (1...counts[session]).map { "\($0) " }.joined()
-            #expect(answers.last?.reply == "$\(expected.utf8.count)\r\n\(expected)\r\n")
+            #expect(replies.last?.reply == "$\(expected.utf8.count)\r\n\(expected)\r\n")
         }
     }
 
     @Test func `a read between writes waits for the write before it, and delays no other`() {
         let group = LoneGroup()
         group.delivery.here = LoneGroup.origin
-        group.delivery.answerRoom = 1 << 20
+        group.delivery.replyLimit = 1 << 20
         func placeRead(_ key: String, after previous: UInt64) -> UInt64 {
             group.delivery.placed.append(
                 PackedRequest([Array("GET".utf8), Array(key.utf8)]).request, after: previous,
                 before: group.queue.next, flags: [], database: 0)
         }
-        func answers(_ run: [UInt8]?) -> [String] {
+        func replies(_ run: [UInt8]?) -> [String] {
             group.apply(run!).map { "\($0.sequence) \($0.reply)" }
         }
 
@@ -76,9 +76,9 @@ import Testing
         #expect(placeRead("b", after: 0) == 2)
         let second = group.send(["SET", "b", "2"], from: 2)
         // The first write is missing, so only the second read can be executed.
-        #expect(answers(group.takeRun()) == ["2 $-1\r\n", "\(second) +OK\r\n"])
+        #expect(replies(group.takeRun()) == ["2 $-1\r\n", "\(second) +OK\r\n"])
         // No other write need follow.
-        #expect(answers(missing) == ["\(first) +OK\r\n", "1 $1\r\n1\r\n"])
+        #expect(replies(missing) == ["\(first) +OK\r\n", "1 $1\r\n1\r\n"])
         let (isEmpty, bytes) = (group.delivery.placed.isEmpty, group.delivery.placed.byteCount)
         #expect(isEmpty && bytes == 0)
     }
@@ -108,12 +108,12 @@ import Testing
             forged.span, link: wire.link, now: cluster.now)
         cluster.nodes[leader].process!.hasEvents = true
         cluster.heal()
-        var answer = ""
+        var reply = ""
         cluster.run {
-            answer += cluster.output(client)
-            return answer.utf8.count >= 8
+            reply += cluster.output(client)
+            return reply.utf8.count >= 8
         }
-        #expect(answer == ":2\r\n:3\r\n")
+        #expect(reply == ":2\r\n:3\r\n")
         #expect(cluster.run(until: cluster.isConverged))
         for node in cluster.nodes { #expect(node.process!.engine.skippedCommands == 1) }
     }

@@ -102,7 +102,7 @@ import Testing
     @Test func `replicas of a group take turns to write identical snapshots`() throws {
         let cluster = try Self.cluster(wal: 1 << 20)
         try Self.fill(cluster, 0, 0..<100)
-        // The audit, which also writes log entries, is over too.
+        // The consistency check, which also writes log entries, is over too.
         cluster.run(milliseconds: 25_000)
         #expect(cluster.run(until: cluster.isConverged))
         for node in 0..<3 {
@@ -124,8 +124,8 @@ import Testing
             }
         }
         let client = try cluster.open(0)
-        let answer = cluster.ask("LASTSAVE\r\n", client)
-        let saved = Int64(answer.filter { $0 >= "0" && $0 <= "9" }) ?? 0
+        let reply = cluster.ask("LASTSAVE\r\n", client)
+        let saved = Int64(reply.filter { $0 >= "0" && $0 <= "9" }) ?? 0
         #expect(saved >= 1_700_000_000 && saved <= cluster.now.wall / 1000)
     }
 

@@ -5,7 +5,7 @@ import Testing
 
 /// XREAD and XREADGROUP with BLOCK: every reader gets every entry, and of a group one consumer.
 @Suite struct StreamReadingTests {
-    /// The answer of a stream named `x` with one entry that has a field `a`.
+    /// The reply of a stream named `x` with one entry that has a field `a`.
     private static func entry(_ id: String, _ value: String) -> String {
         "*1\r\n*2\r\n$1\r\nx\r\n*1\r\n*2\r\n$\(id.count)\r\n\(id)\r\n*2\r\n$1\r\na\r\n$\(value.count)\r\n\(value)\r\n"
     }
@@ -46,7 +46,7 @@ import Testing
         #expect(!cluster.lines.contains { $0.contains("peer-protocol-error") })
     }
 
-    /// Those in front, who wait for something else, take more room than an entry has.
+    /// Those in front, who wait for something else, take more space than an entry has.
     @Test func `readers that wait for later entries do not hold up others`() throws {
         let cluster = try EngineCluster.formed { $0.maxclients = 2000 }
         let patient = try (0..<300).map { try cluster.open($0 % 3) }
@@ -59,7 +59,7 @@ import Testing
         #expect(cluster.expect(Self.entry("6-0", "new"), to: "", reader) == nil)
     }
 
-    /// More than an entry has room for.
+    /// More than an entry has space for.
     @Test func `hundreds of readers are served`() throws {
         let cluster = try EngineCluster.formed { $0.maxclients = 2000 }
         let clients = try (0..<600).map { try cluster.open($0 % 3) }
@@ -84,11 +84,11 @@ import Testing
         ("XREAD BLOCK 0 STREAMS s $", "-WRONGTYPE "),
         ("XREAD STREAMS x $", "*-1\r\n"),
     ])
-    func `what is there is answered at once`(read: String, answer: String) throws {
+    func `what is there is answered at once`(read: String, reply: String) throws {
         let cluster = try EngineCluster.formed()
         let client = try cluster.open(cluster.follower())
         _ = cluster.ask("XADD x 5-1 a old\r\nXGROUP CREATE x g 0\r\nSET s 1\r\n", client)
-        #expect(cluster.ask(read + "\r\n", client).hasPrefix(answer))
+        #expect(cluster.ask(read + "\r\n", client).hasPrefix(reply))
     }
 
     @Test func `each entry goes to one consumer of each group`() throws {
@@ -105,10 +105,10 @@ import Testing
         for number in 1...4 { cluster.send("XADD x \(number) a \(number)\r\n", writer) }
         cluster.run(milliseconds: 500)
         for group in 0..<2 {
-            let answers = clients.indices.filter { $0 % 2 == group }
+            let replies = clients.indices.filter { $0 % 2 == group }
                 .map { cluster.output(clients[$0]) }
             // Those who have waited longest come first.
-            #expect(answers == (1...4).map { Self.entry("\($0)-0", "\($0)") } + ["", ""])
+            #expect(replies == (1...4).map { Self.entry("\($0)-0", "\($0)") } + ["", ""])
         }
         _ = cluster.output(writer)
         #expect(cluster.ask("XPENDING x g\r\n", writer).hasPrefix("*4\r\n:4\r\n"))
@@ -122,7 +122,7 @@ import Testing
         ("RENAME x y", "-UNBLOCKED the stream key no longer exists\r\n"),
         ("FLUSHALL", "-UNBLOCKED the stream key no longer exists\r\n"),
     ])
-    func `consumers hear that their group is gone`(command: String, answer: String) throws {
+    func `consumers hear that their group is gone`(command: String, reply: String) throws {
         let cluster = try EngineCluster.formed()
         let (client, reader) = (try cluster.open(cluster.follower()), try cluster.open(0))
         let writer = try cluster.open(0)
@@ -130,7 +130,7 @@ import Testing
         block("XREADGROUP GROUP g c BLOCK 0 STREAMS x >", client, cluster)
         block("XREAD BLOCK 0 STREAMS x $", reader, cluster)
         _ = cluster.ask(command + "\r\n", writer)
-        #expect(cluster.output(client).hasPrefix(answer))
+        #expect(cluster.output(client).hasPrefix(reply))
         #expect(cluster.output(reader) == "")
     }
 

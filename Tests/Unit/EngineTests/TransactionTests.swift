@@ -91,11 +91,11 @@ import Testing
             let words = spec.name.description.split(separator: "|").map(String.init)
             let arguments = max(0, abs(spec.arity) - words.count)
             let request = (words + Array(repeating: "1", count: arguments)).joined(separator: " ")
-            let answer = node.ask("MULTI\r\n\(request)\r\nEXEC\r\n", client)
+            let reply = node.ask("MULTI\r\n\(request)\r\nEXEC\r\n", client)
             #expect(
-                answer.contains("QUEUED\r\n*1\r\n") || answer.contains("\r\n-")
+                reply.contains("QUEUED\r\n*1\r\n") || reply.contains("\r\n-")
                     || ["multi", "exec", "discard", "quit", "reset"].contains(words[0]),
-                "\(request): \(answer)")
+                "\(request): \(reply)")
         }
         #expect(node.ask("PING\r\n", try node.open()) == "+PONG\r\n")
     }

@@ -29,8 +29,8 @@ import Testing
         _ = node.ask("MSET a 1 b 1\r\n", client)
         #expect(node.ask("WATCH a\r\n", client) == "+OK\r\n")
         _ = node.ask(between, client)
-        let answer = node.ask("MULTI\r\nINCR n\r\nEXEC\r\n", client)
-        #expect(answer == (runs ? "+OK\r\n+QUEUED\r\n*1\r\n:1\r\n" : Self.broken))
+        let reply = node.ask("MULTI\r\nINCR n\r\nEXEC\r\n", client)
+        #expect(reply == (runs ? "+OK\r\n+QUEUED\r\n*1\r\n:1\r\n" : Self.broken))
         #expect(node.ask("GET n\r\n", client) == (runs ? "$1\r\n1\r\n" : "$-1\r\n"))
         // EXEC has ended the watch.
         #expect(node.ask("MULTI\r\nECHO x\r\nEXEC\r\n", client).hasSuffix("*1\r\n$1\r\nx\r\n"))
@@ -123,7 +123,7 @@ import Testing
         #expect(["*-1\r\n", "*1\r\n:0\r\n"].contains(cluster.ask("", second)))
     }
 
-    /// A client that pipelines may not look at the answer to WATCH.
+    /// A client that pipelines may not look at the reply to WATCH.
     @Test func `EXEC does not run after a WATCH that was refused`() throws {
         let node = try SingleNode()
         let client = try node.open()
@@ -159,11 +159,11 @@ import Testing
         #expect(
             node.ask("WATCH\r\n", client)
                 == "-ERR wrong number of arguments for 'watch' command\r\n")
-        var answers = ""
+        var replies = ""
         for _ in 0..<20 {
-            answers += node.ask("WATCH \(String(repeating: "k", count: 20_000))\r\n", client)
+            replies += node.ask("WATCH \(String(repeating: "k", count: 20_000))\r\n", client)
         }
-        #expect(answers.hasSuffix("-ERR too many watched keys\r\n"))
+        #expect(replies.hasSuffix("-ERR too many watched keys\r\n"))
         #expect(node.ask("UNWATCH\r\nWATCH a\r\n", client) == "+OK\r\n+OK\r\n")
     }
 
@@ -224,13 +224,13 @@ import Testing
                 client) == nil)
     }
 
-    /// The client lost the first answer, and repeats everything on a new connection.
+    /// The client lost the first reply, and repeats everything on a new connection.
     @Test func `a repeated SKEIN.ONCE EXEC gets its first reply, whatever was watched`() throws {
         let cluster = try EngineCluster.formed()
         let client = try cluster.open(0)
         #expect(cluster.run { !cluster.ask("SKEIN.SESSION OPEN\r\n", client).hasPrefix("-") })
-        let answer = cluster.ask("SKEIN.SESSION OPEN\r\n", client)
-        let session = answer.split(separator: "\r\n")[1]
+        let response = cluster.ask("SKEIN.SESSION OPEN\r\n", client)
+        let session = response.split(separator: "\r\n")[1]
         let transaction = "MULTI\r\nINCR a\r\nSKEIN.ONCE \(session) 1 EXEC\r\n"
         let reply = "+OK\r\n+QUEUED\r\n*1\r\n:1\r\n"
         #expect(cluster.expect("+OK\r\n" + reply, to: "WATCH a\r\n" + transaction, client) == nil)
@@ -246,15 +246,15 @@ import Testing
         let clients = try (0..<9).map { try cluster.open($0 % 3) }
         /// 0: WATCH and GET are sent, 1: EXEC is sent.
         var stages = Array(repeating: 0, count: clients.count)
-        var answers = Array(repeating: "", count: clients.count)
+        var replies = Array(repeating: "", count: clients.count)
         var successes = 0
         var conflicts = 0
         for client in clients { cluster.send("WATCH c\r\nGET c\r\n", client) }
         for _ in 0..<30_000 where successes < 300 {
             cluster.step()
             for (at, client) in clients.enumerated() {
-                answers[at] += cluster.output(client)
-                let lines = answers[at].split(separator: "\r\n")
+                replies[at] += cluster.output(client)
+                let lines = replies[at].split(separator: "\r\n")
                 if stages[at] == 0, lines.count == 2 && lines[1] == "$-1" || lines.count == 3 {
                     let next = (lines.count == 3 ? Int(lines[2])! : 0) + 1
                     cluster.send("MULTI\r\nSET c \(next)\r\nEXEC\r\n", client)
@@ -265,14 +265,14 @@ import Testing
                     continue
                 }
                 stages[at] = 1 - stages[at]
-                answers[at] = ""
+                replies[at] = ""
             }
         }
         #expect(successes >= 300 && conflicts > 100)
-        // Those that are still under way.
+        // Those that are still in progress.
         cluster.run(milliseconds: 500)
         for (at, client) in clients.enumerated() where stages[at] == 1 {
-            if (answers[at] + cluster.output(client)).contains("*1\r\n") { successes += 1 }
+            if (replies[at] + cluster.output(client)).contains("*1\r\n") { successes += 1 }
         }
         let reader = try cluster.open(0)
         let count = "\(successes)"

@@ -98,11 +98,11 @@ import Testing
         #expect(text == "-ERR unknown command 'a  +OK  b', number 7\r\n-ERR one two\r\n")
     }
 
-    @Test func `an answer is cut at its limit, and the next one is not`() {
+    @Test func `a reply is cut at its limit, and the next one is not`() {
         var writer = ReplyWriter()
         writer.simple("before")
         let start = writer.bytes.count
-        writer.limitAnswer(to: 1000)
+        writer.limitReply(to: 1000)
         let text = [UInt8](repeating: 0x61, count: 90)
         let list = writer.openArray()
         for _ in 0..<8 { writer.bulk(text.span) }
@@ -114,7 +114,7 @@ import Testing
         let length = writer.bytes.count - start
         #expect(!isCutEarly && isCut && length <= 1000)
         writer.bytes.truncate(to: start)
-        writer.limitAnswer(to: .max)
+        writer.limitReply(to: .max)
         writer.integer(7)
         let isCutNext = writer.isCut
         #expect(!isCutNext)

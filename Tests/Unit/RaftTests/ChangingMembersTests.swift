@@ -22,8 +22,8 @@ import Testing
                 run.livenessPhase()
                 if RandomizedTests.wish != nil { print(run.summary) }
                 for group in run.groups {
-                    for (at, figure) in group.statistics.members.all.enumerated() {
-                        sums[at].count += figure.count
+                    for (at, metric) in group.statistics.members.all.enumerated() {
+                        sums[at].count += metric.count
                     }
                 }
             }

@@ -27,7 +27,7 @@ struct MemberStatistics {
     /// Votes and pre-votes by a node that is no voter, or for a node that is no member, according
     /// to the log of the node that votes.
     var learnerVotes = 0
-    var strangerVotes = 0
+    var nonMemberVotes = 0
     /// Learners whose logs may lack entries and whose leaders want them as voters.
     var distrustedLearners = 0
     /// Replicas without a state whose leaders want them as voters.
@@ -112,7 +112,7 @@ extension Cluster {
         }
         let members = replica.core.members
         if !members.isVoter(replica.core.configuration.id) { statistics.members.learnerVotes += 1 }
-        if !members.contains(outbound.to) { statistics.members.strangerVotes += 1 }
+        if !members.contains(outbound.to) { statistics.members.nonMemberVotes += 1 }
     }
 
     func noteElection(_ node: Node) {

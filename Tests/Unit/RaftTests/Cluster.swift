@@ -263,7 +263,7 @@ final class Cluster {
         }
     }
 
-    /// The disk finishes the first `count` operations under way.
+    /// The disk finishes the first `count` operations in progress.
     func sync(_ node: Node, count: Int = .max) {
         guard node.replica != nil, let ticket = node.disk.sync(count: count) else { return }
         note("\(node.id) durable \(ticket)")
@@ -272,7 +272,7 @@ final class Cluster {
         }
     }
 
-    func answerFetches(_ node: Node, failing: Bool = false) {
+    func serveFetches(_ node: Node, failing: Bool = false) {
         let fetches = node.fetches
         node.fetches = []
         for (fetch, records) in fetches {
@@ -354,7 +354,7 @@ final class Cluster {
         if !replica.core.needsSnapshot || snapshot.index >= replica.core.snapshotFloor {
             node.disk.keep(snapshot)
         }
-        var answer: LogIndex?
+        var reply: LogIndex?
         turn(node) { replica, now, liveness, effects in
             let isTaken = replica.core.install(
                 index: snapshot.index, term: snapshot.term, members: snapshot.members, now: now,
@@ -372,9 +372,9 @@ final class Cluster {
             } else {
                 statistics.staleInstalls += 1
             }
-            answer = replica.core.needsSnapshot ? nil : replica.core.commit
+            reply = replica.core.needsSnapshot ? nil : replica.core.commit
         }
-        network.append(Envelope(from: node.id, to: sender, payload: .installed(answer)))
+        network.append(Envelope(from: node.id, to: sender, payload: .installed(reply)))
     }
 
     // MARK: Reads
@@ -437,7 +437,7 @@ final class Node {
     var replica: Replica?
     var liveness: PairLiveness
     var effects = RaftEffects()
-    /// Reads of the log under way, with what the disk returned when they began.
+    /// Reads of the log in progress, with what the disk returned when they began.
     var fetches: [(fetch: LogFetch, records: [UInt8])] = []
     /// The state machine, as of entry `applied`.
     var applied: LogIndex = 0
@@ -463,7 +463,7 @@ final class Node {
     var lastMembers = GroupMembers(voters: [])
     /// The members in force when the turn began.
     var membersBefore = GroupMembers(voters: [])
-    /// The outcome of the change that this leader had under way.
+    /// The outcome of the change that this leader had in progress.
     var changeEnded: ChangeOutcome?
 
     struct Read {

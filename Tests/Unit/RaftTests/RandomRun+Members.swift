@@ -59,7 +59,7 @@ extension RandomRun {
         }
     }
 
-    /// Waits until the changes under way have ended, with or without success.
+    /// Waits until the changes in progress have ended, with or without success.
     mutating func awaitChanges() {
         for _ in 0..<4000 {
             let isOver = groups.allSatisfy { group in

@@ -298,7 +298,7 @@ struct RandomRun {
         }
         if node.replica!.core.nextDeadline <= node.clock(group.time) { group.tick(node) }
         if !node.fetches.isEmpty, generator.below(5) == 0 {
-            group.answerFetches(node, failing: !isHealed && generator.below(4) == 0)
+            group.serveFetches(node, failing: !isHealed && generator.below(4) == 0)
         }
         if faults.snapshotMilliseconds > 0 { workOnSnapshots(of: node, in: group) }
         if node.core.role == .leader { work(on: node, of: group) }

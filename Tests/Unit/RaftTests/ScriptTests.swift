@@ -115,12 +115,12 @@ struct ScriptSession {
         case "giveup": cluster.giveUpChange(node(words[0]))
         case "members": for word in words { members(of: node(word)) }
         case "forgetful": node(words[0]).disk.keepsBaseMembers = false
-        case "fetch": cluster.answerFetches(node(words[0]), failing: words.contains("failing"))
+        case "fetch": cluster.serveFetches(node(words[0]), failing: words.contains("failing"))
         case "evict": evict(node(words[0]))
         case "snapshot": snapshot(node(words[0]))
         case "compact": compact(node(words[0]), upTo: words.count > 1 ? LogIndex(words[1])! : .max)
         case "ship": ship(words)
-        case "answer": answer(words)
+        case "answer": respond(words)
         case "rot": node(words[0]).disk.lose(Int(words[1])!)
         case "trust": trust(node(words[0]))
         case "lose": node(words[0]).disk.snapshots = []
@@ -254,7 +254,7 @@ struct ScriptSession {
             }) {
                 cluster.sync(node)
             } else if let node = cluster.nodes.first(where: { !$0.fetches.isEmpty }) {
-                cluster.answerFetches(node)
+                cluster.serveFetches(node)
             } else {
                 return
             }
@@ -298,7 +298,7 @@ struct ScriptSession {
     }
 
     /// `ship FROM TO [INDEX]`: installs the newest snapshot of one node, or one that ends at INDEX,
-    /// on another. The outcome waits for `answer`.
+    /// on another. The outcome waits for `reply`.
     private func ship(_ words: [String]) {
         let (node, peer) = (node(words[0]), node(words[1]))
         guard words.count > 2 else {
@@ -315,7 +315,7 @@ struct ScriptSession {
 
     /// `answer LEADER FOLLOWER [failed|INDEX]`: tells the leader the outcome of a transfer, or what
     /// the script says instead.
-    private func answer(_ words: [String]) {
+    private func respond(_ words: [String]) {
         let (leader, follower) = (node(words[0]).id, node(words[1]).id)
         let at = cluster.network.firstIndex {
             if case .installed = $0.payload { return $0.from == follower && $0.to == leader }

@@ -61,7 +61,7 @@ import WAL
 
             unlink(base.path + "/foreign")
             try #require(events.waitForSync(of: 533))
-            try #require(has { $0 == .goesOn } && has { $0 == .room })
+            try #require(has { $0 == .goesOn } && has { $0 == .headroom })
             try #require(reserve.isWhole && Self.allocated(base.path) >= 3 * Self.segment)
             thread.stop()
         }

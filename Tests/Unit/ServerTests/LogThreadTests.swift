@@ -262,15 +262,15 @@ import Testing
         var writer = log.takeWriter()
         let events = EventLog()
         let thread = try LogThread(directory, options()) { events.append($0) }
-        let answers = Mutex<[UInt64: LogFileReader.Answer]>([:])
-        let reader = try LogFileReader(directory) { id, answer in
-            answers.withLock { $0[id] = answer }
+        let replies = Mutex<[UInt64: LogFileReader.CommandReply]>([:])
+        let reader = try LogFileReader(directory) { id, reply in
+            replies.withLock { $0[id] = reply }
         }
-        func ask(_ id: UInt64, _ fetch: WALFetch) -> LogFileReader.Answer {
+        func ask(_ id: UInt64, _ fetch: WALFetch) -> LogFileReader.CommandReply {
             _ = reader.submit(
                 .init(id: id, position: fetch.read.position, count: fetch.read.count))
             while true {
-                if let answer = answers.withLock({ $0.removeValue(forKey: id) }) { return answer }
+                if let reply = replies.withLock({ $0.removeValue(forKey: id) }) { return reply }
                 usleep(200)
             }
         }
@@ -292,8 +292,8 @@ import Testing
         let cached = ask(2, fetch)
         reader.forget([fetch.read.position.segment])
         let reopened = ask(3, fetch)
-        for answer in [cached, reopened] {
-            guard case .bytes(let bytes) = answer else { continue }
+        for reply in [cached, reopened] {
+            guard case .bytes(let bytes) = reply else { continue }
             var records = ByteBuffer()
             var old = fetch
             #expect(throws: WALError.self) { _ = try old.take(bytes.span, into: &records) }
@@ -436,14 +436,15 @@ import Testing
         #expect(events.waitForSync(of: 200))
         thread.stop()
 
-        let answers = Mutex<[UInt64: LogFileReader.Answer]>([:])
-        let reader = try LogFileReader(directory) { id, answer in
-            answers.withLock { $0[id] = answer }
+        let replies = Mutex<[UInt64: LogFileReader.CommandReply]>([:])
+        let reader = try LogFileReader(directory) { id, reply in
+            replies.withLock { $0[id] = reply }
         }
-        func ask(_ id: UInt64, _ position: WALPosition, _ count: Int) -> LogFileReader.Answer {
+        func ask(_ id: UInt64, _ position: WALPosition, _ count: Int) -> LogFileReader.CommandReply
+        {
             _ = reader.submit(.init(id: id, position: position, count: count))
             while true {
-                if let answer = answers.withLock({ $0.removeValue(forKey: id) }) { return answer }
+                if let reply = replies.withLock({ $0.removeValue(forKey: id) }) { return reply }
                 usleep(200)
             }
         }

@@ -134,7 +134,7 @@ import UV
         #expect(results == ["reached", "ECONNREFUSED", "EDESTADDRREQ"])
     }
 
-    @Test func `an attempt that gets no answer times out`() throws {
+    @Test func `an attempt that gets no reply times out`() throws {
         let loop = try Loop()
         defer { loop.closeAllHandles() }
         // A listener that accepts nobody and has a full backlog does not answer SYNs.
@@ -176,9 +176,9 @@ import UV
     }
 
     @Test func `the descriptor limit allows a few clients, but not a billion`() {
-        #expect(DescriptorLimit.makeRoom(forClients: 1) == .sufficient)
+        #expect(DescriptorLimit.ensureCapacity(forClients: 1) == .sufficient)
         guard
-            case .insufficient(let files, let clients) = DescriptorLimit.makeRoom(
+            case .insufficient(let files, let clients) = DescriptorLimit.ensureCapacity(
                 forClients: 2_000_000_000)
         else {
             Issue.record("two billion files")

@@ -136,14 +136,14 @@ import UV
 
     @Test func `the node answers after DEBUG SLEEP`() throws {
         let node = try start(TemporaryDirectory(), "enable-debug-command local")
-        let (sleeper, other) = (try node.client(), try node.client())
+        let (quiescentGroup, other) = (try node.client(), try node.client())
         #expect(other.ask("PING\r\n", "+PONG\r\n"))
         let start = bootInstant()
-        sleeper.send("DEBUG SLEEP 0.3\r\n")
+        quiescentGroup.send("DEBUG SLEEP 0.3\r\n")
         SystemClock.sleep(.milliseconds(50))
         #expect(other.ask("PING\r\n", "+PONG\r\n"))
         #expect(bootInstant() - start >= .milliseconds(250))
-        #expect(sleeper.receives("+OK\r\n"))
+        #expect(quiescentGroup.receives("+OK\r\n"))
     }
 
     @Test func `three nodes serve as one, even if one stops`() throws {

@@ -73,12 +73,12 @@ import UV
         let here = try node.client()
         #expect(try node.client(through: host).receiveAll().hasPrefix("-DENIED "))
         #expect(here.ask("CONFIG SET protected-mode no\r\n", "+OK\r\n"))
-        let stranger = try node.client(through: host)
-        #expect(stranger.ask("PING\r\n", "+PONG\r\n"))
+        let outsider = try node.client(through: host)
+        #expect(outsider.ask("PING\r\n", "+PONG\r\n"))
         #expect(here.ask("CONFIG SET protected-mode yes\r\n", "+OK\r\n"))
         #expect(try node.client(through: host).receiveAll().hasPrefix("-DENIED "))
         // Connected clients stay connected, as in Redis.
-        #expect(stranger.ask("PING\r\n", "+PONG\r\n"))
+        #expect(outsider.ask("PING\r\n", "+PONG\r\n"))
     }
 
     @Test func `maxclients beyond the limit of open files is refused in Redis's words`() throws {

@@ -54,7 +54,7 @@ let canMount: Bool = {
 
 /// A snapshot of `stream` does not fit next to that of `small` until there is more space.
 private func failsAndRecovers(
-    _ bench: SnapshotBench, _ stream: [UInt8], _ small: [UInt8], makeRoom: () throws -> Void
+    _ bench: SnapshotBench, _ stream: [UInt8], _ small: [UInt8], ensureCapacity: () throws -> Void
 ) throws {
     let (old, new) = (snapshot(1, 1), snapshot(1, 2))
     bench.submit(writing(stream, header(new)))
@@ -66,7 +66,7 @@ private func failsAndRecovers(
     try #require(bench.load(old) == small)
     let names = TemporaryDirectory.names(in: bench.directory.path)
     try #require(names == ["LOCK", old.fileName])
-    try makeRoom()
+    try ensureCapacity()
     _ = try #require(bench.write(stream, header(new)))
     try #require(bench.load(new) == stream)
     bench.stop()

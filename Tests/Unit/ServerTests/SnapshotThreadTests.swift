@@ -226,7 +226,7 @@ import Testing
         #expect(TemporaryDirectory.names(in: base.path) == ["LOCK"])
     }
 
-    @Test func `pieces that the queue has no room for are requested again`() throws {
+    @Test func `pieces that the queue has no space for are requested again`() throws {
         let base = TemporaryDirectory()
         let bench = try SnapshotBench(base.path)
         let large = typicalBytes(150 << 20, seed: 3)
@@ -243,12 +243,12 @@ import Testing
                         id, offset: from, shared(Array(whole[from..<to])), isLast: to == whole.count
                     ))
             }
-            let answers = (whole.count - offset + (1 << 20) - 1) >> 20
+            let replies = (whole.count - offset + (1 << 20) - 1) >> 20
             var isDurable = false
             for _ in 0..<30_000 {
                 let events = bench.events[before...]
                 isDurable = events.contains { if case .durable = $0 { true } else { false } }
-                if isDurable || events.count >= answers { break }
+                if isDurable || events.count >= replies { break }
                 usleep(1000)
             }
             if isDurable { break }

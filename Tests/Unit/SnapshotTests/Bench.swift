@@ -41,8 +41,8 @@ final class Bench {
     func readFile(_ id: SnapshotID, pieceBytes: Int) -> [UInt8]? {
         var bytes: [UInt8] = []
         while true {
-            let answer = run(.read(id, offset: bytes.count, count: pieceBytes)).last
-            guard case .read(_, _, let piece?, let fileBytes)? = answer else { return nil }
+            let reply = run(.read(id, offset: bytes.count, count: pieceBytes)).last
+            guard case .read(_, _, let piece?, let fileBytes)? = reply else { return nil }
             bytes += copy(piece)
             if bytes.count == fileBytes { return bytes }
         }

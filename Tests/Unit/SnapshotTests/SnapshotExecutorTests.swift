@@ -40,12 +40,12 @@ import Testing
         #expect(bench.disk.files.keys.sorted() == [someID.partName])
         #expect(bench.run(.abandon(someID)).map(\.description) == ["abandoned g3@4660/5"])
         #expect(bench.disk.files.isEmpty && bench.disk.handles.isEmpty)
-        // Commands that were still under way for it are ignored.
+        // Commands that were still in progress for it are ignored.
         #expect(bench.run(Array(commands.dropFirst())).isEmpty)
         #expect(bench.run(.abandon(someID)).count == 1)
     }
 
-    @Test func `a full disk fails the snapshot, gives its room back, and a later one succeeds`() {
+    @Test func `a full disk fails the snapshot, gives its space back, and a later one succeeds`() {
         let bench = Bench()
         let stream = noise(5000)
         for capacity in [0, 10, 64, 100, 3000, 5300, 5767] {
@@ -145,7 +145,7 @@ import Testing
         #expect(bench.events.last?.description.contains("too many") == true)
     }
 
-    @Test func `a command that the queue has no room for fails with its own event`() {
+    @Test func `a command that the queue has no space for fails with its own event`() {
         let bench = Bench()
         let file = file(noise(1000)).bytes
         func refuse(_ command: SnapshotCommand) -> [String] {
@@ -175,8 +175,8 @@ import Testing
         #expect(bench.run(.remove(someID)).map(\.description) == ["removed g3@4660/5"])
         #expect(bench.disk.durableFiles.isEmpty && bench.disk.handles.isEmpty)
         #expect(bench.run(.loadMore(someID)).isEmpty)
-        let answer = bench.run(.read(someID, offset: 100, count: 100))
-        #expect(answer.map(\.description) == ["read g3@4660/5 offset=100 bytes=0 of=0"])
+        let reply = bench.run(.read(someID, offset: 100, count: 100))
+        #expect(reply.map(\.description) == ["read g3@4660/5 offset=100 bytes=0 of=0"])
         #expect(bench.run(.remove(someID)).map(\.description) == ["removed g3@4660/5"])
         bench.disk.changesLeft = 0
         let refused = bench.run(.remove(someID)).map(\.description)

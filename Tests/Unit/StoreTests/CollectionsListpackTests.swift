@@ -73,7 +73,7 @@ import Testing
         #expect(size == Listpack.entrySize(length))
     }
 
-    @Test func `as a queue takes no more room than it needs`() {
+    @Test func `as a queue takes no more space than it needs`() {
         var pack = Listpack()
         let text = bytes("an element")
         for _ in 0..<10 { pack.append(text.span) }

@@ -82,7 +82,7 @@ import Testing
             // The second split comes before the first one's names are sorted.
             if round == 0 || round == 3 {
                 others.append(Part(history.store.split(at: HashSlot(round == 0 ? 12288 : 8192))))
-                expectEqual(history.store.hasChores, true)
+                expectEqual(history.store.hasPendingCleanup, true)
             }
             history.run(20)
             history.store.reclaim(budget: 25)

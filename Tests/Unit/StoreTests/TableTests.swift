@@ -36,7 +36,7 @@ private struct TableModel: ~Copyable {
             if let item { OpenItem(removed: item).destroy() }
         } else {
             expected.insert((hash, key), at: index)
-            let open = OpenItem(key: key.span, room: 0, hasExpiry: false)
+            let open = OpenItem(key: key.span, headroom: 0, hasExpiry: false)
             table.insert(open.item, hash: hash, &bytes)
         }
     }

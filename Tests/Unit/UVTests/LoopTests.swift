@@ -60,7 +60,7 @@ import UV
         #expect(order == [])
     }
 
-    @Test func `work announced before sleeping keeps the loop awake`() throws {
+    @Test func `work announced before sleeping keeps the loop active`() throws {
         let loop = try Loop()
         defer { loop.closeAllHandles() }
         let idleHandle = IdleHandle(loop)
@@ -115,10 +115,10 @@ import UV
     @Test func `a host name is looked up`() throws {
         let loop = try Loop()
         defer { loop.closeAllHandles() }
-        var answer: Result<[Address], UVError>?
-        let lookup = try NameLookup(loop, host: "localhost", port: 7) { answer = $0 }
-        #expect(loop.run { answer != nil })
-        let addresses = try answer?.get() ?? []
+        var reply: Result<[Address], UVError>?
+        let lookup = try NameLookup(loop, host: "localhost", port: 7) { reply = $0 }
+        #expect(loop.run { reply != nil })
+        let addresses = try reply?.get() ?? []
         #expect(addresses.contains { $0.isLoopback && $0.port == 7 })
         lookup.cancel()
 

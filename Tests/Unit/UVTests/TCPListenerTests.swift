@@ -97,7 +97,7 @@ import UV
                 stream.startReading()
                 servers.append(stream)
             }
-            var answered = 0
+            var replied = 0
             var clients: [TCPStream] = []
             for _ in 0..<connections {
                 let client = try TCPStream.connect(loop, to: listener.address) { stream, error in
@@ -106,11 +106,11 @@ import UV
                     _ = try? stream.tryWrite(bytes: [1])
                 }
                 let owner = Recorder()
-                owner.onReceived = { _ in answered += 1 }
+                owner.onReceived = { _ in replied += 1 }
                 client.owner = owner
                 clients.append(client)
             }
-            #expect(loop.run { answered == connections })
+            #expect(loop.run { replied == connections })
             #expect(servers.count == connections)
             last = clients.last
             for client in clients { client.close() }

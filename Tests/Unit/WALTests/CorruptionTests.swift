@@ -178,14 +178,14 @@ import WAL
         let foreign = disk.copy()
         let other = try sampleLog().disk
         // Two logs made with the same seed have the same identity; give the other one its own.
-        let stranger = VirtualDisk()
+        let outsider = VirtualDisk()
         var log = RecoveredLog.empty(WALParameters(saltSeed: 99))
         var writer = log.takeWriter()
-        let executor = LogExecutor(disk: stranger, lastBatch: 0)
+        let executor = LogExecutor(disk: outsider, lastBatch: 0)
         writer.identity([1].span)
         executor.submit(writer.seal()!)
         _ = executor.drain()
-        foreign[1] = stranger[1]
+        foreign[1] = outsider[1]
         #expect(
             throws: WALError.foreignSegment(1, reason: "it was written by another log"),
             performing: { _ = try WALRecovery.recover(from: foreign, WALParameters(saltSeed: 1)) })

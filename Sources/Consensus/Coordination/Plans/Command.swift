@@ -24,7 +24,7 @@ struct Command {
 
     init(_ request: Request, database: Int, version: RESPVersion) {
         guard case .found(let spec) = CommandTable.resolve(request) else {
-            invariantFailed("a command over several groups that is not in the table")
+            invariantFailed("a cross-group command that is not in the table")
         }
         var keys: [Int] = []
         spec.keys.forEachKey(of: request) { keys.append($0) }

@@ -29,14 +29,14 @@ final class KeyCopies {
     /// Writes that wait for the next round. Beyond it, they get one of their own.
     private static let writesMax = 256
 
-    private let workbench: Workbench
+    private let scratchKeyspace: ScratchKeyspace
     private let group: (Word) -> GroupID
     /// The reply of DUMP for each key.
     private var values: [Key: Reply] = [:]
     private var writes: [Call] = []
 
-    init(_ workbench: Workbench, group: @escaping (Word) -> GroupID) {
-        (self.workbench, self.group) = (workbench, group)
+    init(_ scratchKeyspace: ScratchKeyspace, group: @escaping (Word) -> GroupID) {
+        (self.scratchKeyspace, self.group) = (scratchKeyspace, group)
     }
 
     /// The same plan, with the rounds left out that the copies can answer.
@@ -45,14 +45,14 @@ final class KeyCopies {
         let commands = calls.map {
             Command($0.words, database: $0.operation.database, version: $0.operation.version)
         }
-        guard writes.count < Self.writesMax, commands.allSatisfy(isAnswerable) else {
+        guard writes.count < Self.writesMax, commands.allSatisfy(isServable) else {
             for command in commands where command.spec.isWrite { forget(command) }
             return ask(calls, copying: commands) { self.shorten(then($0)) }
         }
         var replies: [Reply] = []
         for (call, command) in zip(calls, commands) {
             let reply = execute(command, as: call)
-            if call.operation.use.isAnswered { replies.append(reply) }
+            if call.operation.use.hasReply { replies.append(reply) }
         }
         values = values.filter { $0.value.count <= Self.valueBytesMax }
         return shorten(then(replies))
@@ -83,7 +83,7 @@ final class KeyCopies {
         command.keys.map { Key(database: command.database, name: command.words[$0]) }
     }
 
-    private func isAnswerable(_ command: Command) -> Bool {
+    private func isServable(_ command: Command) -> Bool {
         (Self.plain.contains(command.name) || command.name == "set" && command.words.count == 3)
             && keys(of: command).allSatisfy { values[$0] != nil }
     }
@@ -100,7 +100,7 @@ final class KeyCopies {
             values[key]?.bulk.map { [word("RESTORE"), key.name, word("0"), $0, word("REPLACE")] }
         }
         let written = call.operation.use.isKept ? keys : []
-        let replies = workbench.replies(
+        let replies = scratchKeyspace.replies(
             to: restorations + [command.words] + written.map { [word("DUMP"), $0.name] },
             like: command)
         for (key, value) in zip(written, replies.suffix(written.count)) { values[key] = value }

@@ -87,11 +87,11 @@ enum Plan {
                     plans.map { if case .pause(let rest) = $0 { rest() } else { $0 } }, then: then)
             }
         }
-        return .first(calls) { answers in
-            var rest = answers[...]
+        return .first(calls) { responses in
+            var rest = responses[...]
             let next = plans.map { plan in
                 guard case .ask(let own, _, let follow) = plan else { return plan }
-                let count = own.count { $0.operation.use.isAnswered }
+                let count = own.count { $0.operation.use.hasReply }
                 defer { rest = rest.dropFirst(count) }
                 return follow(Array(rest.prefix(count)))
             }

@@ -1,3 +1,4 @@
+internal import Bytes
 internal import Commands
 internal import RESP
 internal import Raft
@@ -6,9 +7,9 @@ internal import Replication
 // Commands that need whole values side by side. Their sources are copied with DUMP and RESTORE, to where the command's
 // own code then runs.
 extension Planner {
-    /// SINTER, LCS and the like run on the workbench.
+    /// SINTER, LCS and the like run on the scratch keyspace.
     func combine(_ command: Command) -> Plan {
-        copy(command.keys, of: command) { .reply(workbench.reply(to: command, after: $0)) }
+        copy(command.keys, of: command) { .reply(scratchKeyspace.reply(to: command, after: $0)) }
     }
 
     /// SINTERSTORE, COPY and the like run in the group of their target.

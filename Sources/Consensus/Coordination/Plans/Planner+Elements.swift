@@ -4,13 +4,13 @@ internal import Raft
 internal import Replication
 
 // Commands that take elements from one of several keys, or move them. They look first, and then write. The same command
-// on the empty workbench tells whether the arguments are valid, and the reply for missing keys.
+// on the empty scratch keyspace tells whether the arguments are valid, and the reply for missing keys.
 extension Planner {
     /// BLPOP, LMPOP and the like.
     ///
     /// - Parameter hasWaited: keys of another type count as missing then.
     func pop(_ command: Command, hasWaited: Bool) -> Plan {
-        let nothing = workbench.reply(to: command)
+        let nothing = scratchKeyspace.reply(to: command)
         guard !nothing.isError, let first = command.keys.first, let last = command.keys.last else {
             return .reply(nothing)
         }
@@ -30,7 +30,7 @@ extension Planner {
 
     /// LMOVE and the like.
     func moveElement(_ command: Command, namesEnds: Bool, hasWaited: Bool) -> Plan {
-        let nothing = workbench.reply(to: command)
+        let nothing = scratchKeyspace.reply(to: command)
         guard !nothing.isError else { return .reply(nothing) }
         let (fromLeft, toLeft) =
             namesEnds
@@ -70,7 +70,7 @@ extension Planner {
 
     /// XREAD and XREADGROUP.
     func readStreams(_ command: Command) -> Plan {
-        guard hasIDs(command) else { return .reply(workbench.reply(to: command)) }
+        guard hasIDs(command) else { return .reply(scratchKeyspace.reply(to: command)) }
         func calls(_ use: Operation.Use) -> [Call] {
             command.keys.map {
                 command.call(use, command.reading(stream: $0), in: group(command, $0))
@@ -79,10 +79,12 @@ extension Planner {
         func merge(_ parts: [Reply]) -> Reply {
             parts.allSatisfy(\.isNull) ? parts[0] : .joining(parts.filter { !$0.isNull })
         }
-        let trial = Plan.last(calls(.ask), merge)
-        guard command.spec.isWrite else { return trial }
+        let speculation = Plan.last(calls(.ask), merge)
+        guard command.spec.isWrite else { return speculation }
         // An error for one stream must leave the others as they are.
-        return trial.then { $0.isError || $0.isNull ? .reply($0) : .last(calls(.write), merge) }
+        return speculation.then {
+            $0.isError || $0.isNull ? .reply($0) : .last(calls(.write), merge)
+        }
     }
 
     private func hasIDs(_ command: Command) -> Bool {

@@ -77,15 +77,15 @@ extension Planner {
         let text = command.words[1]
         let lookup = command.call(
             .ask, [command.words[0], text, word("0")], in: firstGroup(of: command))
-        let copies = KeyCopies(workbench, group: surroundings.group)
-        return copies.ask(locks + [lookup], copying: [command]) { answers in
+        let copies = KeyCopies(scratchKeyspace, group: environment.group)
+        return copies.ask(locks + [lookup], copying: [command]) { replies in
             func run(_ code: Word?) -> Plan {
                 let remote = RemoteCalls { _, _ in true }
                 if let error = start(command, code: code, remote) { return .reply(.error(error)) }
                 runner.effects.place = place
                 return resume(command, remote, copies)
             }
-            let code = command.spec.script == .evaluate ? text : answers[0].bulk
+            let code = command.spec.script == .evaluate ? text : replies[0].bulk
             guard code == nil, command.spec.script == .evaluateKnown else { return run(code) }
             return fetchScript(of: command, then: run)
         }
@@ -106,14 +106,14 @@ extension Planner {
         search.unfinished += 1
         // The command's keys are locked meanwhile. NOSCRIPT is better than waiting: the client then sends the text.
         let own = firstGroup(of: command)
-        let lookups = surroundings.groups.filter {
-            $0 == own || !surroundings.unavailableGroups.contains($0)
+        let lookups = environment.groups.filter {
+            $0 == own || !environment.unavailableGroups.contains($0)
         }.map {
             command.call(.ask, [word("EVALSHA"), name, word("0")], in: $0)
         }
-        return .first(lookups) { answers in
+        return .first(lookups) { replies in
             search.unfinished -= 1
-            guard let code = answers.lazy.compactMap(\.bulk).first else { return then(nil) }
+            guard let code = replies.lazy.compactMap(\.bulk).first else { return then(nil) }
             search.found[name] = code
             return adopt(code)
         }
@@ -124,8 +124,8 @@ extension Planner {
         let text = command.words[2]
         return compile(text, for: command) { digest in
             let hex = digest.hex
-            let reply = workbench.reply(to: command) { $0.bulk(hex.span) }
-            let calls = surroundings.groups.map {
+            let reply = scratchKeyspace.reply(to: command) { $0.bulk(hex.span) }
+            let calls = environment.groups.map {
                 command.call(.ask, [word("EVAL"), text, word("0")], in: $0)
             }
             return .last(calls) { _ in reply }
@@ -137,7 +137,7 @@ extension Planner {
         _ text: Word, for command: Command, then: @escaping (SHA1) -> Plan
     ) -> Plan {
         func refusal(_ problem: ScriptProblem) -> Plan {
-            .reply(workbench.reply(to: command) { $0.error(text: problem.text) })
+            .reply(scratchKeyspace.reply(to: command) { $0.error(text: problem.text) })
         }
         func proceed(_ digest: SHA1) -> Plan {
             switch slice(of: command) {
@@ -164,8 +164,8 @@ extension Planner {
         (call.version, call.database) = (command.version, command.database)
         (call.slots, call.remote) = (runner.slots, remote)
         call.isMonitored = runner.isMonitored
-        call.clusterVersion = surroundings.map.clusterVersion
-        call.time = surroundings.date * 1000
+        call.clusterVersion = environment.map.clusterVersion
+        call.time = environment.date * 1000
         let packed = PackedRequest(command.words)
         guard command.spec.script == .call else {
             guard let code else { return ScriptMachine.error(forUnknown: packed.request) }
@@ -178,22 +178,22 @@ extension Planner {
         let library = code.span.extracting(droppingFirst: 1)
         runner.machine.start(
             call, packed.request, flags: ScriptFlags(rawValue: code[0]), library: library,
-            generation: surroundings.map.hashSeed.hash(library))
+            generation: environment.map.hashSeed.hash(library))
         return nil
     }
 
     /// Runs the interpreter for a tenth of the turn's budget, so that an endless script does not hold up the others.
     private func slice(of command: Command) -> ScriptProgress {
-        guard workbench.instructions > 0 else { return .paused }
-        workbench.beginReply(to: command, limit: ScriptMachine.replyBytesMax)
-        workbench.context.random = SeededGenerator(seed: runner.seeds.next())
+        guard scratchKeyspace.instructions > 0 else { return .paused }
+        scratchKeyspace.beginReply(to: command, limit: ScriptMachine.replyBytesMax)
+        scratchKeyspace.context.random = SeededGenerator(seed: runner.seeds.next())
         let share = ReplicationLimits.scriptInstructionsPerTurn / 10
         var left = share
         let runner = runner
         let progress = runner.machine.resume(
-            instructions: &left, &workbench.context, &runner.effects)
+            instructions: &left, &scratchKeyspace.context, &runner.effects)
         // The minimum pays for the plan of the command at which the script has paused.
-        workbench.instructions -= max(share - left, share / 10)
+        scratchKeyspace.instructions -= max(share - left, share / 10)
         return progress
     }
 
@@ -201,12 +201,12 @@ extension Planner {
         switch slice(of: command) {
         case .paused: break
         case .finished:
-            guard let reply = workbench.takeReply() else {
+            guard let reply = scratchKeyspace.takeReply() else {
                 return .fail(.error("ERR The reply of the script is too long"))
             }
             return copies.ask([]) { _ in .reply(reply) }
         case .refused(let problem):
-            return .reply(workbench.reply(to: command) { $0.error(text: problem.text) })
+            return .reply(scratchKeyspace.reply(to: command) { $0.error(text: problem.text) })
         case .aborted(let problem): return .fail(.error(problem.text))
         case .compiled, .checked, .needsTime: invariantFailed("a script ended without a result")
         }
@@ -218,7 +218,7 @@ extension Planner {
         called.isInScript = true
         if question.ignoresMaxMemory { called.ignoresMaxMemory = true }
         return copies.shorten(plan(called)).then { reply in
-            remote.answer(reply)
+            remote.respond(reply)
             return resume(command, remote, copies)
         }
     }

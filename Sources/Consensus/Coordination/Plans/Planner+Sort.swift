@@ -5,7 +5,7 @@ internal import RESP
 internal import Raft
 internal import Replication
 
-// A SORT whose patterns name keys of other groups runs on the workbench. Three rounds bring there the collection, the
+// A SORT whose patterns name keys of other groups runs on the scratch keyspace. Three rounds bring there the collection, the
 // weights, and the values for those elements that LIMIT selects.
 extension Planner {
     /// Keys that one round reads. Each is locked, on all replicas of its group.
@@ -14,12 +14,12 @@ extension Planner {
     private static let lookupBytesMax = 16 << 20
 
     func sortsByForeignKeys(_ command: Command) -> Bool {
-        guard surroundings.map.groups.count > 1, command.spec.crossGroup == .sort,
+        guard environment.map.groups.count > 1, command.spec.crossGroup == .sort,
             let last = command.keys.last
         else { return false }
         let owner = group(command, last).raw
         return command.inspect { request in
-            command.spec.sortsByForeignKeys(request) { surroundings.map.group(for: $0) == owner }
+            command.spec.sortsByForeignKeys(request) { environment.map.group(for: $0) == owner }
         }
     }
 
@@ -28,7 +28,7 @@ extension Planner {
         return copy([1], of: command) { collection in
             var listing = command
             listing.words = [word("SORT_RO"), command.words[1], word("BY"), word("nosort")]
-            let all = workbench.reply(to: listing, after: collection)
+            let all = scratchKeyspace.reply(to: listing, after: collection)
             return lookUp(by.suffix(1), for: all, command) { weights in
                 var selection = command
                 for position in get { selection.words[position] = word("#") }
@@ -44,17 +44,17 @@ extension Planner {
         }
     }
 
-    /// What a SORT returns or stores on the workbench.
+    /// What a SORT returns or stores on the scratch keyspace.
     private func sorted(_ command: Command, after preparations: [[Word]]) -> Reply {
         guard command.keys.count > 1 else {
-            return workbench.reply(to: command, after: preparations)
+            return scratchKeyspace.reply(to: command, after: preparations)
         }
         var reading = command
         reading.words = [word("LRANGE"), command.words[command.keys[1]], word("0"), word("-1")]
-        return workbench.reply(to: reading, after: preparations + [command.words])
+        return scratchKeyspace.reply(to: reading, after: preparations + [command.words])
     }
 
-    /// Reads what the patterns at these positions name. `then` gets the commands that make it on the workbench.
+    /// Reads what the patterns at these positions name. `then` gets the commands that make it on the scratch keyspace.
     ///
     /// - Parameter elements: an array. If it is an error, the SORT itself will have one.
     private func lookUp(
@@ -73,7 +73,7 @@ extension Planner {
                     return .reply(.error("ERR SORT would read too many keys of several groups"))
                 }
                 let words = pattern.field.map { [word("HGET"), key, $0] } ?? [word("GET"), key]
-                calls.append(command.call(.ask, words, in: surroundings.group(of: key)))
+                calls.append(command.call(.ask, words, in: environment.group(of: key)))
             }
         }
         return .first(calls) { [calls] replies in
@@ -102,7 +102,7 @@ extension Planner {
     private func store(_ result: Reply, _ command: Command) -> Plan {
         let (target, owner) = (command.words[command.keys[1]], group(command, command.keys[1]))
         var number = 0
-        while surroundings.group(of: word("sorted:\(number)")) == owner { number += 1 }
+        while environment.group(of: word("sorted:\(number)")) == owner { number += 1 }
         let guest = word("sorted:\(number)")
         let values = result.elements.compactMap(\.bulk)
         let filling =

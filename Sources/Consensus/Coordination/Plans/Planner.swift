@@ -11,8 +11,8 @@ internal import Store
 /// A command goes to its keys wherever that is possible, so that its cost does not depend on the size of the values. Only
 /// commands that combine whole values copy them (`Planner+Copies`).
 struct Planner {
-    let surroundings: Coordinator.Surroundings
-    let workbench: Workbench
+    let environment: Coordinator.Environment
+    let scratchKeyspace: ScratchKeyspace
     let scripts: ScriptRunner?
     let search: ScriptSearch
     let home: GroupID
@@ -35,8 +35,8 @@ struct Planner {
         case .node(.snapshot(.mark)):
             // See `BackupMark`.
             let mark = [word("KEYS"), command.words[2]]
-            return .last(surroundings.groups.map { command.call(.lock, mark, in: $0) }) { _ in .ok }
-        case .node, .container: return .reply(workbench.reply(to: command))
+            return .last(environment.groups.map { command.call(.lock, mark, in: $0) }) { _ in .ok }
+        case .node, .container: return .reply(scratchKeyspace.reply(to: command))
         case .everyGroup(let kind): return askAll(command, kind)
         case .keyed:
             if command.spec.script != nil { return run(script: command, place: place) }
@@ -50,7 +50,7 @@ struct Planner {
     }
 
     func group(_ command: Command, _ position: Int) -> GroupID {
-        surroundings.group(of: command.words[position])
+        environment.group(of: command.words[position])
     }
 
     func firstGroup(of command: Command) -> GroupID {
@@ -112,7 +112,9 @@ struct Planner {
     }
 
     private func set(_ command: Command, onlyIfAbsent: Bool) -> Plan {
-        guard command.words.count % 2 == 1 else { return .reply(workbench.reply(to: command)) }
+        guard command.words.count % 2 == 1 else {
+            return .reply(scratchKeyspace.reply(to: command))
+        }
         let writes = calls("MSET", command, values: 1, use: .writeBlindly)
         guard onlyIfAbsent else { return .last(writes) { _ in .ok } }
         return .first(calls("EXISTS", command, use: .ask)) { counts in
@@ -135,7 +137,7 @@ struct Planner {
 
     /// A command on all keys, within a transaction or a script.
     private func askAll(_ command: Command, _ kind: EveryGroupCommand) -> Plan {
-        let calls = surroundings.groups.map { command.call(in: $0) }
+        let calls = environment.groups.map { command.call(in: $0) }
         switch kind {
         case .size: return .last(calls, Reply.sum)
         case .keys: return .last(calls, Reply.joining)
@@ -144,12 +146,13 @@ struct Planner {
             return .last(calls) { keys in
                 let found = keys.filter { !$0.isNull }
                 return found.isEmpty
-                    ? keys[0] : found[Int(workbench.context.random.below(UInt64(found.count)))]
+                    ? keys[0]
+                    : found[Int(scratchKeyspace.context.random.below(UInt64(found.count)))]
             }
         case .scan:
             let cursor = command.words[1]
             let slot = CommandTable.scanCursor(cursor.span).map { ScanCursor(raw: $0).slot } ?? 0
-            let owner = surroundings.map.group(
+            let owner = environment.map.group(
                 for: HashSlot(UInt16(min(max(0, slot), HashSlot.count - 1))))
             return .last([command.call(in: GroupID(owner))])
         case .scripts(.list): return .last([command.call(in: home)])

@@ -167,12 +167,12 @@ extension Replica {
     /// Ends a sampling window. The leader does that once a second.
     public mutating func takeAffinityWindow() -> AffinityWindow { state.sampler.takeWindow() }
 
-    /// Whether the leader's figures have moved far enough from the logged ones to log them again.
+    /// Whether the leader's metrics have moved far enough from the logged ones to log them again.
     public func needsEntry(for affinity: KeyAffinity) -> Bool {
         affinity.differs(from: state.affinity)
     }
 
-    /// Logs the leader's figures, unless no entry can be proposed now.
+    /// Logs the leader's metrics, unless no entry can be proposed now.
     public mutating func propose(_ affinity: KeyAffinity, _ moment: Moment) {
         guard !isRunningScript else { return }
         var payload = ByteBuffer()

@@ -12,7 +12,7 @@ internal import Cluster
 /// 2. A bucket is never less than empty, so earlier traffic, such as a bulk load, does not hide a new queue.
 /// 3. It drains at a limited rate, so a nightly import does not erase a working day.
 ///
-/// The leader keeps the exact figures, and logs them when they have changed notably. The logged copy is replicated state:
+/// The leader keeps the exact metrics, and logs them when they have changed notably. The logged copy is replicated state:
 /// it survives leader changes, moves, splits and restarts.
 public struct KeyAffinity: Equatable {
     private static let boundaries = HashSlot.count / HashSlot.perBlock

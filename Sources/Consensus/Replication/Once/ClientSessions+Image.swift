@@ -6,7 +6,7 @@ internal import Store
 //
 //     limits: bytes | idle ms | last opened | u64 chain
 //     count of horizons | (opener | number) ...
-//     count of sessions | (group | number | window | i64 last used | floor | count of answers |
+//     count of sessions | (group | number | window | i64 last used | floor | count of replies |
 //         (sequence - floor | u64 digest | 0, or 1 + length | reply) ...) ...   longest idle first
 //
 // Numbers without a type are LEB128. The order of the sessions is part of the state, because it
@@ -32,12 +32,12 @@ extension ClientSessions {
         image.append(varint: UInt64(entry.session.window))
         image.append(littleEndian: entry.lastUsed)
         image.append(varint: entry.floor)
-        image.append(varint: UInt64(entry.answers.count))
-        for answer in entry.answers {
-            image.append(varint: answer.sequence - entry.floor)
-            image.append(littleEndian: answer.digest)
-            image.append(varint: UInt64(answer.reply.map { $0.count + 1 } ?? 0))
-            if let reply = answer.reply { image.append(reply) }
+        image.append(varint: UInt64(entry.replies.count))
+        for response in entry.replies {
+            image.append(varint: response.sequence - entry.floor)
+            image.append(littleEndian: response.digest)
+            image.append(varint: UInt64(response.reply.map { $0.count + 1 } ?? 0))
+            if let reply = response.reply { image.append(reply) }
         }
     }
 
@@ -75,7 +75,7 @@ extension ClientSessions {
         guard count <= window else { throw .invalid("answers") }
         for _ in 0..<count {
             let (sequence, overflow) = entry.floor.addingReportingOverflow(try reader.readVarint())
-            guard !overflow, sequence > entry.answers.last?.sequence ?? entry.floor else {
+            guard !overflow, sequence > entry.replies.last?.sequence ?? entry.floor else {
                 throw .invalid("sequence of a request")
             }
             let digest: UInt64 = try reader.read()
@@ -83,7 +83,7 @@ extension ClientSessions {
             var reply: [UInt8]?
             if length > 0 { reply = try reader.readBytes(length - 1).copied }
             entry.replyBytes += reply?.count ?? 0
-            entry.answers.append(Answer(sequence: sequence, digest: digest, reply: reply))
+            entry.replies.append(CommandReply(sequence: sequence, digest: digest, reply: reply))
         }
         return entry
     }
@@ -101,16 +101,16 @@ extension ClientSessions {
             hash.feed(entry.session.number)
             hash.feed(entry.lastUsed)
             hash.feed(entry.floor)
-            for answer in entry.answers {
-                hash.feed(answer.sequence)
-                hash.feed(answer.digest)
-                hash.feed(answer.reply?.count ?? -1)
-                if let reply = answer.reply { hash.feed(reply.span) }
+            for response in entry.replies {
+                hash.feed(response.sequence)
+                hash.feed(response.digest)
+                hash.feed(response.reply?.count ?? -1)
+                if let reply = response.reply { hash.feed(reply.span) }
             }
         }
     }
 
-    /// A cheap substitute for `feed`, for audits, which must be quick. The chain covers every reply
+    /// A cheap substitute for `feed`, for consistency checks, which must be quick. The chain covers every reply
     /// that was ever recorded.
     func feedSummary(into hash: inout StateHash) {
         hash.feed(chain)

@@ -14,7 +14,7 @@ internal import Store
 ///    every session of the same opener that the table ever removed (`horizons`). So a removed
 ///    session is never admitted again, and neither is a delayed copy of its requests.
 /// 2. Within a session, a sequence at or below `floor` is refused: its reply was dropped, or the
-///    request never arrived. Above the floor, the table has an answer for exactly those sequences
+///    request never arrived. Above the floor, the table has a reply for exactly those sequences
 ///    that were executed.
 /// 3. So a group executes a pair (session, sequence) at most once, no matter what is lost, delayed
 ///    or duplicated. A request that was refused by rule 1 or 2 is never executed, not even by a
@@ -28,7 +28,7 @@ internal import Store
 public struct ClientSessions {
     /// Memory and idle time of sessions. The log carries these two directives.
     public struct Limits: Equatable {
-        /// Bytes for all sessions of the group, counted by `sessionBytes` and `answerBytes`.
+        /// Bytes for all sessions of the group, counted by `sessionBytes` and `replyBytes`.
         public var bytes = 32 << 20
         /// A session expires after this much log time without a request, in ms.
         public var idleMilliseconds: Int64 = 3_600_000
@@ -43,12 +43,12 @@ public struct ClientSessions {
 
     /// How to handle a request.
     enum Admission: Equatable {
-        /// Execute it and `record` the answer.
+        /// Execute it and `record` the reply.
         case fresh
         /// It was executed before, with this reply.
         case repeated([UInt8])
         /// It was executed before, but the reply was too large to keep.
-        case answerDropped
+        case replyDropped
         /// The sequence was used for another command.
         case mismatch
         /// The sequence is below the session's window.
@@ -57,7 +57,7 @@ public struct ClientSessions {
         case expired
     }
 
-    struct Answer: Equatable {
+    struct CommandReply: Equatable {
         var sequence: UInt64
         /// Digest of the command. It detects that a sequence is used twice.
         var digest: UInt64
@@ -72,7 +72,7 @@ public struct ClientSessions {
         /// Sequences up to this one are refused.
         var floor: UInt64 = 0
         /// In ascending order of sequence, all above `floor`.
-        var answers = Deque<Answer>()
+        var replies = Deque<CommandReply>()
         var replyBytes = 0
         /// Neighbours in the list by last use; -1 means none.
         fileprivate var older = -1
@@ -84,25 +84,25 @@ public struct ClientSessions {
         }
 
         var bytes: Int {
-            ClientSessions.sessionBytes + answers.count * ClientSessions.answerBytes + replyBytes
+            ClientSessions.sessionBytes + replies.count * ClientSessions.replyBytes + replyBytes
         }
 
         func checkInvariants() {
             var (last, total) = (floor, 0)
-            for at in answers.indices {
-                invariant(answers[at].sequence > last, "answers out of order, or below the floor")
-                last = answers[at].sequence
-                total += answers[at].reply?.count ?? 0
+            for at in replies.indices {
+                invariant(replies[at].sequence > last, "answers out of order, or below the floor")
+                last = replies[at].sequence
+                total += replies[at].reply?.count ?? 0
             }
             invariant(total == replyBytes, "a session miscounts its replies")
             invariant(last - floor <= UInt64(session.window), "answers beyond the window")
         }
     }
 
-    /// Approximate memory of a session, and of an answer without its reply. All replicas must use
+    /// Approximate memory of a session, and of a reply without its reply. All replicas must use
     /// the same numbers, because they determine when sessions are evicted.
     static let sessionBytes = 200
-    static let answerBytes = 56
+    static let replyBytes = 56
     /// One session may use 1/sessionShare of the limit for replies. Beyond that, its oldest replies
     /// are dropped.
     static let sessionShare = 8
@@ -141,7 +141,7 @@ public struct ClientSessions {
     /// Opens a session with the next number, which is roughly the log time in microseconds. So
     /// numbers keep rising even if the log lost its end (`appendfsync no`) or comes from a backup.
     mutating func open(window: Int, group: UInt32, at time: Int64) -> OnceSession {
-        // Even a clock that is absurdly far ahead must leave room for more numbers.
+        // Even a clock that is absurdly far ahead must leave space for more numbers.
         let microseconds = min(UInt64(clamping: time), 1 << 52) * 1000
         lastOpened = max(lastOpened + 1, microseconds)
         mix(lastOpened)
@@ -198,7 +198,7 @@ public struct ClientSessions {
         byteCount -= entries[at].bytes
         unlink(at)
         places[session] = nil
-        entries[at].answers = []
+        entries[at].replies = []
         free.append(at)
         mix(session.number)
     }
@@ -210,8 +210,8 @@ public struct ClientSessions {
     func knows(_ session: OnceSession, _ sequence: UInt64) -> Bool {
         guard let at = places[session] else { return false }
         let place = position(of: sequence, in: at)
-        return place < entries[at].answers.count
-            && entries[at].answers[place].sequence == sequence
+        return place < entries[at].replies.count
+            && entries[at].replies[place].sequence == sequence
     }
 
     /// Whether a request at log time `time` would be `fresh`.
@@ -230,7 +230,7 @@ public struct ClientSessions {
         let admission = judge(session, sequence, digest, time)
         switch admission {
         case .fresh: break
-        case .repeated, .answerDropped: repeated += 1
+        case .repeated, .replyDropped: repeated += 1
         case .mismatch, .behind, .expired: refused += 1
         }
         return admission
@@ -245,11 +245,11 @@ public struct ClientSessions {
         linkNewest(at)
         guard sequence > entries[at].floor else { return .behind }
         let place = position(of: sequence, in: at)
-        guard place < entries[at].answers.count,
-            entries[at].answers[place].sequence == sequence
+        guard place < entries[at].replies.count,
+            entries[at].replies[place].sequence == sequence
         else { return .fresh }
-        guard entries[at].answers[place].digest == digest else { return .mismatch }
-        guard let reply = entries[at].answers[place].reply else { return .answerDropped }
+        guard entries[at].replies[place].digest == digest else { return .mismatch }
+        guard let reply = entries[at].replies[place].reply else { return .replyDropped }
         return .repeated(reply)
     }
 
@@ -282,15 +282,15 @@ public struct ClientSessions {
     mutating func record(
         _ session: OnceSession, _ sequence: UInt64, digest: UInt64, reply: [UInt8]?
     ) {
-        guard let at = places[session] else { invariantFailed("an answer without a session") }
-        invariant(sequence > entries[at].floor, "an answer behind the window")
+        guard let at = places[session] else { invariantFailed("a reply without a session") }
+        invariant(sequence > entries[at].floor, "a reply behind the window")
         let before = entries[at].bytes
         let place = position(of: sequence, in: at)
         let isKnown =
-            place < entries[at].answers.count && entries[at].answers[place].sequence == sequence
+            place < entries[at].replies.count && entries[at].replies[place].sequence == sequence
         invariant(!isKnown, "a request was executed twice")
-        let answer = Answer(sequence: sequence, digest: digest, reply: reply)
-        entries[at].answers.insert(answer, at: place)
+        let response = CommandReply(sequence: sequence, digest: digest, reply: reply)
+        entries[at].replies.insert(response, at: place)
         entries[at].replyBytes += reply?.count ?? 0
         moveWindow(at)
         boundReplies(at)
@@ -306,32 +306,32 @@ public struct ClientSessions {
 
     /// A client that sends sequence n has received the replies up to n - window.
     private mutating func moveWindow(_ at: Int) {
-        guard let last = entries[at].answers.last else { return }
+        guard let last = entries[at].replies.last else { return }
         let window = UInt64(entries[at].session.window)
         guard last.sequence > window else { return }
         entries[at].floor = max(entries[at].floor, last.sequence - window)
-        while let first = entries[at].answers.first, first.sequence <= entries[at].floor {
+        while let first = entries[at].replies.first, first.sequence <= entries[at].floor {
             entries[at].replyBytes -= first.reply?.count ?? 0
-            entries[at].answers.removeFirst()
+            entries[at].replies.removeFirst()
         }
     }
 
     private mutating func boundReplies(_ at: Int) {
         var place = 0
         while entries[at].replyBytes > limits.bytes / Self.sessionShare {
-            entries[at].replyBytes -= entries[at].answers[place].reply?.count ?? 0
-            entries[at].answers[place].reply = nil
+            entries[at].replyBytes -= entries[at].replies[place].reply?.count ?? 0
+            entries[at].replies[place].reply = nil
             place += 1
         }
     }
 
-    /// The position of the first answer whose sequence is not lower.
+    /// The position of the first reply whose sequence is not lower.
     private func position(of sequence: UInt64, in at: Int) -> Int {
         var low = 0
-        var high = entries[at].answers.count
+        var high = entries[at].replies.count
         while low < high {
             let middle = (low + high) / 2
-            if entries[at].answers[middle].sequence < sequence {
+            if entries[at].replies[middle].sequence < sequence {
                 low = middle + 1
             } else {
                 high = middle

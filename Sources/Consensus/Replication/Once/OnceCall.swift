@@ -64,7 +64,7 @@ public enum OnceCall {
         "ONCEEXPIRED The session is unknown or has expired, the command was not executed"
     static let behind: StaticString =
         "ONCEEXPIRED The sequence is behind the window of its session, the command was not executed"
-    static let answerDropped: StaticString =
+    static let replyDropped: StaticString =
         "ONCEDONE The command was executed before, its answer was too large to be kept"
     static let mismatch: StaticString =
         "ONCEMISMATCH The sequence belongs to another command, this one was not executed"

@@ -39,7 +39,7 @@ extension ReplicatedState {
         }
         switch sessions.admit(session, sequence, digest: digest, at: context.keyspace.logTime) {
         case .repeated(let reply): context.reply.raw(reply.span)
-        case .answerDropped: context.reply.error(OnceCall.answerDropped)
+        case .replyDropped: context.reply.error(OnceCall.replyDropped)
         case .mismatch: context.reply.error(OnceCall.mismatch)
         case .behind: context.reply.error(OnceCall.behind)
         case .expired: context.reply.error(OnceCall.expired)

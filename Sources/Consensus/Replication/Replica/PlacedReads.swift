@@ -9,7 +9,7 @@ internal import Store
 /// Reads that a client sent between its writes. They are not logged: this node's replica executes
 /// each of them just before it applies the next write that this node sends to the group.
 ///
-/// The answer is linearizable without a lease or a request to the leader. That write is logged
+/// The reply is linearizable without a lease or a request to the leader. That write is logged
 /// after the read arrived, so everything acknowledged before the read has a lower index. The write
 /// is committed when it is applied, so nothing that the read saw is ever undone. A pipeline that
 /// mixes reads and writes therefore costs as many syncs as one of writes alone.
@@ -24,7 +24,7 @@ internal import Store
 /// Invariant: places never decrease.
 struct PlacedReads: ~Copyable {
     struct Read {
-        /// By which the node finds the client that waits for the answer.
+        /// By which the node finds the client that waits for the reply.
         let number: UInt64
         /// The sequence number that the node's next write to the group will have.
         var place: UInt64
@@ -160,7 +160,7 @@ extension Replica {
             && core.commit - state.applied <= ReplicationLimits.placedReadLagMax
     }
 
-    /// Keeps a read until the node's write with the number `place` is applied. The answer bears the
+    /// Keeps a read until the node's write with the number `place` is applied. The reply bears the
     /// number that is returned.
     ///
     /// - Parameter previous: the client's previous write; 0 if that is answered.
@@ -215,11 +215,11 @@ extension ReplicatedState {
             context.clock = context.keyspace.logTime
             seed &+= 1
             context.random = SeededGenerator(seed: seed)
-            context.reply.limitAnswer(
-                to: max(ReplicationLimits.answerRoomMin, delivery.answerRoom - start))
+            context.reply.limitReply(
+                to: max(ReplicationLimits.replyLimitMin, delivery.replyLimit - start))
             if returned.contains(read.previous, of: delivery.here) {
                 delivery.placed.copy(position, into: &context.reply.bytes)
-                answerPlaced(position, .returned, from: start, &delivery)
+                servePlaced(position, .returned, from: start, &delivery)
                 continue
             }
             switch delivery.placed.execute(position, &self) {
@@ -227,16 +227,16 @@ extension ReplicatedState {
                 // It was placed while there was one group. Later it would see the write behind it.
                 context.reply.error(
                     "TRYAGAIN The group was split meanwhile, the command was not executed")
-                answerPlaced(position, .complete, from: start, &delivery)
+                servePlaced(position, .complete, from: start, &delivery)
             case .pastDue: invariantFailed("a key past due by a time that is in the log")
             case .moved:
                 // The node has no copy of the command, and must send it to another group.
                 delivery.placed.copy(position, into: &context.reply.bytes)
-                answerPlaced(position, .moved, from: start, &delivery)
+                servePlaced(position, .moved, from: start, &delivery)
             case .done:
                 let isCut = context.reply.isCut
                 if isCut { context.reply.bytes.truncate(to: start) }
-                answerPlaced(position, isCut ? .tooLong : .complete, from: start, &delivery)
+                servePlaced(position, isCut ? .tooLong : .complete, from: start, &delivery)
             }
         }
     }
@@ -249,22 +249,22 @@ extension ReplicatedState {
         while delivery.placed.hasDue {
             let start = context.reply.bytes.count
             context.reply.error(Self.skippedError)
-            answerPlaced(0, .complete, from: start, &delivery)
+            servePlaced(0, .complete, from: start, &delivery)
         }
     }
 
     private static let skippedError: StaticString =
         "TRYAGAIN The node's data was replaced meanwhile, the command was not executed"
 
-    private mutating func answerPlaced(
+    private mutating func servePlaced(
         _ position: Int, _ status: ReplyStatus, from start: Int, _ delivery: inout Delivery
     ) {
         guard let number = delivery.placed.due(at: position)?.number else {
-            invariantFailed("an answer to no placed read")
+            invariantFailed("a reply to no placed read")
         }
         delivery.placed.remove(at: position)
-        delivery.answers.append(
-            Answer(
+        delivery.replies.append(
+            CommandReply(
                 origin: delivery.here, sequence: number, status: status, queue: .placedReads,
                 start: start,
                 count: context.reply.bytes.count - start))

@@ -13,16 +13,16 @@ struct Proposals: ~Copyable {
     var batch: ScriptBatch? { didSet { hasBatch = batch != nil } }
     /// Every turn and every read asks this, and comparing so large an optional with nil takes a call.
     private(set) var hasBatch = false
-    /// When the script under way first had to wait for another turn, and its last turn.
+    /// When the script in progress first had to wait for another turn, and its last turn.
     var scriptStartedAt: Instant?
     var scriptSeenAt = Instant(nanoseconds: 0)
     /// What scripts gave to redis.log in this turn.
     var logLines: [ScriptLogLine] = []
-    /// The script under way is a function.
+    /// The script in progress is a function.
     var runsFunction = false
     /// An image was given up while a script ran, and ends with it.
     var abandonsImage = false
-    /// The keyspace events that were recorded before a trial began.
+    /// The keyspace events that were recorded before a speculative execution began.
     var events: KeyspaceEvents?
     /// The reply to the script that was killed meanwhile.
     var killedReply: String?

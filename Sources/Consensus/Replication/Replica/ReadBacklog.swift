@@ -67,9 +67,9 @@ struct ReadBacklog: ~Copyable {
         waiting = 0
     }
 
-    /// Gives the leader's answer to the reads that request `round`, or an earlier one, was sent
+    /// Gives the leader's reply to the reads that request `round`, or an earlier one, was sent
     /// for: an index that covers everything committed before they arrived, and the leader's clock.
-    /// The first answer counts. A later one has a later clock, and perhaps not the index of the
+    /// The first reply counts. A later one has a later clock, and perhaps not the index of the
     /// requested time entry: with it, a read could be put off again and again.
     mutating func confirm(round: UInt64, index: LogIndex, clock: Int64) {
         for at in items.indices {

@@ -10,13 +10,13 @@ public import Raft
 // was acknowledged to anybody before the reads arrived is committed by then. The follower answers the reads when it has
 // applied that much.
 //
-// Expiry: the leader's answer includes its clock. If a read meets a key that has expired by this clock, but not by the
+// Expiry: the leader's reply includes its clock. If a read meets a key that has expired by this clock, but not by the
 // log's time, the follower asks again, and requests that the log's time be moved. So a key that was seen expired
-// anywhere does not come back here. The index in that answer covers the time entry, and its clock is the entry's:
+// anywhere does not come back here. The index in that reply covers the time entry, and its clock is the entry's:
 // executed with both, no read meets such a key a second time.
 //
-// A request or an answer that is lost is repeated like all forwarded reads: the reads enter the backlog a second time,
-// and the first answer to each counts.
+// A request or a reply that is lost is repeated like all forwarded reads: the reads enter the backlog a second time,
+// and the first reply to each counts.
 
 /// A follower's requests for the read index, and those that it received as leader.
 struct ReadIndexRequests {
@@ -24,10 +24,10 @@ struct ReadIndexRequests {
     var asked: UInt64 = 0
     /// A read met a key that has expired by the leader's clock, but not by the log's time.
     var isTimeWanted = false
-    /// At the leader: requests without an answer.
+    /// At the leader: requests without a reply.
     var waiting: [Waiting] = []
     /// At the leader: answers to be sent.
-    var answers: [ReadIndexAnswer] = []
+    var replies: [ReadIndexReply] = []
 
     struct Waiting {
         var peer: NodeID
@@ -38,8 +38,8 @@ struct ReadIndexRequests {
         var index: LogIndex
         var clock: Int64 = 0
 
-        var answer: ReadIndexAnswer {
-            ReadIndexAnswer(
+        var reply: ReadIndexReply {
+            ReadIndexReply(
                 peer: peer, frame: ReadIndexReplyFrame(number: number, index: index, clock: clock))
         }
     }
@@ -48,11 +48,11 @@ struct ReadIndexRequests {
     mutating func removeAll() {
         isTimeWanted = false
         waiting.removeAll()
-        answers.removeAll()
+        replies.removeAll()
     }
 
     func checkInvariants() {
-        invariant(answers.isEmpty, "an answer to a follower that nobody sends")
+        invariant(replies.isEmpty, "a reply to a follower that nobody sends")
         invariant(
             waiting.count <= ReplicationLimits.indexRequestsMax, "too many followers' requests wait"
         )
@@ -64,8 +64,8 @@ struct ReadIndexRequests {
     }
 }
 
-/// A leader's answer to a follower.
-public struct ReadIndexAnswer {
+/// A leader's reply to a follower.
+public struct ReadIndexReply {
     public var peer: NodeID
     public var frame: ReadIndexReplyFrame
 }
@@ -79,7 +79,7 @@ extension Replica {
     /// Whether reads wait that no request covers.
     public var needsReadIndex: Bool { backlog.waiting > 0 }
 
-    /// Makes one request for all reads that have none. The leader's answer goes to `receive(_: ReadIndexReplyFrame)`.
+    /// Makes one request for all reads that have none. The leader's reply goes to `receive(_: ReadIndexReplyFrame)`.
     public mutating func requestReadIndex() -> (number: UInt64, wantsTime: Bool) {
         invariant(!isLeader && needsReadIndex, "a request for the index that no read needs")
         readIndex.asked += 1
@@ -88,12 +88,12 @@ extension Replica {
         return (readIndex.asked, readIndex.isTimeWanted)
     }
 
-    /// Takes the leader's answer. One that is late, or that was requested under another leader, is just as valid: it says
+    /// Takes the leader's reply. One that is late, or that was requested under another leader, is just as valid: it says
     /// what was committed after the request. False when it answers nothing that was asked.
-    public mutating func receive(_ answer: ReadIndexReplyFrame) -> Bool {
-        guard answer.number <= readIndex.asked else { return false }
+    public mutating func receive(_ reply: ReadIndexReplyFrame) -> Bool {
+        guard reply.number <= readIndex.asked else { return false }
         guard !isLeader else { return true }
-        backlog.confirm(round: answer.number, index: answer.index, clock: answer.clock)
+        backlog.confirm(round: reply.number, index: reply.index, clock: reply.clock)
         return true
     }
 
@@ -136,7 +136,7 @@ extension Replica {
                 request.index = request.index == .max ? core.lastIndex : core.commit
                 request.round = round
                 if hasLease {
-                    readIndex.answers.append(request.answer)
+                    readIndex.replies.append(request.reply)
                     continue
                 }
             }
@@ -146,20 +146,20 @@ extension Replica {
     }
 
     /// Answers the requests whose round is confirmed.
-    mutating func answerIndexRequests() {
+    mutating func serveIndexRequests() {
         guard !readIndex.waiting.isEmpty else { return }
         let confirmed = core.confirmedReadRound
         for request in readIndex.waiting where request.round > 0 && request.round <= confirmed {
-            readIndex.answers.append(request.answer)
+            readIndex.replies.append(request.reply)
         }
         readIndex.waiting.removeAll { $0.round > 0 && $0.round <= confirmed }
     }
 
-    public var hasIndexAnswers: Bool { !readIndex.answers.isEmpty }
+    public var hasIndexReplies: Bool { !readIndex.replies.isEmpty }
 
-    /// The answers to be sent to followers.
-    public mutating func takeIndexAnswers() -> [ReadIndexAnswer] {
-        defer { readIndex.answers.removeAll() }
-        return readIndex.answers
+    /// The replies to be sent to followers.
+    public mutating func takeIndexReplies() -> [ReadIndexReply] {
+        defer { readIndex.replies.removeAll() }
+        return readIndex.replies
     }
 }

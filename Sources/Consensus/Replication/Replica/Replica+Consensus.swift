@@ -115,14 +115,14 @@ extension Replica {
             roleChanged: effects.roleChanged, leaderChanged: effects.leaderChanged,
             membersChanged: effects.membersChanged, changeEnded: effects.changeEnded,
             removed: effects.removed)
-        if effects.roleChanged || effects.membersChanged { noteWhoAnswers() }
+        if effects.roleChanged || effects.membersChanged { noteResponder() }
         if effects.roleChanged {
             abandonScripts()
             state.context.hasKilledScript = false
             backlog.removeAll()
             watches.removeAll()
             readIndex.removeAll()
-            audit.forget()
+            consistencyCheck.forget()
             timeline.forget()
             proposals.forgetLeadership()
             state.context.changes = nil

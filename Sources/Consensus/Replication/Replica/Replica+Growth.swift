@@ -93,7 +93,7 @@ extension Replica {
         var request = decoder.request(over: command.arguments)
         if command.kind == .step { return TransactionStep.addsData(request[0]) ? .command : .none }
         if command.kind.isOnce {
-            // A repeated command adds nothing, and its client waits for the first answer.
+            // A repeated command adds nothing, and its client waits for the first reply.
             if state.knowsOnce(request) { return .none }
             request = OnceCall.command(of: request)
         }
@@ -162,7 +162,9 @@ extension LoggedTransaction {
     /// A command's size can depend on those before it, so a transaction with charged commands is executed speculatively
     /// first. Within a leader's trial that is not possible: there the caller looks at `hasRefused` afterwards.
     static func fits(_ request: Request, from first: Int, _ context: inout CommandContext) -> Bool {
-        guard context.allocation.ceilings != nil, !context.keyspace.isInTrial else { return true }
+        guard context.allocation.ceilings != nil, !context.keyspace.isSpeculating else {
+            return true
+        }
         var isCharged = false
         forEachCommand(of: request, database: 0, withConditions: false) { _, spec, _ in
             if spec.isCharged { isCharged = true }
@@ -171,13 +173,13 @@ extension LoggedTransaction {
         let before = (context.allocation, context.database, context.random, context.lookedAt)
         let (events, scripts) = (context.events.take(), context.scripts)
         var unread = ReplyWriter(version: context.reply.version)
-        unread.limitAnswer(to: 1024)
+        unread.limitReply(to: 1024)
         swap(&unread, &context.reply)
         context.allocation.hasRefused = false
-        context.keyspace.beginTrial()
+        context.keyspace.beginSpeculation()
         context.allocation.speculation = SpeculationMeter()
         runAll(request, from: first, &context)
-        context.keyspace.endTrial()
+        context.keyspace.endSpeculation()
         let hasRefused = context.allocation.hasRefused
         swap(&unread, &context.reply)
         context.events = events

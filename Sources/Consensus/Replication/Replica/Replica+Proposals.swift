@@ -32,7 +32,7 @@ extension Replica {
         return true
     }
 
-    /// Proposes an entry without effect, unless another one is under way.
+    /// Proposes an entry without effect, unless another one is in progress.
     public mutating func proposeNothing(_ moment: Moment) {
         guard core.commit == core.lastIndex, !isRunningScript else { return }
         propose(.noop, Span(), moment)
@@ -44,7 +44,7 @@ extension Replica {
     public var proposedRunBytes: Int { proposals.runs.count }
 
     /// Whether `add` takes a run of so many bytes while scripts wait or run.
-    public func hasRoomForRun(of bytes: Int) -> Bool {
+    public func hasCapacityForRun(of bytes: Int) -> Bool {
         !isHeldByScripts || proposals.runs.count + bytes <= ReplicationLimits.scriptQueueBytesMax
     }
 
@@ -155,7 +155,7 @@ extension Replica {
     ///   - settings: this node's settings that affect applied state.
     ///   - holdsBack: commands wait for the log write in progress.
     ///   - isAlone: there are no other members whose state could differ.
-    ///   - groups: those that are awake on this node, which share its time for audits.
+    ///   - groups: those that are active on this node, which share its time for consistency checks.
     public mutating func lead(
         _ settings: LoggedSettings, holdsBack: Bool, isAlone: Bool, groups: Int, _ moment: Moment
     ) {
@@ -178,7 +178,7 @@ extension Replica {
                 if proposeRuns(moment) == .waiting, isHeldByScripts { proposeRuns(moment) }
             }
             proposeExpiry(moment)
-            if !isAlone { proposeAudit(groups: groups, moment) }
+            if !isAlone { proposeConsistencyCheck(groups: groups, moment) }
         }
         confirmIndexRequests(moment)
         beginReadRound()

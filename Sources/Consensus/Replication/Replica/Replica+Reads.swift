@@ -15,16 +15,16 @@ extension Replica {
 
     public enum ReadOutcome {
         case done
-        /// The answer would be longer than permitted; a part of it was written.
+        /// The reply would be longer than permitted; a part of it was written.
         case tooLong
         /// The read must wait in the backlog: it met a key that has expired by the clock, but not by the log's time, or
         /// it is a WATCH or a WAIT. Or its keys are locked or in another group, which the client's node will learn then.
         case mustWait
     }
 
-    /// Executes a read on the state with the leader's clock, and appends the answer to `output`.
+    /// Executes a read on the state with the leader's clock, and appends the reply to `output`.
     ///
-    /// - Parameter limit: of the answer, in bytes.
+    /// - Parameter limit: of the reply, in bytes.
     public mutating func read(
         _ request: Request, _ spec: CommandSpec, flags: LoggedCommand.Flags,
         database: Int, slotsEnd: UInt16 = 0, clock: Int64, limit: Int, into output: inout ByteBuffer
@@ -43,7 +43,7 @@ extension Replica {
         if state.sampler.countCommand() { state.sampler.sample(request, .command) }
         swap(&state.context.reply.bytes, &output)
         defer { swap(&state.context.reply.bytes, &output) }
-        state.context.reply.limitAnswer(to: limit)
+        state.context.reply.limitReply(to: limit)
         guard spec.run(&state.context, request) == .done else { return .mustWait }
         return state.context.reply.isCut ? .tooLong : .done
     }
@@ -73,7 +73,7 @@ extension Replica {
                 let command = try LoggedCommand(from: &reader)
                 let sequence = header.first + UInt64(offset)
                 // A stream is sent again as a whole. A second copy of SCRIPT KILL would hit the next script.
-                if isRunningScript, header.answered.contains(sequence) { continue }
+                if isRunningScript, header.replied.contains(sequence) { continue }
                 add(read: command, sequence, from: header.origin, queue, stream: stream, now: now)
             }
         } catch {
@@ -86,7 +86,7 @@ extension Replica {
         _ queue: OriginQueue, stream: UInt64, now: Instant
     ) {
         if isRunningScript,
-            answerDuringScript(command, sequence, from: origin, queue, stream: stream)
+            replyDuringScript(command, sequence, from: origin, queue, stream: stream)
         {
             return
         }
@@ -102,9 +102,9 @@ extension Replica {
 
     /// Answers waiting reads whose index is known and applied.
     ///
-    /// - Parameter holdsPeers: reads of other nodes wait, until some of the answers to them have been sent.
+    /// - Parameter holdsPeers: reads of other nodes wait, until some of the replies to them have been sent.
     public mutating func serveReads(holdsPeers: Bool, _ moment: Moment) {
-        answerIndexRequests()
+        serveIndexRequests()
         hasMoreToServe = false
         guard !isRunningScript else { return }
         serveBacklog(holdsPeers: holdsPeers, moment)
@@ -162,7 +162,7 @@ extension Replica {
                 invariantFailed("a read with an index and without a clock")
             }
             let start = state.context.reply.bytes.count
-            if start > ReplicationLimits.answerBytesAtOnce {
+            if start > ReplicationLimits.replyBytesAtOnce {
                 hasMoreToServe = true
                 return nil
             }
@@ -177,7 +177,7 @@ extension Replica {
                 state.context.positions =
                     item.flags.contains(.countsReplicas) ? positions(upTo: item.index) : nil
                 state.context.random = SeededGenerator(seed: random.next())
-                state.context.reply.limitAnswer(to: delivery.answerRoom)
+                state.context.reply.limitReply(to: delivery.replyLimit)
                 let outcome = backlog.executeFirst(&state)
                 if outcome == .moved || outcome == .divided { status = .moved }
                 // In the log it gets its turn, and here it would hold up all other reads.
@@ -194,8 +194,8 @@ extension Replica {
             let isCut =
                 !item.flags.contains(.abandoned) && status == .complete && state.context.reply.isCut
             if isCut { state.context.reply.bytes.truncate(to: start) }
-            delivery.answers.append(
-                Answer(
+            delivery.replies.append(
+                CommandReply(
                     origin: item.origin, sequence: item.sequence,
                     status: isCut ? .tooLong : status,
                     queue: item.queue, order: item.order,

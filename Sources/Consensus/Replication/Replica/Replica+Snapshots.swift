@@ -37,7 +37,7 @@ extension Replica {
     }
 
     public mutating func abandonImage() {
-        // The trial needs it as long as a script runs.
+        // The speculative execution needs it as long as a script runs.
         guard !isRunningScript else { return proposals.abandonsImage = true }
         if state.context.keyspace.isImaging { state.context.keyspace.abandonImage() }
     }

@@ -12,7 +12,7 @@ extension Replica {
     /// Names the cluster's witnesses, whether they are members of this group or not.
     public mutating func setWitnesses(_ nodes: [NodeID]) {
         core.witnesses = nodes
-        noteWhoAnswers()
+        noteResponder()
     }
 
     /// Those of the nodes that are no witnesses.
@@ -27,8 +27,8 @@ extension Replica {
         return core.followers.filter { !witnesses.contains($0.id) }
     }
 
-    /// A leader answers all nodes in full but those that work out the answers themselves.
-    mutating func noteWhoAnswers() {
+    /// A leader answers all nodes in full but those that work out the replies themselves.
+    mutating func noteResponder() {
         // Those that are on their way out may miss entries.
         delivery.voters = isLeader ? withKeys(core.members.voters).map(\.raw) : nil
     }
@@ -50,7 +50,7 @@ extension Replica {
         var ready = linked.filter { $0.match == last }
         // This log does not reach back far enough for any of them. That of another witness may.
         if !linked.contains(where: { $0.state == .replicate }),
-            moment.now - since > ReplicationLimits.witnessPatience
+            moment.now - since > ReplicationLimits.witnessTimeout
         {
             ready = core.followers.filter { $0.isLinked && $0.match == last }
         }

@@ -13,7 +13,7 @@ public import Store
 /// its functions take and return. Per turn:
 ///
 /// 1. events: `receive`, `durable`, `tick`, `add(run:)`, reads;
-/// 2. after each event `takeEvents`, `applyCommitted` and `serveReads`; then `takeAnswers`, which the node delivers;
+/// 2. after each event `takeEvents`, `applyCommitted` and `serveReads`; then `takeReplies`, which the node delivers;
 /// 3. at the end `lead` or `follow`, then `endTurn`; the node carries out `effects` and calls `clearEffects`.
 public struct Replica: ~Copyable {
     public internal(set) var core: RaftCore
@@ -39,7 +39,7 @@ public struct Replica: ~Copyable {
     var watches = ReadBacklog()
     var readIndex = ReadIndexRequests()
     var inbound = InboundStreams()
-    var audit = AuditBoard()
+    var consistencyCheck = ConsistencyCheckBoard()
     /// Times of the entries in flight, for INFO.
     public internal(set) var timeline = WriteTimeline()
     /// How often this replica learned of a new leader, or of the same one again after it had none.
@@ -109,10 +109,10 @@ public struct Replica: ~Copyable {
     ///   - readBytesMax: of entries that are read back from disk at once.
     /// - Returns: whether any was applied.
     public mutating func applyCommitted(
-        _ allowance: inout ApplyAllowance, as here: Origin, answerRoom: Int, readBytesMax: Int
+        _ allowance: inout ApplyAllowance, as here: Origin, replyLimit: Int, readBytesMax: Int
     ) -> Bool {
         delivery.here = here
-        delivery.answerRoom = answerRoom
+        delivery.replyLimit = replyLimit
         let before = state.applied
         if let missing = applyCommitted(&allowance) {
             fetchCommitted(from: missing, maxBytes: readBytesMax)
@@ -231,12 +231,12 @@ public struct Replica: ~Copyable {
 
     // MARK: Answers
 
-    public var hasAnswers: Bool { !delivery.answers.isEmpty || !delivery.fragments.isEmpty }
+    public var hasReplies: Bool { !delivery.replies.isEmpty || !delivery.fragments.isEmpty }
 
     /// Moves out what was answered since the last call. `taken` must be empty, and lends its memory.
-    public mutating func takeAnswers(_ taken: inout Answers) {
+    public mutating func takeReplies(_ taken: inout ReplyBatch) {
         invariant(taken.list.isEmpty && taken.bytes.isEmpty, "answers that were not delivered")
-        swap(&taken.list, &delivery.answers)
+        swap(&taken.list, &delivery.replies)
         swap(&taken.fragments, &delivery.fragments)
         swap(&taken.bytes, &state.context.reply.bytes)
     }
@@ -251,7 +251,7 @@ public struct Replica: ~Copyable {
         invariant(state.applied <= core.commit, "applied beyond the commit")
         invariant(!isLoading || state.failure == nil, "a state that failed is being loaded")
         invariant(hasState || state.applied == 0, "entries are applied to an incomplete state")
-        invariant(!hasAnswers, "an answer that nobody delivers")
+        invariant(!hasReplies, "a reply that nobody delivers")
         proposals.checkInvariants(isLeader: isLeader)
         invariant(isLeader || state.context.changes == nil, "a follower tracks watched keys")
         waiters.checkInvariants(isLeader: isLeader)
@@ -259,11 +259,12 @@ public struct Replica: ~Copyable {
         watches.checkInvariants()
         readIndex.checkInvariants()
         inbound.checkInvariants()
-        audit.checkInvariants()
+        consistencyCheck.checkInvariants()
         timeline.checkInvariants()
         delivery.placed.checkInvariants()
         invariant(
-            isRunningScript == state.context.keyspace.isInTrial, "a trial without its scripts")
+            isRunningScript == state.context.keyspace.isSpeculating,
+            "a speculative execution without its scripts")
         state.checkInvariants(walksKeys: walksKeys && !isRunningScript)
     }
 }

@@ -19,8 +19,8 @@ public struct WriteTimeline {
     private var (synced, committed, executed) = (0, 0, 0)
     private var applied: LogIndex = 0
     /// Entries whose replies are being sent, and since when.
-    private var answered = 0
-    private var answeredAt = Instant(nanoseconds: 0)
+    private var replied = 0
+    private var repliedAt = Instant(nanoseconds: 0)
 
     public private(set) var queue = LatencyHistogram()
     public private(set) var fsync = LatencyHistogram()
@@ -56,25 +56,25 @@ public struct WriteTimeline {
 
     /// The turn ends.
     mutating func flushed(now: Instant) {
-        answered = 0
+        replied = 0
         while executed < committed, stamps[executed].index <= applied {
             if let committedAt = stamps[executed].committedAt { apply.record(now - committedAt) }
             executed += 1
-            answered += 1
+            replied += 1
         }
-        guard answered > 0 else { return }
-        answeredAt = now
+        guard replied > 0 else { return }
+        repliedAt = now
         removeFinished()
     }
 
     /// Whether `flushed` or `sent` may have something to record.
-    var hasReplies: Bool { executed < committed || answered > 0 }
+    var hasReplies: Bool { executed < committed || replied > 0 }
 
     /// The turn's replies are sent.
     mutating func sent(now: Instant) {
-        guard answered > 0 else { return }
-        reply.record(now - answeredAt, times: answered)
-        answered = 0
+        guard replied > 0 else { return }
+        reply.record(now - repliedAt, times: replied)
+        replied = 0
     }
 
     /// The leader's disk may be slower than a quorum of the others.
@@ -90,7 +90,7 @@ public struct WriteTimeline {
     /// Leadership changed: the entries in flight are no longer measured here.
     mutating func forget() {
         stamps.removeAll()
-        (synced, committed, executed, answered) = (0, 0, 0, 0)
+        (synced, committed, executed, replied) = (0, 0, 0, 0)
     }
 
     func checkInvariants() {

@@ -14,14 +14,14 @@ struct AdmittedCommands {
     mutating func confirm(_ header: RunHeader, _ table: borrowing DeduplicationTable) {
         let origin = header.origin
         if let at = position(of: origin) {
-            origins[at].finished.formUnion(header.answered)
+            origins[at].finished.formUnion(header.replied)
             return
         }
         let isOutdated = origins.contains {
             $0.origin.node == origin.node && $0.origin.boot > origin.boot
         }
         guard !isOutdated, var finished = table.finished(of: origin) else { return }
-        finished.formUnion(header.answered)
+        finished.formUnion(header.replied)
         origins.removeAll { $0.origin.node == origin.node }
         origins.append((origin, finished))
     }

@@ -27,7 +27,7 @@ struct BatchEntries: ~Copyable {
         seeds = SeededGenerator(seed: seed)
     }
 
-    /// Makes room for a command, and returns the generator that it will get when it is applied.
+    /// Frees space for a command, and returns the generator that it will get when it is applied.
     mutating func random(forCommandOf bytes: Int) -> SeededGenerator {
         if payload.count + commands.count + bytes > entryBytes { closeEntry() }
         if payload.isEmpty {
@@ -37,7 +37,7 @@ struct BatchEntries: ~Copyable {
         return CommandPayload.random(seed: seed, ordinal: ordinal + 1)
     }
 
-    /// Adds a command, for which `random(forCommandOf:)` has made room.
+    /// Adds a command, for which `random(forCommandOf:)` has freed space.
     ///
     /// - Parameter run: the header of the run in which it came.
     mutating func add(
@@ -50,7 +50,7 @@ struct BatchEntries: ~Copyable {
         }
         if header == nil {
             header = RunHeader(
-                origin: run.origin, answered: run.answered, first: number, count: 0)
+                origin: run.origin, replied: run.replied, first: number, count: 0)
         }
         header?.count += 1
         ordinal += 1

@@ -24,7 +24,7 @@ extension Replica {
         guard !state.context.scripts.contains(digest) else {
             return adopt(script: body.copied, digest, in: &task)
         }
-        guard state.context.scripts.hasRoom(for: body.count) else {
+        guard state.context.scripts.hasCapacity(for: body.count) else {
             throw ScriptProblem(text: ScriptRegistry.fullError)
         }
         task.pending = .loaded(body.copied, digest)

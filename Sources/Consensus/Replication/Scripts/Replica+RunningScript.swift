@@ -53,7 +53,7 @@ extension Replica {
 
     /// Kills the script if a read asks for that, and answers at once what concerns it. False for all other reads:
     /// they wait for the script's end, also SCRIPT KILL.
-    mutating func answerDuringScript(
+    mutating func replyDuringScript(
         _ command: borrowing LoggedCommand, _ sequence: UInt64, from origin: Origin,
         _ queue: OriginQueue, stream: UInt64
     ) -> Bool {
@@ -74,7 +74,7 @@ extension Replica {
         }
         let start = state.context.reply.bytes.count
         state.context.prepare(command.flags, database: Int(command.database))
-        state.context.reply.limitAnswer(to: delivery.answerRoom)
+        state.context.reply.limitReply(to: delivery.replyLimit)
         if isKill {
             let running: RunningScript = proposals.runsFunction ? .function : .script
             state.context.reply.error(running.busyError)
@@ -85,8 +85,8 @@ extension Replica {
                 milliseconds: (proposals.scriptSeenAt - since).milliseconds)
             Functions.writeStats(running, state.context.scripts, to: &state.context.reply)
         }
-        delivery.answers.append(
-            Answer(
+        delivery.replies.append(
+            CommandReply(
                 origin: origin, sequence: sequence, status: .complete, queue: queue,
                 order: ReadOrder(command, sequence, stream: stream), start: start,
                 count: state.context.reply.bytes.count - start))

@@ -5,7 +5,7 @@ internal import RESP
 internal import Scripting
 internal import Store
 
-/// Executes the commands with scripts one by one, within the trial of their batch.
+/// Executes the commands with scripts one by one, within the speculative execution of their batch.
 extension Replica {
     enum TaskOutcome {
         case finished

@@ -56,7 +56,7 @@ extension Replica {
         state.context.events = nil
         let allocation = state.context.allocation
         state.context.allocation.beginEntry(with: ceilings)
-        state.context.keyspace.beginTrial()
+        state.context.keyspace.beginSpeculation()
         state.context.allocation.speculation = SpeculationMeter()
         state.context.keyspace.logTime = max(time.time, proposals.newestTime)
         state.context.keyspace.ahead = time.ahead
@@ -73,9 +73,9 @@ extension Replica {
             scripts: state.context.scripts, allocation: allocation)
     }
 
-    /// Takes the trial back.
-    private mutating func endTrial(of batch: borrowing ScriptBatch) {
-        state.context.keyspace.endTrial()
+    /// Takes the speculative execution back.
+    private mutating func endSpeculation(of batch: borrowing ScriptBatch) {
+        state.context.keyspace.endSpeculation()
         state.context.events = proposals.events.take()
         state.context.scripts.restore(batch.scripts)
         state.context.allocation = batch.allocation
@@ -86,7 +86,7 @@ extension Replica {
 
     /// Proposes a batch as a whole. What is left of it waits for the next one.
     private mutating func finish(_ batch: consuming ScriptBatch, _ moment: Moment) -> RunsOutcome {
-        endTrial(of: batch)
+        endSpeculation(of: batch)
         batch.entries.closeEntry()
         var rest = batch.rest()
         rest.append(proposals.runs.readable)
@@ -131,13 +131,13 @@ extension Replica {
         guard let batch = proposals.batch.take() else { return }
         proposals.killedReply = nil
         if machine.isRunning { machine.abandon() }
-        endTrial(of: batch)
+        endSpeculation(of: batch)
         state.context.changes?.endSpeculation(proposedUpTo: core.lastIndex)
     }
 
     // MARK: The commands of a batch
 
-    /// Handles the next command, or goes on with the script under way. Returns false when the batch is
+    /// Handles the next command, or goes on with the script in progress. Returns false when the batch is
     /// complete, or must wait for the next turn.
     private mutating func proceed(_ batch: inout ScriptBatch, _ instructions: inout Int)
         throws(DecodeError) -> Bool
@@ -165,7 +165,7 @@ extension Replica {
                 batch.task = consume task
                 return false
             }
-            // The trial is rolled back anyway. The script runs again when the waiters are served.
+            // The speculative execution is rolled back anyway. The script runs again when the waiters are served.
             if outcome == .finished, batch.owesWaiters, overtakesWaiters(task.effects) {
                 return false
             }
@@ -176,7 +176,7 @@ extension Replica {
             } else {
                 log(task, command, number, header, &batch)
             }
-            // What a script did that has failed as a whole is still in the trial.
+            // What a script did that has failed as a whole is still in the speculative execution.
             goesOn = outcome == .finished
         }
         batch.position += reader.offset
@@ -243,7 +243,7 @@ extension Replica {
         }
         if verdict != .changed { try notePossibleChanges(by: command, from: header.origin) }
         if isIdle { return .logged }
-        // The trial lacks this command, so it cannot tell what later ones do.
+        // The speculative execution lacks this command, so it cannot tell what later ones do.
         batch.lastCondition = 0
         return batch.scriptsLeft > 0 ? .ends : .logged
     }
@@ -359,7 +359,7 @@ extension Replica {
         }
     }
 
-    /// Logs that a command goes back to its origin, which runs it as a transaction over several groups.
+    /// Logs that a command goes back to its origin, which runs it as a cross-group transaction.
     private func logReturn(
         of command: borrowing LoggedCommand, _ number: UInt64, _ header: RunHeader,
         _ batch: inout ScriptBatch

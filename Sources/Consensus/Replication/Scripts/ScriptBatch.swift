@@ -5,7 +5,7 @@ internal import Raft
 /// Commands, some of which run scripts or have undecided conditions of WATCH, that a leader tries out before it
 /// logs them.
 ///
-/// The commands run in order on the leader's own keyspace, as a trial (`Keyspace.beginTrial`). Scripts
+/// The commands run in order on the leader's own keyspace, as a speculative execution (`Keyspace.beginSpeculation`). Scripts
 /// leave a `ScriptRun` in the log, all others are logged as they came. A long script spans several
 /// turns; nothing else touches the state meanwhile.
 struct ScriptBatch: ~Copyable {
@@ -27,11 +27,11 @@ struct ScriptBatch: ~Copyable {
     var owesWaiters = false
     var admitted = AdmittedCommands()
     var entries: BatchEntries
-    /// The script under way.
+    /// The script in progress.
     var task: ScriptTask?
     /// The client sessions of SKEIN.ONCE that have sent one of the scripts.
     var onceSessions: [OnceSession] = []
-    /// What the trial changes besides the keys, as it was before.
+    /// What the speculative execution changes besides the keys, as it was before.
     let scripts: ScriptRegistry
     let allocation: AllocationBudget
 

@@ -128,7 +128,7 @@ extension ReplicatedState {
         let admission = sessions.admit(
             session, once.sequence, digest: once.digest, at: context.keyspace.logTime)
         guard admission == .fresh else { return }
-        let isKept = text.count <= ReplicationLimits.keptAnswerBytesMax
+        let isKept = text.count <= ReplicationLimits.keptReplyBytesMax
         sessions.record(
             session, once.sequence, digest: once.digest, reply: isKept ? text.copied : nil)
     }
@@ -148,7 +148,7 @@ extension ReplicatedState {
         context.lookedAt = 0
         context.reply.bytes.removeAll(keepingCapacityUpTo: ScriptEffects.digestedBytesMax)
         // With this margin nothing is cut that belongs to the digest.
-        context.reply.limitAnswer(to: ScriptEffects.digestedBytesMax + 128)
+        context.reply.limitReply(to: ScriptEffects.digestedBytesMax + 128)
         var decoder = ArgumentDecoder()
         swap(&decoder, &arguments)
         defer { swap(&decoder, &arguments) }

@@ -62,10 +62,10 @@ struct ScriptTask: ~Copyable {
         encodeArguments(of: request, into: &arguments)
         self.arguments = arguments
         reply = ReplyWriter(version: flags.contains(.resp3) ? .three : .two)
-        reply.limitAnswer(to: ScriptMachine.replyBytesMax)
+        reply.limitReply(to: ScriptMachine.replyBytesMax)
     }
 
-    /// The words of the command under way: in a transaction, those of the queued one.
+    /// The words of the command in progress: in a transaction, those of the queued one.
     var command: [[UInt8]] {
         var decoder = ArgumentDecoder()
         var words: [[UInt8]] = []

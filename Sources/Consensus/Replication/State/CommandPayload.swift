@@ -14,14 +14,14 @@ internal import Store
 /// Numbers without a type are LEB128. A run consists of commands from one origin with consecutive
 /// numbers. A forward frame carries one run, and the leader copies it into the entry unchanged.
 ///
-/// `answered` are the commands that the origin needs no answer to: all below its oldest unanswered
+/// `replied` are the commands that the origin needs no reply to: all below its oldest unanswered
 /// one, the floor, and some above it. Replicas need not keep the replies to these.
 ///
 /// `slots` is 0, or the end of the group's slots as the client's node knows them (the last one plus one), for a command
 /// that concerns all keys of the group. If they are others by now, the command is not executed.
 ///
 /// `after` is 0, or how far back the previous command of the same client is, if that one had no
-/// answer when this one was queued. A command never takes effect before that one is finished.
+/// reply when this one was queued. A command never takes effect before that one is finished.
 ///
 /// An entry that may give elements to clients that wait for them (BLPOP) begins with runs of these
 /// waiters: see `PresentWaiters`.
@@ -104,41 +104,41 @@ public struct Origin: Hashable, Sendable {
 /// The header of a run.
 public struct RunHeader: Equatable {
     public var origin: Origin
-    public var answered: NumberSet
+    public var replied: NumberSet
     public var first: UInt64
     public var count: Int
 
-    /// Ranges in `answered`. An origin with more names them in turn.
+    /// Ranges in `replied`. An origin with more names them in turn.
     public static let rangesMax = 16
     /// Upper limit of the encoded size.
     public static let encodedBytesMax = 3 + 10 + 10 + 1 + rangesMax * 20 + 10 + 5
 
     public func encode(into bytes: inout ByteBuffer) {
-        invariant(answered.ranges.count <= Self.rangesMax, "a run names too many ranges")
+        invariant(replied.ranges.count <= Self.rangesMax, "a run names too many ranges")
         origin.encode(into: &bytes)
-        answered.encode(into: &bytes)
+        replied.encode(into: &bytes)
         bytes.append(varint: first)
         bytes.append(varint: UInt64(count))
     }
 
-    public init(origin: Origin, answered: NumberSet, first: UInt64, count: Int) {
+    public init(origin: Origin, replied: NumberSet, first: UInt64, count: Int) {
         self.origin = origin
-        self.answered = answered
+        self.replied = replied
         self.first = first
         self.count = count
     }
 
     public init(from reader: inout ByteReader) throws(DecodeError) {
         origin = try Origin(from: &reader)
-        answered = try NumberSet(from: &reader)
-        guard answered.ranges.count <= Self.rangesMax else { throw .invalid("answered") }
+        replied = try NumberSet(from: &reader)
+        guard replied.ranges.count <= Self.rangesMax else { throw .invalid("answered") }
         first = try reader.readVarint()
         count = try reader.readCount()
         guard count >= 1, count <= reader.remaining / LoggedCommand.encodedBytesMin else {
             throw .invalid("run length")
         }
         // Numbers must not overflow. No process comes near the limit.
-        guard first >= answered.floor, first < NumberSet.numberMax - UInt64(count) else {
+        guard first >= replied.floor, first < NumberSet.numberMax - UInt64(count) else {
             throw .invalid("run number")
         }
     }

@@ -25,14 +25,14 @@ enum Arrival: Equatable {
 /// 3. Each run of commands says which answers have arrived at the origin (`confirm`). These are
 ///    dropped.
 /// 4. Of the other replies, an origin's oldest are dropped when they take more than
-///    `ReplicationLimits.keptReplyBytesMax`. Their commands stay finished.
+///    `ReplicationLimits.keptBytesPerOriginMax`. Their commands stay finished.
 /// 5. The table is a function of the applied log, so neither the encoding nor the digest may depend
 ///    on when memory was freed.
 struct DeduplicationTable {
     private struct Record {
         var origin: Origin
         var finished = NumberSet()
-        var answers = KeptAnswers()
+        var replies = KeptReplies()
 
         init(origin: Origin) { self.origin = origin }
     }
@@ -72,9 +72,9 @@ struct DeduplicationTable {
         return record.origin == origin ? record.finished : NumberSet()
     }
 
-    /// Takes note of the commands whose answers have arrived at the origin. Call this before the
+    /// Takes note of the commands whose replies have arrived at the origin. Call this before the
     /// `arrival` of a run's commands.
-    mutating func confirm(_ answered: NumberSet, by origin: Origin) {
+    mutating func confirm(_ replied: NumberSet, by origin: Origin) {
         var at = records.startIndex
         while at < records.count, records[at].origin.node < origin.node { at += 1 }
         if at == records.count || records[at].origin.node != origin.node {
@@ -83,9 +83,9 @@ struct DeduplicationTable {
             records[at] = Record(origin: origin)
         }
         guard records[at].origin == origin else { return }
-        records[at].finished.formUnion(answered)
-        records[at].answers.remove(0..<answered.floor)
-        for range in answered.ranges.indices { records[at].answers.remove(answered.ranges[range]) }
+        records[at].finished.formUnion(replied)
+        records[at].replies.remove(0..<replied.floor)
+        for range in replied.ranges.indices { records[at].replies.remove(replied.ranges[range]) }
     }
 
     /// Determines what to do with a command. Those from an earlier start of the origin's process
@@ -102,7 +102,7 @@ struct DeduplicationTable {
             return .early
         }
         duplicates += 1
-        return records[at].answers.contains(number) ? .repeated : .forgotten
+        return records[at].replies.contains(number) ? .repeated : .forgotten
     }
 
     /// Records that a command is finished, with its reply: the contents of `buffer` from `start`
@@ -119,19 +119,19 @@ struct DeduplicationTable {
         invariant(!records[at].finished.contains(number), "command \(number) took effect twice")
         records[at].finished.insert(number..<number + 1)
         guard isKept else { return }
-        records[at].answers.append(
+        records[at].replies.append(
             buffer.readable.extracting(start..<buffer.count), to: number)
     }
 
     /// Whether a finished command's reply is still kept.
     func keepsReply(of number: UInt64, origin: Origin) -> Bool {
-        position(of: origin).map { records[$0].answers.contains(number) } ?? false
+        position(of: origin).map { records[$0].replies.contains(number) } ?? false
     }
 
     /// Appends the kept reply of a repeated command.
     func appendReply(of number: UInt64, origin: Origin, to output: inout ByteBuffer) {
         guard let at = position(of: origin) else { invariantFailed("the origin was forgotten") }
-        records[at].answers.copy(number, to: &output)
+        records[at].replies.copy(number, to: &output)
     }
 
     func checkInvariants() {
@@ -140,7 +140,7 @@ struct DeduplicationTable {
                 at == 0 || records[at - 1].origin.node < records[at].origin.node,
                 "origins out of order")
             records[at].finished.checkInvariants()
-            records[at].answers.checkInvariants(to: records[at].finished)
+            records[at].replies.checkInvariants(to: records[at].finished)
         }
     }
 
@@ -148,7 +148,7 @@ struct DeduplicationTable {
     //
     //     count of origins | (node | boot | finished | answers) ...      LEB128, by node
     //
-    // See `NumberSet` and `KeptAnswers` for the last two.
+    // See `NumberSet` and `KeptReplies` for the last two.
 
     func encode(into image: inout ByteBuffer) {
         image.append(varint: UInt64(records.count))
@@ -156,7 +156,7 @@ struct DeduplicationTable {
             image.append(varint: UInt64(record.origin.node))
             image.append(varint: record.origin.boot)
             record.finished.encode(into: &image)
-            record.answers.encode(into: &image)
+            record.replies.encode(into: &image)
         }
     }
 
@@ -169,7 +169,7 @@ struct DeduplicationTable {
             else { throw .invalid("origin") }
             var record = Record(origin: Origin(node: node, boot: try reader.readVarint()))
             record.finished = try NumberSet(from: &reader)
-            record.answers = try KeptAnswers(from: &reader, to: record.finished)
+            record.replies = try KeptReplies(from: &reader, to: record.finished)
             records.append(record)
         }
     }
@@ -180,7 +180,7 @@ struct DeduplicationTable {
             hash.feed(UInt64(record.origin.node))
             hash.feed(record.origin.boot)
             record.finished.feed(into: &hash)
-            record.answers.feed(into: &hash)
+            record.replies.feed(into: &hash)
         }
     }
 }

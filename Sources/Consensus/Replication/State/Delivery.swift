@@ -11,25 +11,25 @@ struct Delivery: ~Copyable {
     /// The nodes that vote in the group, while this replica leads it; otherwise nil.
     var voters: [UInt16]?
     /// The longest reply, in bytes, that this node may give to a client, or to a peer for its client.
-    var answerRoom = 0
+    var replyLimit = 0
     /// Replies to deliver. Their bytes are in the state's `context.reply.bytes`.
-    var answers: [Answer] = []
+    var replies: [CommandReply] = []
     /// Waiters that were answered, for the leader.
     var served: [WaiterID] = []
     /// Waiters that have met a lock, likewise.
     var lockedOut: [WaiterID] = []
     /// Applied fragments of large commands, to be acknowledged to their origins.
     var fragments: [AppliedFragment] = []
-    /// Results of the audits that were applied in this turn.
-    var auditDigests: [(index: LogIndex, digest: UInt64)] = []
+    /// Results of the consistency checks that were applied in this turn.
+    var checkDigests: [(index: LogIndex, digest: UInt64)] = []
     /// The group that the newest applied entry has split off.
-    var offspring: Offspring?
+    var splitChild: SplitChild?
     /// Reads of this node's clients that wait for their position in the log.
     var placed = PlacedReads()
     private let addressOnly = AddressOnly()
 
-    /// Whether this replica gives an origin its whole answer, however long.
-    func answers(_ origin: Origin) -> Bool {
+    /// Whether this replica gives an origin its whole reply, however long.
+    func replies(_ origin: Origin) -> Bool {
         if origin == here { return true }
         guard let voters else { return false }
         for voter in voters where voter == origin.node { return false }
@@ -38,22 +38,22 @@ struct Delivery: ~Copyable {
 }
 
 /// A reply to a command of any origin.
-public struct Answer {
+public struct CommandReply {
     public var origin: Origin
     public var sequence: UInt64
     public var status: ReplyStatus
     public var queue: OriginQueue
     public var order = ReadOrder()
-    /// Where its bytes are in `Answers.bytes`.
+    /// Where its bytes are in `ReplyBatch.bytes`.
     public var start: Int
     public var count: Int
 }
 
-/// By which the answers to a session's reads stay in order on their way to its node.
+/// By which the replies to a session's reads stay in order on their way to its node.
 public struct ReadOrder: Sendable {
     /// The stream in which the read arrived; 0 if it came from this node's clients.
     public var stream: UInt64 = 0
-    /// The session's previous read, if that had no answer when this one was queued; otherwise 0.
+    /// The session's previous read, if that had no reply when this one was queued; otherwise 0.
     public var previous: UInt64 = 0
 
     public init() {}
@@ -69,7 +69,7 @@ public enum OriginQueue {
     case writes, reads
     /// Follower reads, which the origin's own replica answers.
     case followerReads
-    /// Reads between writes (`PlacedReads`). Their answers come in the order in which they were placed.
+    /// Reads between writes (`PlacedReads`). Their replies come in the order in which they were placed.
     case placedReads
     /// Blocking commands whose clients wait.
     case waiters
@@ -84,8 +84,8 @@ public struct AppliedFragment {
 }
 
 /// What a replica has answered, for the node to deliver.
-public struct Answers: ~Copyable {
-    public internal(set) var list: [Answer] = []
+public struct ReplyBatch: ~Copyable {
+    public internal(set) var list: [CommandReply] = []
     public internal(set) var fragments: [AppliedFragment] = []
     /// The replies, one after the other.
     public var bytes = ByteBuffer()

@@ -30,11 +30,11 @@ public enum LoggedTransaction {
 
     /// Whether a queued command is logged as the client sent it.
     public static func runsOnReplicas(_ spec: CommandSpec) -> Bool {
-        spec.handler != nil || isAnswerable(spec) || isSelect(spec)
+        spec.handler != nil || isServable(spec) || isSelect(spec)
     }
 
     /// PING and ECHO, which any node that executes the transaction can answer.
-    public static func isAnswerable(_ spec: CommandSpec) -> Bool {
+    public static func isServable(_ spec: CommandSpec) -> Bool {
         switch spec.scope {
         case .node(.ping), .node(.echo): true
         default: false

@@ -37,8 +37,9 @@ extension ReplicatedState {
             case .time: advance(to: try TimePayload(decoding: payload).time)
             case .expire: try applyExpiry(payload)
             case .fragment: try applyFragment(payload, &delivery)
-            case .audit:
-                delivery.auditDigests.append((index, audit(try AuditPayload(decoding: payload))))
+            case .consistencyCheck:
+                delivery.checkDigests.append(
+                    (index, consistencyCheck(try ConsistencyCheckPayload(decoding: payload))))
             case .configuration: try applySettings(payload)
             case .split: try applySplit(payload, &delivery)
             case .closing: try applyClosing(payload)
@@ -112,7 +113,7 @@ extension ReplicatedState {
         let hasSkips = !skipList.isEmpty
         while reader.remaining > 0 {
             let run = try RunHeader(from: &reader)
-            deduplication.confirm(run.answered, by: run.origin)
+            deduplication.confirm(run.replied, by: run.origin)
             if run.origin.isOfWaiters {
                 try meetWaiters(run, &reader, in: payload, &delivery)
                 continue
@@ -168,7 +169,7 @@ extension ReplicatedState {
         _ delivery: inout Delivery
     ) throws(DecodeError) {
         let start = context.reply.bytes.count
-        limitAnswer(of: origin, delivery)
+        limitReply(of: origin, delivery)
         context.lookedAt = 0
         var status = ReplyStatus.complete
         let previous = command.after == 0 ? 0 : sequence - min(command.after, sequence)
@@ -212,7 +213,7 @@ extension ReplicatedState {
                 isKept: !isLong(from: start))
         }
         if !lockQueue.isEmpty { lockQueue.remove(id) }
-        answer(sequence, of: origin, .writes, status, from: start, &delivery)
+        respond(sequence, of: origin, .writes, status, from: start, &delivery)
     }
 
     /// Drops the fragments of a command that is not executed, since nothing else will use them.
@@ -226,13 +227,13 @@ extension ReplicatedState {
         _ = reassembly.take(origin: origin, reference: try LargeReference(decoding: reference))
     }
 
-    /// Leaves the answer to a logged command, the reply's bytes from `start` on, for delivery.
-    mutating func answer(
+    /// Leaves the reply to a logged command, the reply's bytes from `start` on, for delivery.
+    mutating func respond(
         _ sequence: UInt64, of origin: Origin, _ queue: OriginQueue, _ status: ReplyStatus,
         from start: Int, _ delivery: inout Delivery
     ) {
         var status = status
-        if delivery.answers(origin) {
+        if delivery.replies(origin) {
             if context.reply.isCut { status = .tooLong }
         } else if status == .evicted || isLong(from: start) || hasMessages(from: start) {
             // The origin finds the reply, or its absence, when its replica applies the entry. So it publishes the
@@ -243,8 +244,8 @@ extension ReplicatedState {
         if status == .tooLong {
             context.reply.bytes.truncate(to: start + messageBytes(from: start))
         }
-        delivery.answers.append(
-            Answer(
+        delivery.replies.append(
+            CommandReply(
                 origin: origin, sequence: sequence, status: status, queue: queue, start: start,
                 count: context.reply.bytes.count - start))
     }
@@ -262,17 +263,17 @@ extension ReplicatedState {
     /// Limits the reply to a logged command. Every replica writes the reply, but only the origin
     /// needs more of it than is kept. Elsewhere a transaction that reads gigabytes must cost
     /// nothing.
-    mutating func limitAnswer(of origin: Origin, _ delivery: borrowing Delivery) {
+    mutating func limitReply(of origin: Origin, _ delivery: borrowing Delivery) {
         // The writer may cut a reply up to 64 bytes before the limit. With this margin a reply that
         // it cuts is certainly too long to keep, so all replicas keep the same replies.
-        let least = ReplicationLimits.keptAnswerBytesMax + 128
-        let room = delivery.answerRoom - context.reply.bytes.count
-        context.reply.limitAnswer(to: delivery.answers(origin) ? max(least, room) : least)
+        let least = ReplicationLimits.keptReplyBytesMax + 128
+        let headroom = delivery.replyLimit - context.reply.bytes.count
+        context.reply.limitReply(to: delivery.replies(origin) ? max(least, headroom) : least)
     }
 
     /// Whether the reply that begins at `start` is too long to keep. All replicas agree on this.
     func isLong(from start: Int) -> Bool {
         context.reply.isCut
-            || context.reply.bytes.count - start > ReplicationLimits.keptAnswerBytesMax
+            || context.reply.bytes.count - start > ReplicationLimits.keptReplyBytesMax
     }
 }

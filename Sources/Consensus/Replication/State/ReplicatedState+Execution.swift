@@ -89,7 +89,7 @@ extension ReplicatedState {
         }
     }
 
-    /// Executes a command or a transaction within a trial, for the scripts behind it. False if they cannot follow it: its
+    /// Executes a command or a transaction within a speculative execution, for the scripts behind it. False if they cannot follow it: its
     /// keys are not here, or replicas will refuse the whole transaction for memory.
     mutating func attempt(
         _ command: borrowing LoggedCommand, _ flags: LoggedCommand.Flags, _ random: SeededGenerator
@@ -101,7 +101,7 @@ extension ReplicatedState {
         context.lookedAt = 0
         context.random = random
         // Nobody gets the reply, and replicas that cut it execute the command alike.
-        context.reply.limitAnswer(to: ReplicationLimits.keptAnswerBytesMax)
+        context.reply.limitReply(to: ReplicationLimits.keptReplyBytesMax)
         var decoder = ArgumentDecoder()
         swap(&decoder, &arguments)
         defer { swap(&decoder, &arguments) }

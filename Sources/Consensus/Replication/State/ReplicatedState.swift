@@ -43,7 +43,7 @@ public struct ReplicatedState: ~Copyable {
     public internal(set) var applied: LogIndex = 0
 
     /// Script runs whose effects had other replies here than on the leader: this replica's keys differ,
-    /// and the next audit will tell.
+    /// and the next consistency check will tell.
     public internal(set) var differingRuns = 0
 
     /// Set when no further entry can be applied, with the reason.
@@ -81,7 +81,7 @@ public struct ReplicatedState: ~Copyable {
     /// Whether the group was split since its birth.
     var wasSplit: Bool { slots != slotsAtBirth }
 
-    /// Whether transactions over several groups have left anything in the state.
+    /// Whether cross-group transactions have left anything in the state.
     var knowsTransactions: Bool { !transactions.isEmpty || !lockQueue.isEmpty || !returned.isEmpty }
 
     /// A digest of the whole state, for comparing replicas at equal `applied`.

@@ -12,7 +12,7 @@ internal import Store
 ///           key affinity | [term | count, of the `AllocationBudget`, unless that count is 0]
 ///
 /// The head is small enough to be copied at once: its size is limited by
-/// `ReplicationLimits.keptReplyBytesMax` per node, by `once-max-size`, and by `stagedBytesMax`.
+/// `ReplicationLimits.keptBytesPerOriginMax` per node, by `once-max-size`, and by `stagedBytesMax`.
 public struct StateImage: ~Copyable {
     /// Says which parts the head has: trailing ones that are empty are left out.
     enum Version: UInt8 {
@@ -72,7 +72,7 @@ public struct StateImage: ~Copyable {
     mutating func proceed(
         _ keyspace: inout Keyspace, into bytes: inout ByteBuffer, budget: Int
     ) -> Bool {
-        invariant(budget > 0, "a slice of an image without room")
+        invariant(budget > 0, "a slice of an image without space")
         let end = bytes.count + budget
         if !head.isEmpty {
             let count = min(head.count, budget)

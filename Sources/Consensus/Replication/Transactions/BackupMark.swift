@@ -38,5 +38,5 @@ extension Replica {
     }
 
     /// Whether the node must act on the newest applied entry before the next one.
-    var isPaused: Bool { delivery.offspring != nil || state.mark.isReached }
+    var isPaused: Bool { delivery.splitChild != nil || state.mark.isReached }
 }

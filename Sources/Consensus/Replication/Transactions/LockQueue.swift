@@ -65,7 +65,7 @@ struct LockQueue {
         return false
     }
 
-    /// Adds a command; one that is here already keeps its place. False if there is no room.
+    /// Adds a command; one that is here already keeps its place. False if there is no space.
     mutating func add(_ command: Command) -> Bool {
         if contains(command.id), let at = commands.firstIndex(where: { $0.id == command.id }) {
             byteCount += command.byteCount - commands[at].byteCount

@@ -16,12 +16,12 @@ public struct Operation {
         case ask
         /// The command is answered, and takes effect with the commit.
         case write
-        /// The same without an answer, which saves trying the command out.
+        /// The same without a reply, which saves trying the command out.
         case writeBlindly
         /// A DUMP that is answered with an error if the key is large, is a stream, or can expire.
         case copy
 
-        public var isAnswered: Bool { self == .ask || self == .write || self == .copy }
+        public var hasReply: Bool { self == .ask || self == .write || self == .copy }
         public var isKept: Bool { self == .write || self == .writeBlindly }
     }
 

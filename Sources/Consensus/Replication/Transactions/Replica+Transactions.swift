@@ -17,7 +17,7 @@ public struct OpenTransaction {
     public let remainder: Remainder
 }
 
-// The leader's part in transactions over several groups.
+// The leader's part in cross-group transactions.
 extension Replica {
     /// Whether the leader must look after transactions from time to time, or after those who have met their locks.
     public var hasTransactions: Bool {
@@ -60,7 +60,7 @@ extension Replica {
             if !isInFlight {
                 var run = ByteBuffer()
                 RunHeader(
-                    origin: command.id.origin, answered: NumberSet(), first: command.id.number,
+                    origin: command.id.origin, replied: NumberSet(), first: command.id.number,
                     count: 1
                 )
                 .encode(into: &run)

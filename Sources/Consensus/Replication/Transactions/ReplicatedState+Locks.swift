@@ -79,7 +79,7 @@ extension ReplicatedState {
         return footprint
     }
 
-    /// Keeps a command for later. False if there is no room: its origin must send it again then.
+    /// Keeps a command for later. False if there is no space: its origin must send it again then.
     ///
     /// - Parameter previous: the command that it waits behind, or 0.
     mutating func queue(

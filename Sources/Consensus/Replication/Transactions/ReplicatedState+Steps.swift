@@ -5,32 +5,32 @@ internal import RESP
 internal import Raft
 internal import Store
 
-// Applies the steps of transactions over several groups.
+// Applies the steps of cross-group transactions.
 extension ReplicatedState {
     private typealias Circumstances = TransactionTable.Circumstances
 
-    /// Applies a checked step, and appends the answer to `context.reply`.
+    /// Applies a checked step, and appends the reply to `context.reply`.
     mutating func applyStep(_ bytes: Span<UInt8>) {
         let (step, rest) = TransactionStep.decoding(bytes)
         switch step.action {
         case .stage: stage(step, bytes.extracting(rest))
         case .decide: decide(step, reply: bytes.extracting(rest))
         case .commit, .abort:
-            guard let part = transactions.remove(step.id) else { return answer(.gone) }
+            guard let part = transactions.remove(step.id) else { return respond(.gone) }
             if step.action == .commit { commit(part) }
-            answer(.done)
+            respond(.done)
         case .resolve:
-            if transactions.decisions[step.id] != nil { return answer(.done) }
+            if transactions.decisions[step.id] != nil { return respond(.done) }
             // Its first step may still be on its way.
             if transactions.remove(step.id) == nil { transactions.fence(step.id) }
-            answer(.gone)
+            respond(.gone)
         case .forget:
             transactions.decisions[step.id] = nil
-            answer(.done)
+            respond(.done)
         }
     }
 
-    private mutating func answer(_ verdict: StepVerdict) {
+    private mutating func respond(_ verdict: StepVerdict) {
         context.reply.integer(Int64(verdict.rawValue))
     }
 
@@ -45,7 +45,7 @@ extension ReplicatedState {
         else {
             return context.reply.error("ERR The command is too large for keys of several groups")
         }
-        if let refusal = refusal(of: step, footprint, bytes: bytes) { return answer(refusal) }
+        if let refusal = refusal(of: step, footprint, bytes: bytes) { return respond(refusal) }
         let now = context.keyspace.logTime
         var part =
             transactions.remove(step.id)
@@ -84,20 +84,20 @@ extension ReplicatedState {
     /// Answers operations whose keys the part has locked, and adds their writes to it.
     private mutating func extend(_ part: inout TransactionTable.Part, by operations: Span<UInt8>) {
         var all: [Circumstances] = []
-        var (answers, kept, isWatching) = (0, 0, false)
+        var (replies, kept, isWatching) = (0, 0, false)
         Operation.forEach(in: operations) { operation, command, spec, _ in
             let circumstances = Circumstances(
                 time: time(for: command, spec, in: &part), seed: context.random.next())
             all.append(circumstances)
             if operation.use.isKept { kept += 1 }
-            if operation.use.isAnswered { answers += 1 }
+            if operation.use.hasReply { replies += 1 }
             if case .everyGroup(.watch) = spec.scope { isWatching = true }
             if mark.matches(operation, command) { mark.isReached = true }
         }
-        guard !isWatching || context.areWatchedUnchanged else { return answer(.changed) }
+        guard !isWatching || context.areWatchedUnchanged else { return respond(.changed) }
         let start = context.reply.bytes.count
-        context.reply.array(answers)
-        if answers > 0 {
+        context.reply.array(replies)
+        if replies > 0 {
             guard let growth = tryOut(operations, all, behind: part) else {
                 context.reply.bytes.truncate(to: start)
                 return context.refuseAllocation()
@@ -140,7 +140,7 @@ extension ReplicatedState {
         behind part: TransactionTable.Part
     ) -> Int? {
         let events = context.events.take()
-        context.keyspace.beginTrial()
+        context.keyspace.beginSpeculation()
         context.allocation.speculation = SpeculationMeter()
         // The bound on work must stop the same writes at the commit, where the reads are missing.
         let counted = context.allocation.count
@@ -151,7 +151,7 @@ extension ReplicatedState {
         Operation.forEach(in: operations) { operation, command, spec, _ in
             defer { next += 1 }
             guard operation.use != .lock else { return }
-            if let script = spec.script { return answerCode(script, command) }
+            if let script = spec.script { return replyCode(script, command) }
             if operation.use == .copy, !mayCopy(command[1], in: operation.database) {
                 return context.reply.error("NOCOPY")
             }
@@ -159,14 +159,14 @@ extension ReplicatedState {
             context.lookedAt = operation.use.isKept ? effort.writes : effort.reads
             execute(
                 operation, command, spec, circumstances[next], of: part,
-                answers: operation.use.isAnswered)
+                replies: operation.use.hasReply)
             if operation.use.isKept {
                 effort.writes = context.lookedAt
             } else {
                 effort.reads = context.lookedAt
             }
         }
-        context.keyspace.endTrial()
+        context.keyspace.endSpeculation()
         context.events = events
         guard !context.allocation.hasRefused else {
             context.allocation.count = counted
@@ -192,7 +192,7 @@ extension ReplicatedState {
     }
 
     /// Gives the coordinator what it needs to run a script: a function's flags and library, or the text for a digest.
-    private mutating func answerCode(_ script: ScriptCommand, _ command: Request) {
+    private mutating func replyCode(_ script: ScriptCommand, _ command: Request) {
         var code: [UInt8]?
         switch script {
         case .evaluate:
@@ -218,8 +218,10 @@ extension ReplicatedState {
         var next = 0
         let writes = part.writes
         Operation.forEach(in: writes.span) { operation, command, spec, _ in
-            execute(operation, command, spec, part.circumstances[next], of: part, answers: false)
-            if !present.isEmpty, !context.keyspace.isInTrial { noteWrites(of: command, .command) }
+            execute(operation, command, spec, part.circumstances[next], of: part, replies: false)
+            if !present.isEmpty, !context.keyspace.isSpeculating {
+                noteWrites(of: command, .command)
+            }
             next += 1
         }
         return context.lookedAt
@@ -228,7 +230,7 @@ extension ReplicatedState {
     private mutating func execute(
         _ operation: Operation, _ command: Request, _ spec: CommandSpec,
         _ circumstances: Circumstances,
-        of part: TransactionTable.Part, answers: Bool
+        of part: TransactionTable.Part, replies: Bool
     ) {
         let (time, ahead, limits) = (
             context.keyspace.logTime, context.keyspace.ahead, context.keyspace.limits
@@ -236,12 +238,12 @@ extension ReplicatedState {
         context.keyspace.pretend(
             time: circumstances.time, ahead: part.since.ahead, limits: part.limits)
         defer { context.keyspace.pretend(time: time, ahead: ahead, limits: limits) }
-        if !answers {
+        if !replies {
             swap(&effectReplies, &context.reply)
             context.reply.bytes.removeAll(keepingCapacityUpTo: ReplicationLimits.idleBufferBytes)
-            context.reply.limitAnswer(to: ReplicationLimits.idleBufferBytes)
+            context.reply.limitReply(to: ReplicationLimits.idleBufferBytes)
         }
-        defer { if !answers { swap(&effectReplies, &context.reply) } }
+        defer { if !replies { swap(&effectReplies, &context.reply) } }
         // Nobody would hear that the bound on work has stopped a blind write. They all do little.
         let effort = context.lookedAt
         if operation.use == .writeBlindly { context.lookedAt = 0 }
@@ -260,7 +262,7 @@ extension ReplicatedState {
 
     /// - Parameter reply: the client's, under SKEIN.ONCE; empty if it is too long to keep.
     private mutating func decide(_ step: TransactionStep, reply: Span<UInt8>) {
-        guard let part = transactions.remove(step.id) else { return answer(.gone) }
+        guard let part = transactions.remove(step.id) else { return respond(.gone) }
         if let once = step.once {
             let start = context.reply.bytes.count
             context.reply.array(1)
@@ -277,7 +279,7 @@ extension ReplicatedState {
             transactions.decisions[step.id] = TransactionTable.Decision(
                 others: step.others, time: context.keyspace.logTime)
         }
-        answer(.done)
+        respond(.done)
     }
 
     private mutating func commit(_ part: TransactionTable.Part) {

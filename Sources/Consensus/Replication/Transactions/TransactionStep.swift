@@ -1,7 +1,7 @@
 public import Bytes
 public import Raft
 
-/// Names one attempt at a transaction over several groups.
+/// Names one attempt at a cross-group transaction.
 public struct TransactionID: Hashable, Comparable, Sendable {
     /// The client's node, which coordinates it.
     public var origin: Origin
@@ -127,13 +127,13 @@ public struct TransactionStep {
     }
 }
 
-/// A group's answer to a step, as an integer in RESP. Instead, a stage that succeeds has an array of replies; a
+/// A group's reply to a step, as an integer in RESP. Instead, a stage that succeeds has an array of replies; a
 /// decision under SKEIN.ONCE that came before has an array with the reply of then; and an error is for the client.
 public enum StepVerdict: UInt8, Sendable {
     case done = 0
     /// Another transaction has the keys, or somebody waits for them.
     case locked = 1
-    /// The group is being split, has other slots, or has no room now.
+    /// The group is being split, has other slots, or has no space now.
     case unavailable = 2
     /// The group does not have the transaction: it was aborted, or has ended.
     case gone = 3

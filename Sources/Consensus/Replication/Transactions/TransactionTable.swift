@@ -2,7 +2,7 @@ internal import Bytes
 internal import Raft
 internal import Store
 
-/// A group's share in the transactions over several groups, as part of its replicated state.
+/// A group's share in the cross-group transactions, as part of its replicated state.
 ///
 /// 1. A key is locked by one part that may write, or by any number that only read.
 /// 2. A part that has locked all keys is the only one.

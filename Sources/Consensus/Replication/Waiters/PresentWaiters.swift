@@ -183,14 +183,14 @@ extension ReplicatedState {
         present.noteServed()
     }
 
-    /// Tries a waiter's command. Returns whether the client has its answer.
+    /// Tries a waiter's command. Returns whether the client has its reply.
     private mutating func serve(
         _ waiter: Int, _ attempt: BlockingAttempt, in payload: Span<UInt8>,
         _ delivery: inout Delivery
     ) throws(DecodeError) -> Bool {
         let (id, place) = (present.waiters[waiter].id, present.waiters[waiter].place)
         let start = context.reply.bytes.count
-        limitAnswer(of: id.origin, delivery)
+        limitReply(of: id.origin, delivery)
         context.lookedAt = 0
         var status = ReplyStatus.complete
         switch deduplication.arrival(of: id.number, origin: id.origin.ofWaiters) {
@@ -212,13 +212,13 @@ extension ReplicatedState {
             defer { context.attempt = nil }
             if command.flags.contains(.peeks) {
                 var ignored: [StreamID] = []
-                guard try wouldAnswer(command, &ignored) else { return false }
+                guard try wouldReply(command, &ignored) else { return false }
                 context.reply.ok()
             } else {
                 status = try execute(command, origin: id.origin)
             }
             if context.attempt?.mustWait == true {
-                invariant(context.reply.bytes.count == start, "a client waits, and has an answer")
+                invariant(context.reply.bytes.count == start, "a client waits, and has a reply")
                 present.keep(context.attempt?.lastIDs ?? [], of: waiter)
                 return false
             }
@@ -228,7 +228,7 @@ extension ReplicatedState {
         }
         present.served(waiter)
         delivery.served.append(id)
-        answer(id.number, of: id.origin, .waiters, status, from: start, &delivery)
+        respond(id.number, of: id.origin, .waiters, status, from: start, &delivery)
         return true
     }
 }

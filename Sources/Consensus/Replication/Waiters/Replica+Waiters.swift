@@ -17,7 +17,7 @@ extension Replica {
         if waiters.term != core.term { waiters = Waiters(term: core.term) }
         var reader = ByteReader(news)
         let epoch = try reader.readVarint()
-        waiters.answered(try NumberSet(from: &reader), by: origin, epoch: epoch)
+        waiters.replied(try NumberSet(from: &reader), by: origin, epoch: epoch)
         waiters.heard(from: origin.node, now: now)
         while reader.remaining > 0 {
             guard let kind = WaiterNews(rawValue: try reader.read()) else {
@@ -33,7 +33,7 @@ extension Replica {
                 try add(id, try reader.readLengthPrefixed(), since: since, refusing: refusal)
             case .ends:
                 waiters.end(id)
-                if waiters.isAnswered(id) { tellUnserved(id) }
+                if waiters.hasReply(id) { tellUnserved(id) }
             case .isGone: waiters.finish(id)
             }
         }
@@ -134,9 +134,9 @@ extension Replica {
 
     private mutating func check(queue: UInt64) {
         if waiters.isShared(queue) {
-            // Those who wait for later entries must not take the room of the others.
-            for id in waiters.all(in: queue) where wouldAnswer(id) { waiters.serve(id) }
-        } else if let first = waiters.first(in: queue), wouldAnswer(first) {
+            // Those who wait for later entries must not take the space of the others.
+            for id in waiters.all(in: queue) where wouldReply(id) { waiters.serve(id) }
+        } else if let first = waiters.first(in: queue), wouldReply(first) {
             waiters.fill(queue, with: .max)
         }
     }
@@ -177,22 +177,22 @@ extension Replica {
     /// Looks at a new waiter, now that everything is applied that was proposed before it came.
     private mutating func check(_ id: WaiterID) {
         guard let waiter = waiters[id] else { return }
-        if answerAgain(id) || meetsLock(id) { return }
+        if replyAgain(id) || meetsLock(id) { return }
         var lastIDs: [StreamID] = []
-        if wouldAnswer(id, &lastIDs) { return waiters.serve(id) }
+        if wouldReply(id, &lastIDs) { return waiters.serve(id) }
         if !lastIDs.isEmpty { waiters.fix(id, Self.fixed(waiter.command, lastIDs)) }
         if !waiter.hasWaited { waiters.hasWaited(id) }
         tell(id, .waits)
     }
 
-    /// Answers a waiter that was served, and whose node has not seen the answer.
-    private mutating func answerAgain(_ id: WaiterID) -> Bool {
+    /// Answers a waiter that was served, and whose node has not seen the reply.
+    private mutating func replyAgain(_ id: WaiterID) -> Bool {
         let (number, origin) = (id.number, id.origin.ofWaiters)
         guard state.deduplication.isFinished(number, of: origin) else { return false }
         let start = state.context.reply.bytes.count
         let isKept = state.deduplication.keepsReply(of: number, origin: origin)
         guard isKept || id.origin == delivery.here else {
-            // Its node may not have applied the entry with the answer yet. So this goes through the log, behind it.
+            // Its node may not have applied the entry with the reply yet. So this goes through the log, behind it.
             if var end = waiters[id]?.end {
                 end.index = .max
                 waiters.update(end, of: id)
@@ -204,8 +204,8 @@ extension Replica {
             state.deduplication.appendReply(
                 of: number, origin: origin, to: &state.context.reply.bytes)
         }
-        delivery.answers.append(
-            Answer(
+        delivery.replies.append(
+            CommandReply(
                 origin: id.origin, sequence: number, status: isKept ? .complete : .evicted,
                 queue: .waiters, start: start, count: state.context.reply.bytes.count - start))
         waiters.remove(id)
@@ -239,8 +239,8 @@ extension Replica {
         if let waiter = waiters[id], waiter.isFixed {
             state.context.reply.bytes.append(waiter.command.span)
         }
-        delivery.answers.append(
-            Answer(
+        delivery.replies.append(
+            CommandReply(
                 origin: id.origin, sequence: id.number, status: status, queue: .waiters,
                 start: start, count: state.context.reply.bytes.count - start))
     }
@@ -249,8 +249,8 @@ extension Replica {
     private mutating func tellUnserved(_ id: WaiterID) {
         let start = state.context.reply.bytes.count
         state.context.reply.bytes.append(varint: waiters.epoch(of: id.origin))
-        delivery.answers.append(
-            Answer(
+        delivery.replies.append(
+            CommandReply(
                 origin: id.origin, sequence: id.number, status: .unserved, queue: .waiters,
                 start: start, count: state.context.reply.bytes.count - start))
     }
@@ -272,8 +272,8 @@ extension Replica {
             return
         }
         guard round <= core.confirmedReadRound, end.index <= state.applied else { return }
-        if answerAgain(id) { return }
-        if !end.isLastTry, wouldAnswer(id) {
+        if replyAgain(id) { return }
+        if !end.isLastTry, wouldReply(id) {
             end.isLastTry = true
             end.index = .max
             waiters.update(end, of: id)
@@ -284,19 +284,19 @@ extension Replica {
         tellUnserved(id)
     }
 
-    private mutating func wouldAnswer(_ id: WaiterID) -> Bool {
+    private mutating func wouldReply(_ id: WaiterID) -> Bool {
         var ignored: [StreamID] = []
-        return !meetsLock(id) && wouldAnswer(id, &ignored)
+        return !meetsLock(id) && wouldReply(id, &ignored)
     }
 
     /// Whether a waiter's command would be answered now. Sets `lastIDs` as in `BlockingAttempt`.
-    private mutating func wouldAnswer(_ id: WaiterID, _ lastIDs: inout [StreamID]) -> Bool {
+    private mutating func wouldReply(_ id: WaiterID, _ lastIDs: inout [StreamID]) -> Bool {
         guard let waiter = waiters[id] else { return false }
         do throws(DecodeError) {
             var reader = ByteReader(waiter.command.span)
             let command = try LoggedCommand(from: &reader)
             if command.flags.contains(.growthRefused) { return true }
-            return try state.wouldAnswer(command, &lastIDs)
+            return try state.wouldReply(command, &lastIDs)
         } catch {
             invariantFailed("a checked command cannot be read: \(error)")
         }
@@ -421,7 +421,7 @@ extension Replica {
 extension ReplicatedState {
     /// Whether a blocking command would be answered as of the last entry. Sets `lastIDs` as in
     /// `BlockingAttempt`.
-    mutating func wouldAnswer(
+    mutating func wouldReply(
         _ command: borrowing LoggedCommand, _ lastIDs: inout [StreamID]
     ) throws(DecodeError) -> Bool {
         let start = context.reply.bytes.count

@@ -5,11 +5,11 @@ public import Bytes
 ///     news:   epoch | answered | record ...
 ///     record: u8 kind | number | only of a beginning: microseconds waited | command, length first
 ///
-/// `answered` are the waiters that need no answer any more (`NumberSet`). The command is encoded as in a
+/// `replied` are the waiters that need no reply any more (`NumberSet`). The command is encoded as in a
 /// run.
 ///
 /// A node tells everything again when another node leads, over a new link, and what was not answered for
-/// long. So a leader ignores what it knows. The first two begin a new epoch: an answer that ends a wait names
+/// long. So a leader ignores what it knows. The first two begin a new epoch: a reply that ends a wait names
 /// the epoch, because the next leader may serve a client whose wait an earlier one ended.
 public enum WaiterNews: UInt8 {
     /// A client waits.
@@ -17,7 +17,7 @@ public enum WaiterNews: UInt8 {
     /// The time is over, or CLIENT UNBLOCK was called. The leader answers when it is certain that no entry
     /// gives the client anything.
     case ends = 1
-    /// The client is gone. There is no answer.
+    /// The client is gone. There is no reply.
     case isGone = 2
 
     /// The most bytes that a record has besides its command.

@@ -7,7 +7,7 @@ internal import Raft
 ///
 /// When an entry is formed that may fill keys, it names the first waiters of these keys (`choose`), as many
 /// as unapplied writes can serve. That may be too few: a write was proposed before the client began to wait,
-/// or there was no room. So the leader checks again when everything proposed until then is applied
+/// or there was no space. So the leader checks again when everything proposed until then is applied
 /// (`Check`), and makes an entry for those who would get something.
 ///
 /// Clients of a silent node keep their places but are skipped: an element given to them would be lost if the
@@ -95,8 +95,8 @@ struct Waiters: ~Copyable {
     private(set) var ending: [WaiterID] = []
     /// Waiters to look at again when their keys are no longer locked.
     private(set) var lockedOut: Set<WaiterID> = []
-    /// The waiters of each node that need no answer, so that none of them comes back.
-    private var answered: [(origin: Origin, epoch: UInt64, numbers: NumberSet, nextRange: Int)] = []
+    /// The waiters of each node that need no reply, so that none of them comes back.
+    private var replied: [(origin: Origin, epoch: UInt64, numbers: NumberSet, nextRange: Int)] = []
     /// The nodes that have sent news, and when each last did.
     private var lastNews: [(node: UInt16, at: Instant)] = []
     /// The nodes whose clients are skipped.
@@ -111,14 +111,14 @@ struct Waiters: ~Copyable {
 
     // MARK: Coming and going
 
-    /// Takes note of a client that waits, unless it is known or has its answer.
+    /// Takes note of a client that waits, unless it is known or has its reply.
     ///
     /// - Parameter group: a digest of the consumer group's name. Its clients have queues of their own.
     mutating func add(
         _ id: WaiterID, _ command: [UInt8], since: Instant, queues names: [UInt64],
         group: UInt64? = nil, isShared: Bool = false, target: UInt64, lastIndex: LogIndex
     ) {
-        guard waiters[id] == nil, !isAnswered(id) else { return }
+        guard waiters[id] == nil, !hasReply(id) else { return }
         serial += 1
         let turn = Turn(since: since, serial: serial)
         var own: [UInt64] = []
@@ -144,33 +144,33 @@ struct Waiters: ~Copyable {
         checks.append(Check(index: lastIndex, subject: .waiter(id)))
     }
 
-    func isAnswered(_ id: WaiterID) -> Bool {
-        answered.contains { $0.origin == id.origin && $0.numbers.contains(id.number) }
+    func hasReply(_ id: WaiterID) -> Bool {
+        replied.contains { $0.origin == id.origin && $0.numbers.contains(id.number) }
     }
 
-    mutating func answered(_ numbers: NumberSet, by origin: Origin, epoch: UInt64) {
-        guard let at = answered.firstIndex(where: { $0.origin.node == origin.node }) else {
-            answered.append((origin, epoch, numbers, 0))
+    mutating func replied(_ numbers: NumberSet, by origin: Origin, epoch: UInt64) {
+        guard let at = replied.firstIndex(where: { $0.origin.node == origin.node }) else {
+            replied.append((origin, epoch, numbers, 0))
             return
         }
-        if answered[at].origin != origin {
+        if replied[at].origin != origin {
             removeAll(of: origin.node)
-            answered[at] = (origin, epoch, numbers, 0)
+            replied[at] = (origin, epoch, numbers, 0)
         }
-        answered[at].epoch = max(answered[at].epoch, epoch)
-        answered[at].numbers.formUnion(numbers)
+        replied[at].epoch = max(replied[at].epoch, epoch)
+        replied[at].numbers.formUnion(numbers)
     }
 
     /// The waiter gets nothing any more, even if news of it come late.
     mutating func finish(_ id: WaiterID) {
         remove(id)
-        guard let at = answered.firstIndex(where: { $0.origin == id.origin }) else { return }
-        answered[at].numbers.insert(id.number..<id.number + 1)
+        guard let at = replied.firstIndex(where: { $0.origin == id.origin }) else { return }
+        replied[at].numbers.insert(id.number..<id.number + 1)
     }
 
     /// The newest epoch in which the node has sent news.
     func epoch(of origin: Origin) -> UInt64 {
-        answered.first { $0.origin == origin }?.epoch ?? 0
+        replied.first { $0.origin == origin }?.epoch ?? 0
     }
 
     mutating func remove(_ id: WaiterID) {
@@ -393,13 +393,13 @@ struct Waiters: ~Copyable {
             choose(from: name, count, in: index, applied: applied, limit: limit, &chosen, &bytes)
         }
         wanted.removeAll()
-        // These got their answer from an entry that this leader has not applied yet.
-        for (_, id) in chosen where isAnswered(id) { remove(id) }
+        // These got their reply from an entry that this leader has not applied yet.
+        for (_, id) in chosen where hasReply(id) { remove(id) }
         chosen.removeAll { waiters[$0.id] == nil }
         chosen.sort { $0.turn < $1.turn }
         for at in chosen.indices {
             let tells = at == Int(index % UInt64(chosen.count))
-            encode(chosen[at].id, tellsAnswered: tells, into: &output)
+            encode(chosen[at].id, tellsReplied: tells, into: &output)
         }
         return chosen.map(\.id)
     }
@@ -446,24 +446,24 @@ struct Waiters: ~Copyable {
 
     /// Appends a run with one waiter.
     ///
-    /// - Parameter tellsAnswered: whether it names ranges of its node's waiters that need no answer. One run
+    /// - Parameter tellsAnswered: whether it names ranges of its node's waiters that need no reply. One run
     ///   of each entry does that.
     private mutating func encode(
-        _ id: WaiterID, tellsAnswered: Bool, into output: inout ByteBuffer
+        _ id: WaiterID, tellsReplied: Bool, into output: inout ByteBuffer
     ) {
         guard let waiter = waiters[id],
-            let at = answered.firstIndex(where: { $0.origin == id.origin })
+            let at = replied.firstIndex(where: { $0.origin == id.origin })
         else { invariantFailed("a waiter of an unknown node") }
-        var numbers = answered[at].numbers.part(from: 0, atMost: 0)
-        if tellsAnswered {
-            if answered[at].nextRange >= answered[at].numbers.ranges.count {
-                answered[at].nextRange = 0
+        var numbers = replied[at].numbers.part(from: 0, atMost: 0)
+        if tellsReplied {
+            if replied[at].nextRange >= replied[at].numbers.ranges.count {
+                replied[at].nextRange = 0
             }
-            numbers = answered[at].numbers.part(
-                from: answered[at].nextRange, atMost: RunHeader.rangesMax)
-            answered[at].nextRange += RunHeader.rangesMax
+            numbers = replied[at].numbers.part(
+                from: replied[at].nextRange, atMost: RunHeader.rangesMax)
+            replied[at].nextRange += RunHeader.rangesMax
         }
-        RunHeader(origin: id.origin.ofWaiters, answered: numbers, first: id.number, count: 1)
+        RunHeader(origin: id.origin.ofWaiters, replied: numbers, first: id.number, count: 1)
             .encode(into: &output)
         output.append(waiter.command.span)
     }

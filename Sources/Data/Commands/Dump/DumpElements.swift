@@ -78,7 +78,7 @@ enum DumpElements {
             at = element.end
             entries += 1
         }
-        // The count has room for 16 bits only.
+        // The count has space for 16 bits only.
         guard at == size - 1, entries == count || count == 0xffff else {
             throw .invalid("listpack")
         }

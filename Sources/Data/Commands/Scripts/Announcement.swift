@@ -45,48 +45,48 @@ public struct Announcement: ~Escapable {
     ///
     /// - Parameter calls: an encoded `CallReport` without its length; may be empty.
     public static func begin(
-        _ answer: inout ByteBuffer, calls: Span<UInt8>, messages list: Span<UInt8>
+        _ reply: inout ByteBuffer, calls: Span<UInt8>, messages list: Span<UInt8>
     ) {
         guard !calls.isEmpty || !list.isEmpty else { return }
-        answer.append(0)
-        answer.append(littleEndian: UInt32(4 + calls.count + list.count))
-        answer.append(littleEndian: UInt32(calls.count))
-        answer.append(calls)
-        answer.append(list)
+        reply.append(0)
+        reply.append(littleEndian: UInt32(4 + calls.count + list.count))
+        reply.append(littleEndian: UInt32(calls.count))
+        reply.append(calls)
+        reply.append(list)
     }
 
-    /// How many bytes of an answer precede its reply: 0 unless scripts have called commands.
+    /// How many bytes of a reply precede its reply: 0 unless scripts have called commands.
     @inlinable
-    public static func bytes(aheadOf answer: Span<UInt8>) -> Int {
-        guard answer.count > 0, answer[0] == 0 else { return 0 }
-        return listEnd(answer)
+    public static func bytes(aheadOf reply: Span<UInt8>) -> Int {
+        guard reply.count > 0, reply[0] == 0 else { return 0 }
+        return listEnd(reply)
     }
 
     @usableFromInline
-    static func listEnd(_ answer: Span<UInt8>) -> Int {
-        var reader = ByteReader(answer.extracting(1..<answer.count))
+    static func listEnd(_ reply: Span<UInt8>) -> Int {
+        var reader = ByteReader(reply.extracting(1..<reply.count))
         guard let count = try? reader.read(UInt32.self), Int(count) <= reader.remaining else {
             return 0
         }
         return headBytes + Int(count)
     }
 
-    /// The encoded `CallReport` in these first bytes of an answer.
+    /// The encoded `CallReport` in these first bytes of a reply.
     @_lifetime(copy ahead)
     public static func calls(in ahead: Span<UInt8>) -> Span<UInt8> {
         var reader = ByteReader(ahead.extracting(droppingFirst: headBytes))
         do { return try CallReport.read(from: &reader) } catch { return ahead.extracting(first: 0) }
     }
 
-    /// The list of messages in these first bytes of an answer.
+    /// The list of messages in these first bytes of a reply.
     @_lifetime(copy ahead)
     public static func list(in ahead: Span<UInt8>) -> Span<UInt8> {
         ahead.extracting(droppingFirst: headBytes + 4 + calls(in: ahead).count)
     }
 
-    /// Whether there are messages in front of an answer's reply.
-    public static func hasMessages(_ answer: Span<UInt8>) -> Bool {
-        let ahead = bytes(aheadOf: answer)
-        return ahead > 0 && !list(in: answer.extracting(first: ahead)).isEmpty
+    /// Whether there are messages in front of a reply's reply.
+    public static func hasMessages(_ reply: Span<UInt8>) -> Bool {
+        let ahead = bytes(aheadOf: reply)
+        return ahead > 0 && !list(in: reply.extracting(first: ahead)).isEmpty
     }
 }

@@ -46,7 +46,7 @@ public struct ScriptRegistry {
     public var functionCount: Int { functions.count }
 
     /// Whether so many more bytes would be too many.
-    public func hasRoom(for bytes: Int) -> Bool { byteCount + bytes <= Self.bytesMax }
+    public func hasCapacity(for bytes: Int) -> Bool { byteCount + bytes <= Self.bytesMax }
 
     // MARK: Scripts
 
@@ -54,7 +54,7 @@ public struct ScriptRegistry {
 
     public func body(of digest: SHA1) -> [UInt8]? { scripts[digest]?.body }
 
-    /// Adds a script, unless there is no room for it.
+    /// Adds a script, unless there is no space for it.
     ///
     /// - Parameter isLoaded: by SCRIPT LOAD, and not by EVAL.
     public mutating func add(_ body: [UInt8], isLoaded: Bool) {
@@ -67,7 +67,7 @@ public struct ScriptRegistry {
             return
         }
         let size = body.count + Self.overheadBytes
-        guard hasRoom(for: size) else { return }
+        guard hasCapacity(for: size) else { return }
         lastSerial += 1
         scripts[digest] = Script(body: body, isLoaded: isLoaded, serial: lastSerial)
         byteCount += size
@@ -142,7 +142,7 @@ public struct ScriptRegistry {
                     "ERR Function \(String(decoding: function.name, as: UTF8.self)) already exists"
             }
         }
-        if !hasRoom(for: Self.size(library)) { return Self.fullError }
+        if !hasCapacity(for: Self.size(library)) { return Self.fullError }
         let replaced = old.map { libraries[$0].functions.count } ?? 0
         if functionCount - replaced + library.functions.count > Self.functionsMax {
             return "ERR There would be more than \(Self.functionsMax) functions, remove some"
@@ -206,7 +206,7 @@ public struct ScriptRegistry {
         }
     }
 
-    /// Returns to an earlier state, after a trial.
+    /// Returns to an earlier state, after a speculative execution.
     public mutating func restore(_ earlier: ScriptRegistry) {
         let version = librariesVersion
         self = earlier

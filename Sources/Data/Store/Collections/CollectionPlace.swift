@@ -20,7 +20,7 @@ struct CollectionPlace {
         var own: OpenItem?
 
         init(_ form: Item.Form) {
-            let open = OpenItem(key: Span(), room: 0, hasExpiry: false)
+            let open = OpenItem(key: Span(), headroom: 0, hasExpiry: false)
             open.setEmpty(form)
             own = open
         }
@@ -78,7 +78,7 @@ struct CollectionPlace {
     func dispose(of part: consuming ListTree) {
         guard part.count > 0 else { return }
         guard let home = keyed else { return }
-        let open = OpenItem(key: Span(), room: 0, hasExpiry: false)
+        let open = OpenItem(key: Span(), headroom: 0, hasExpiry: false)
         open.setBoxed(part, form: .listTree)
         home.core.state.dropQueue.dispose(of: open)
     }

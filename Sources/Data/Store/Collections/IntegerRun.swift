@@ -84,11 +84,11 @@ struct IntegerRun {
     }
 
     private func allocated(_ wanted: Int) -> IntegerRun {
-        let room = HeapBlock.usable(Self.headerBytes + max(wanted, 1) * 8) - Self.headerBytes
+        let headroom = HeapBlock.usable(Self.headerBytes + max(wanted, 1) * 8) - Self.headerBytes
         var run = IntegerRun()
         let block = UnsafeMutableRawPointer.allocate(
-            byteCount: Self.headerBytes + room / 8 * 8, alignment: 8)
-        unsafe block.storeBytes(of: UInt32(room / 8), as: UInt32.self)
+            byteCount: Self.headerBytes + headroom / 8 * 8, alignment: 8)
+        unsafe block.storeBytes(of: UInt32(headroom / 8), as: UInt32.self)
         unsafe run.block = block
         run.count = 0
         return run

@@ -349,9 +349,9 @@ struct Listpack {
         position += 1
     }
 
-    // MARK: Room
+    // MARK: Space
 
-    /// Opens a gap of `size` bytes at `offset` by moving the shorter side if it has room.
+    /// Opens a gap of `size` bytes at `offset` by moving the shorter side if it has space.
     private mutating func open(_ size: Int, at offset: Int) {
         let after = byteCount - offset
         let frontFits = head >= size

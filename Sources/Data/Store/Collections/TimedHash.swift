@@ -85,10 +85,10 @@ extension Item {
 }
 
 extension OpenItem {
-    /// Makes room for times in a hash. Until the first one is set, the hash is incomplete.
+    /// Frees space for times in a hash. Until the first one is set, the hash is incomplete.
     func addTimes() {
         let fields = movingValue()
-        let times = OpenItem(key: item.key, room: 0, hasExpiry: true)
+        let times = OpenItem(key: item.key, headroom: 0, hasExpiry: true)
         times.setEmpty(.sortedSetPack)
         times.expiry = TimedHash.noTime
         setBoxed(TimedHash(fields: fields.item, times: times.item), form: .timedHash)
@@ -107,7 +107,7 @@ extension OpenItem {
     func renamedTimes() -> OpenItem {
         let old = OpenItem(part: item.timedHash.times)
         guard !ContentOrder.equal(old.item.key, item.key) else { return old }
-        let new = OpenItem(key: item.key, room: 0, hasExpiry: true)
+        let new = OpenItem(key: item.key, headroom: 0, hasExpiry: true)
         new.expiry = old.expiry
         new.takeValue(of: old)
         old.destroy()
@@ -118,9 +118,9 @@ extension OpenItem {
     /// Sets this value to a hash with times whose parts `fill` makes from those of `source`.
     func setTimedHash(like source: Item, _ fill: (_ part: OpenItem, _ source: OpenItem) -> Void) {
         let hash = source.timedHash
-        let fields = OpenItem(key: Span(), room: 0, hasExpiry: false)
+        let fields = OpenItem(key: Span(), headroom: 0, hasExpiry: false)
         fill(fields, OpenItem(part: hash.fields))
-        let times = OpenItem(key: hash.times.key, room: 0, hasExpiry: true)
+        let times = OpenItem(key: hash.times.key, headroom: 0, hasExpiry: true)
         times.expiry = hash.times.expiry
         fill(times, OpenItem(part: hash.times))
         setBoxed(TimedHash(fields: fields.item, times: times.item), form: .timedHash)

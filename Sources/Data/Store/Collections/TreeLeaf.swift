@@ -35,7 +35,7 @@ struct TreeLeaf {
         header = Header(count: 0, slots: UInt16(slots), used: 0, heap: UInt32(heap))
     }
 
-    /// A leaf without entries that has room for one of `bytes` bytes.
+    /// A leaf without entries that has space for one of `bytes` bytes.
     static func empty(reserving bytes: Int) -> TreeLeaf { TreeLeaf(slots: 4, heap: bytes) }
 
     func destroy() {
@@ -164,7 +164,7 @@ struct TreeLeaf {
         _ prefix: UInt64, _ key: Span<UInt8>, _ value: Span<UInt8>, at index: Int
     ) -> TreeLeaf {
         let size = Self.entrySize(key.count, value.count)
-        let leaf = withRoom(entries: 1, bytes: size)
+        let leaf = withCapacity(entries: 1, bytes: size)
         leaf.open(index, size)
         leaf.write(prefix, key, value, at: index)
         return leaf
@@ -174,7 +174,7 @@ struct TreeLeaf {
     func settingValue(_ value: Span<UInt8>, at index: Int) -> TreeLeaf {
         let bounds = bounds(index)
         let old = bounds.end - bounds.key.upperBound
-        let leaf = value.count > old ? withRoom(entries: 0, bytes: value.count - old) : self
+        let leaf = value.count > old ? withCapacity(entries: 0, bytes: value.count - old) : self
         leaf.moveHeap(from: bounds.end, by: value.count - old, endsFrom: index)
         leaf.copy(value, to: bounds.key.upperBound)
         return value.count < old ? leaf.trimmed() : leaf
@@ -221,7 +221,7 @@ struct TreeLeaf {
     /// Appends all entries of `other`, which sort after these; the old handle is invalid
     /// afterwards.
     func appending(_ other: TreeLeaf) -> TreeLeaf {
-        let leaf = withRoom(entries: other.count, bytes: other.used)
+        let leaf = withCapacity(entries: other.count, bytes: other.used)
         let before = leaf.count
         let offset = leaf.used
         unsafe (leaf.prefixes + before).update(from: other.prefixes, count: other.count)
@@ -282,8 +282,8 @@ struct TreeLeaf {
         header.used &+= shift
     }
 
-    /// The same entries with room for more; the old handle is invalid if the leaf moved.
-    private func withRoom(entries: Int, bytes: Int) -> TreeLeaf {
+    /// The same entries with space for more; the old handle is invalid if the leaf moved.
+    private func withCapacity(entries: Int, bytes: Int) -> TreeLeaf {
         let header = header
         let wantedSlots = Int(header.count) + entries
         let wantedHeap = Int(header.used) + bytes
@@ -302,7 +302,7 @@ struct TreeLeaf {
         return moved(slots: Int(header.slots), heap: max(Int(header.used) * 2, 64))
     }
 
-    /// The same entries without free room, for a leaf that will hardly grow.
+    /// The same entries without free space, for a leaf that will hardly grow.
     func fitted() -> TreeLeaf {
         let header = header
         guard header.heap - header.used > 256 else { return self }

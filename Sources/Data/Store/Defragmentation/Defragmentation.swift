@@ -1,6 +1,6 @@
 internal import Bytes
 
-/// One pass over the keyspaces of a node, which makes pages of the heap free after many keys have gone (`Evacuation`).
+/// One pass over the keyspaces of a node, which makes pages of the heap free after many keys have gone (`BlockMover`).
 ///
 /// Call `Keyspace.defragment` on each keyspace until that is done, and then `release` until `isReleased`. Keys may change
 /// between the calls. The pass then overlooks a few blocks, which only costs their pages.
@@ -11,7 +11,7 @@ public struct Defragmentation: ~Copyable {
     private static let bytesPerStep = 1024
     private static let returnBytes = 32 << 20
 
-    private var evacuation: Evacuation
+    private var mover: BlockMover
     /// Where the last slice stopped: the positions of the nested calls of `each`.
     private var path: [Int] = []
     private var depth = 0
@@ -30,7 +30,7 @@ public struct Defragmentation: ~Copyable {
     ///   - liveBytes: the bytes of those that are left.
     ///   - salt: a number that differs from pass to pass.
     public init(holeBytes: Int, liveBytes: Int, salt: UInt64) {
-        evacuation = Evacuation(holeBytes: holeBytes, liveBytes: liveBytes, salt: salt)
+        mover = BlockMover(holeBytes: holeBytes, liveBytes: liveBytes, salt: salt)
         self.holeBytes = holeBytes
     }
 
@@ -41,7 +41,7 @@ public struct Defragmentation: ~Copyable {
     /// return its free pages to the system now.
     public mutating func release(budget: Int) -> Bool {
         let slices = steps / budget + 1
-        evacuation.release(count: (evacuation.heldCount + slices - 1) / slices)
+        mover.release(count: (mover.heldCount + slices - 1) / slices)
         steps = max(0, steps - budget)
         isReleased = slices == 1
         // Returning pages takes time, so it is done in parts.
@@ -81,10 +81,10 @@ public struct Defragmentation: ~Copyable {
     /// Takes one step with a block that was allocated with `bytes`, and returns where it is now.
     @unsafe
     mutating func move(_ block: UnsafeMutableRawPointer, bytes: Int) -> UnsafeMutableRawPointer {
-        let cost = 1 + min(bytes, Evacuation.blockBytesMax) / Self.bytesPerStep
+        let cost = 1 + min(bytes, BlockMover.blockBytesMax) / Self.bytesPerStep
         budget -= cost
         steps += cost
-        return unsafe evacuation.move(block, bytes: bytes)
+        return unsafe mover.move(block, bytes: bytes)
     }
 
     /// The same for an array of `count` values.

@@ -1,13 +1,13 @@
 internal import Bytes
 
 extension Keyspace {
-    /// Whether `defragment` may be called. An image or a trial refers to blocks by their addresses.
+    /// Whether `defragment` may be called. An image or a speculative execution refers to blocks by their addresses.
     public var canDefragment: Bool { !core.state.isKeeping }
 
     /// Goes on with a pass for about `budget` heap blocks, and returns whether it is done with this keyspace. All handles are
     /// stale afterwards. Nothing that a command can see changes, nor does `memoryBytes`.
     public mutating func defragment(_ pass: inout Defragmentation, budget: Int) -> Bool {
-        invariant(canDefragment, "blocks move under an image or a trial")
+        invariant(canDefragment, "blocks move under an image or a speculative execution")
         core.state.version &+= 1
         pass.beginSlice(budget: budget)
         return pass.each(Self.databaseCount) { [core] in core.state.databases[$1].defragment(&$0) }

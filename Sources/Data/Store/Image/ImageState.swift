@@ -114,7 +114,7 @@ struct ImageState: ~Copyable {
         case shared
         /// The value moves to the kept copy, because the item is about to get another one.
         case moved
-        /// The value stays in the item, and the kept copy will replace it there: see `Trial`.
+        /// The value stays in the item, and the kept copy will replace it there: see `Speculation`.
         case counted
     }
 
@@ -179,8 +179,8 @@ struct ImageState: ~Copyable {
         let shared = keeping == .shared && isLong ? item.stringBytes.count : 0
         guard checkLimit(adding: shared) else { return false }
         sharedStringBytes += shared
-        let room = item.form == .embedded ? item.embeddedBytes.count : 0
-        let copy = OpenItem(key: item.key, room: room, hasExpiry: item.hasExpiry)
+        let headroom = item.form == .embedded ? item.embeddedBytes.count : 0
+        let copy = OpenItem(key: item.key, headroom: headroom, hasExpiry: item.hasExpiry)
         if item.hasExpiry { copy.expiry = item.expiry }
         switch keeping {
         case .shared: copy.shareValue(of: open)
@@ -222,7 +222,7 @@ struct ImageState: ~Copyable {
     /// Takes note that a database was flushed whose old contents somebody else keeps.
     mutating func noteFlush(_ place: Int) { isFlushed |= 1 << UInt16(numbers[place]) }
 
-    /// Gives a flushed database back, because a trial has ended.
+    /// Gives a flushed database back, because a speculative execution has ended.
     mutating func takeBack(_ place: Int) -> Database {
         let number = numbers[place]
         invariant(isFlushed & 1 << UInt16(number) != 0, "a database that was not flushed")
@@ -233,8 +233,8 @@ struct ImageState: ~Copyable {
     }
 
     /// Moves out everything that was kept for single keys, and ends.
-    mutating func endTrial() -> RankedTree {
-        invariant(isFlushed == 0, "a trial has lost a database")
+    mutating func endSpeculation() -> RankedTree {
+        invariant(isFlushed == 0, "a speculative execution has lost a database")
         var tree = RankedTree()
         swap(&tree, &kept)
         bytes = 0

@@ -4,7 +4,7 @@ extension Keyspace {
     /// Begins an image of the current state; later changes do not affect it. O(1). There can be
     /// only one image at a time.
     public mutating func beginImage() {
-        invariant(!isInTrial, "an image of a trial")
+        invariant(!isSpeculating, "an image of a speculative execution")
         var keys = 0
         for database in 0..<Self.databaseCount { keys += keyCount(database) }
         core.state.image.begin(
@@ -23,7 +23,7 @@ extension Keyspace {
     public mutating func continueImage(into bytes: inout ByteBuffer, budget: Int) -> Bool {
         invariant(isImaging, "went on with no image")
         invariant(!isImageOverLimit, "went on with an image that has lost old values")
-        invariant(!isInTrial, "an image must wait for the end of a trial")
+        invariant(!isSpeculating, "an image must wait for the end of a speculative execution")
         let start = bytes.count
         var limit = start + max(budget, 1)
         core.state.image.writer.writeHeader(&bytes)
@@ -49,7 +49,7 @@ extension Keyspace {
 
     /// Abandons the image in progress, if any. `reclaim` frees what it has kept.
     public mutating func abandonImage() {
-        invariant(!isInTrial, "an image must not end within a trial")
+        invariant(!isSpeculating, "an image must not end within a speculative execution")
         if isImaging { core.endImage() }
     }
 

@@ -187,7 +187,7 @@ public struct KeyspaceLoader: ~Copyable {
         let text = isEmbedded ? try reader.readBytes(count) : Span()
         // All fields needed here were read, so the key can begin.
         try place(key, in: keyspace)
-        let open = OpenItem(key: key, room: isEmbedded ? count : 0, hasExpiry: expires)
+        let open = OpenItem(key: key, headroom: isEmbedded ? count : 0, hasExpiry: expires)
         self.open = open
         if let expiry { open.expiry = expiry }
         isRaw = raw

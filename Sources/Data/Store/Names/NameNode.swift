@@ -303,7 +303,7 @@ struct NameNode: Equatable {
             head = Self.headBytes(place.sharedAfter, entry.rest.count - cut)
             next = entry
         }
-        let node = withRoom(size + head - dropped)
+        let node = withCapacity(size + head - dropped)
         node.move(from: place.at + dropped, to: place.at + size + head)
         var position = node.writeHead(place.sharedBefore, rest, at: place.at)
         node.copy(name.extracting(place.sharedBefore..<name.count), to: position)
@@ -420,7 +420,7 @@ struct NameNode: Equatable {
         }
         let head = Self.headBytes(shared, name.count - shared)
         let tail = next.used - first.rest.lowerBound - shared
-        let node = withRoom(head + tail)
+        let node = withCapacity(head + tail)
         _ = node.writeHead(shared, name.count - shared, at: at)
         unsafe (node.entries + at + head).copyMemory(
             from: next.entries + first.rest.lowerBound + shared, byteCount: tail)
@@ -432,7 +432,7 @@ struct NameNode: Equatable {
 
     // MARK: Memory
 
-    /// Room for some more names, so that not every one moves its node.
+    /// Space for some more names, so that not every one moves its node.
     private static let spareBytes = 32
 
     private func copy(_ bytes: Span<UInt8>, to position: Int) {
@@ -450,7 +450,7 @@ struct NameNode: Equatable {
         used = target + count
     }
 
-    private func withRoom(_ more: Int) -> NameNode {
+    private func withCapacity(_ more: Int) -> NameNode {
         used + more <= capacity ? self : resized(to: used + more + Self.spareBytes)
     }
 

@@ -18,7 +18,7 @@ public import Snapshot
 /// so that files of two backups cannot be mixed up. `end` is a CRC-32C of all lines before it.
 /// Lines that begin with # are comments.
 ///
-/// The format leaves room for extensions: a point in time common to all groups would be a new field
+/// The format leaves space for extensions: a point in time common to all groups would be a new field
 /// of `taken`, archived log a new kind of line. A program ignores fields that it does not know, but
 /// refuses a backup with unknown kinds of lines, because it would restore something else than
 /// intended.

@@ -13,7 +13,7 @@ final class ClientConnection: TCPStreamOwner {
     let session: SessionID
     let stream: TCPStream
     /// Limits how long a closed session's queued bytes may take to leave.
-    private var farewell: Timer?
+    private var linger: Timer?
 
     init(_ host: NodeHost, _ session: SessionID, _ stream: TCPStream) {
         self.host = host
@@ -37,7 +37,7 @@ final class ClientConnection: TCPStreamOwner {
     func stream(_: TCPStream, failed _: UVError) { lost() }
 
     func streamWrote(_: TCPStream) {
-        if farewell == nil {
+        if linger == nil {
             host.engine.outputQueued(
                 stream.queuedBytes, for: session, now: SystemClock.reading())
         } else if stream.queuedBytes == 0 {
@@ -68,22 +68,22 @@ final class ClientConnection: TCPStreamOwner {
         return true
     }
 
-    /// Closes the connection after its queue is written, or after `farewellTime`. The engine has
+    /// Closes the connection after its queue is written, or after `lingerTime`. The engine has
     /// already closed the session.
     func leave() {
         stream.pauseReading()
         guard stream.queuedBytes > 0 else { return end() }
-        farewell = Timer(stream.loop) { [unowned self] in end() }
-        farewell?.start(after: ServerLimits.farewellTime)
+        linger = Timer(stream.loop) { [unowned self] in end() }
+        linger?.start(after: ServerLimits.lingerTime)
     }
 
     /// Closes the connection at once.
     func end() {
-        farewell?.close()
+        linger?.close()
         stream.close()
     }
 
     private func lost() {
-        if farewell == nil { host.clients.lost(session) } else { end() }
+        if linger == nil { host.clients.lost(session) } else { end() }
     }
 }

@@ -68,7 +68,7 @@ final class ClientListener {
     private func refuse(_ stream: TCPStream, _ text: StaticString) {
         var reply = ByteBuffer()
         reply.append(text)
-        // The send buffer of a new socket has room for a line; if the write fails, closing is
+        // The send buffer of a new socket has space for a line; if the write fails, closing is
         // enough.
         _ = try? stream.tryWrite(reply.readable)
         stream.close()
@@ -91,13 +91,13 @@ final class ClientListener {
     /// Closes the connection after flushing its output.
     func close(_ session: SessionID) {
         guard let connection = connection(of: session) else { return }
-        let isStanding = connection.flush()
+        let isOpen = connection.flush()
         forget(session)
-        if isStanding { connection.leave() } else { connection.end() }
+        if isOpen { connection.leave() } else { connection.end() }
     }
 
     /// Stops or resumes reading when the engine's input limit for this client is reached or has
-    /// room again.
+    /// space again.
     func setPaused(_ session: SessionID, _ isPaused: Bool) {
         guard let stream = connection(of: session)?.stream else { return }
         if isPaused { stream.pauseReading() } else { stream.startReading() }

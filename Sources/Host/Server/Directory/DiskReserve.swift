@@ -7,7 +7,7 @@ internal import UV
 ///
 /// A node needs space to free space: a start writes to a new log segment, and a snapshot must be on
 /// disk before the log it covers can go. When either finds the disk full, the file is removed and
-/// they use its space. The file is created again when there is room for it and for one more
+/// they use its space. The file is created again when there is space for it and for one more
 /// segment. Until then the node refuses commands that add data, because they would use up that
 /// space.
 ///

@@ -71,7 +71,7 @@ final class LivenessThread {
 
     func change(to settings: LivenessSettings) { commands.post(.change(settings)) }
 
-    /// Stops the exchange, so that this node no longer answers pings. Call `join` afterwards.
+    /// Stops the exchange, so that this node no longer replies pings. Call `join` afterwards.
     func beginStop() { commands.post(.stop) }
 
     func join() { thread.join() }

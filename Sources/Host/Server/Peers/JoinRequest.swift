@@ -152,7 +152,7 @@ final class JoinRequest: TCPStreamOwner {
             // The last line may be incomplete.
             lines.dropLast().forEach(compareCluster)
         } else if let problem = lines.last, problem.hasPrefix("-"), problem.count > 1 {
-            // AUTH may fail because no password is needed; what counts is the last answer.
+            // AUTH may fail because no password is needed; what counts is the last reply.
             tell(String(problem.dropFirst()))
         } else if lines.last == "+OK", let obstacle = ownObstacle(in: lines, stream) {
             tell(String(obstacle))

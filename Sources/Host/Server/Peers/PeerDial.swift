@@ -40,8 +40,8 @@ final class PeerDial {
         guard numeric == nil else { return }
         timer?.stop()
         do throws(UVError) {
-            lookup = try NameLookup(loop, host: host, port: port) { [unowned self] answer in
-                lookedUp(answer)
+            lookup = try NameLookup(loop, host: host, port: port) { [unowned self] reply in
+                lookedUp(reply)
             }
         } catch {
             failure = error
@@ -64,7 +64,7 @@ final class PeerDial {
         begin(addresses)
     }
 
-    deinit { invariant(timer == nil, "an attempt to connect was dropped while under way") }
+    deinit { invariant(timer == nil, "an attempt to connect was dropped while in progress") }
 
     /// Ends the attempt without calling `onResult`.
     func cancel() {
@@ -74,9 +74,9 @@ final class PeerDial {
         stream = nil
     }
 
-    private func lookedUp(_ answer: Result<[Address], UVError>) {
+    private func lookedUp(_ reply: Result<[Address], UVError>) {
         lookup = nil
-        switch answer {
+        switch reply {
         case .success(let found): begin(found)
         case .failure(let error):
             failure = error

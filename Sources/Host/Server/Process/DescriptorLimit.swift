@@ -9,10 +9,10 @@ enum DescriptorLimit {
         case insufficient(files: Int, clients: Int)
     }
 
-    /// Makes room for `clients` clients and the process's own files. Raises the soft limit to the
-    /// hard one, so that CONFIG SET maxclients has room too, and the hard limit if necessary and
+    /// Frees space for `clients` clients and the process's own files. Raises the soft limit to the
+    /// hard one, so that CONFIG SET maxclients has space too, and the hard limit if necessary and
     /// permitted.
-    static func makeRoom(forClients clients: Int) -> Outcome {
+    static func ensureCapacity(forClients clients: Int) -> Outcome {
         let wanted = clients + ServerLimits.reservedDescriptors
         var limit = rlimit()
         guard getrlimit(resource, &limit) == 0 else {

@@ -65,7 +65,7 @@ private struct GatewayRun: Sendable {
                 let status = waitForEnd(of: process)
                 if isOver(within: .milliseconds(0)) { break }
                 log.warning("gateway-ended \(status)")
-                let hasServed = bootInstant() - begun > ServerLimits.gatewayTrialTime
+                let hasServed = bootInstant() - begun > ServerLimits.gatewayProbationTime
                 pause = hasServed ? .milliseconds(0) : ServerLimits.longerGatewayPause(after: pause)
             case .failure(let error):
                 // Say it once, because the gateway may be built later.

@@ -10,7 +10,7 @@ public import UV
 /// go first. None of its errors is fatal: the engine learns of a full or broken disk and goes on
 /// with its log.
 public final class SnapshotThread: Sendable {
-    /// A command in the queue; `isRefused` if there was no room for it.
+    /// A command in the queue; `isRefused` if there was no space for it.
     private struct Queued: Sendable {
         var command: SnapshotCommand
         var isRefused: Bool
@@ -48,7 +48,7 @@ public final class SnapshotThread: Sendable {
         }
     }
 
-    /// Queues a command; any thread. If there is no room, the command is refused as
+    /// Queues a command; any thread. If there is no space, the command is refused as
     /// `SnapshotLimits.queuedBytesMax` describes, with an event.
     public func submit(_ command: SnapshotCommand) {
         monitor.update { state in

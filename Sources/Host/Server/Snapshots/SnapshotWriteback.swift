@@ -55,7 +55,7 @@ struct SnapshotWriteback {
             offset += written
         }
         guard offset - started >= Self.stretchBytes else { return }
-        guard hasRoom() else { throw FileError(operation: "write", path: path, errno: ENOSPC) }
+        guard hasCapacity() else { throw FileError(operation: "write", path: path, errno: ENOSPC) }
         // Whole pages only: a page cannot be written to during its writeback.
         let end = offset / Self.pageBytes * Self.pageBytes
         try check(skein_start_writeback(descriptor, Int64(started), Int64(end - started)))
@@ -65,13 +65,13 @@ struct SnapshotWriteback {
     }
 
     /// Whether the log's space is untouched. If the file system does not say, assume that it is.
-    private func hasRoom() -> Bool {
+    private func hasCapacity() -> Bool {
         guard reservedBytes > 0 else { return true }
-        if isRoomFree { return true }
-        return reserve?.release() == true && isRoomFree
+        if isSpaceFree { return true }
+        return reserve?.release() == true && isSpaceFree
     }
 
-    private var isRoomFree: Bool {
+    private var isSpaceFree: Bool {
         var status = statvfs()
         guard fstatvfs(descriptor, &status) == 0 else { return true }
         return Int(status.f_bavail) * Int(status.f_frsize) >= reservedBytes

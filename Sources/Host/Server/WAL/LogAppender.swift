@@ -23,7 +23,7 @@ final class LogAppender {
             switch event {
             case .progress(_, let synced): progress.update { $0.synced = synced }
             case .full(let error), .failed(let error): progress.update { $0.failure = error }
-            case .low, .room, .goesOn, .leftover: break
+            case .low, .headroom, .goesOn, .leftover: break
             }
         }
     }

@@ -146,7 +146,7 @@ final class LogFilePreparer: Sendable {
         return try LogFile.prepare(segment, capacity: capacity, in: directory)
     }
 
-    /// Creates a smaller file for a segment when the disk has no room for a full one, so that the
+    /// Creates a smaller file for a segment when the disk has no space for a full one, so that the
     /// log can go on until the space is used up. Runs on the caller's thread.
     ///
     /// - Parameters:

@@ -21,7 +21,7 @@ public final class LogFileReader: Sendable {
         }
     }
 
-    public enum Answer: Sendable {
+    public enum CommandReply: Sendable {
         case bytes(SharedBytes)
         case failed(FileError)
     }
@@ -43,7 +43,7 @@ public final class LogFileReader: Sendable {
 
     /// `report` is called on the reader's thread, once for each accepted request, in order.
     public init(
-        _ directory: DataDirectory, report: @escaping @Sendable (UInt64, Answer) -> Void
+        _ directory: DataDirectory, report: @escaping @Sendable (UInt64, CommandReply) -> Void
     ) throws(UVError) {
         let monitor = monitor
         thread = try JoinedThread(name: "skein-logread") {
@@ -67,7 +67,7 @@ public final class LogFileReader: Sendable {
         monitor.update { $0.forgotten += segments }
     }
 
-    /// Ends the thread; waiting requests get no answer. Call it once, before the last reference
+    /// Ends the thread; waiting requests get no reply. Call it once, before the last reference
     /// goes.
     public func stop() {
         monitor.update { $0.isStopping = true }
@@ -76,7 +76,7 @@ public final class LogFileReader: Sendable {
 
     private static func run(
         _ directory: DataDirectory, _ monitor: Monitor<State>,
-        _ report: @Sendable (UInt64, Answer) -> Void
+        _ report: @Sendable (UInt64, CommandReply) -> Void
     ) {
         var files = OpenFiles(directory)
         var requests: [Request] = []
@@ -112,7 +112,7 @@ private struct OpenFiles: ~Copyable {
 
     deinit { for file in files { close(file.descriptor) } }
 
-    mutating func read(_ request: LogFileReader.Request) -> LogFileReader.Answer {
+    mutating func read(_ request: LogFileReader.Request) -> LogFileReader.CommandReply {
         let path = directory.path(of: segmentFileName(request.position.segment))
         guard let descriptor = descriptor(of: request.position.segment, path) else {
             return .failed(currentError("open", path))

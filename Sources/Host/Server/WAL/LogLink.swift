@@ -11,7 +11,7 @@ internal import WAL
 final class LogLink {
     private enum Arrival: Sendable {
         case log(LogThread.Event)
-        case read(LogReadID, LogFileReader.Answer)
+        case read(LogReadID, LogFileReader.CommandReply)
     }
 
     private unowned let host: NodeHost
@@ -35,8 +35,8 @@ final class LogLink {
         options.syncFinished = { liveness.syncFinished(now: $0) }
         let arrivals = arrivals
         writer = try LogThread(directory, options, reserve: reserve) { arrivals.post(.log($0)) }
-        reader = try LogFileReader(directory) { id, answer in
-            arrivals.post(.read(LogReadID(id), answer))
+        reader = try LogFileReader(directory) { id, reply in
+            arrivals.post(.read(LogReadID(id), reply))
         }
         try arrivals.attach(to: host.loop) { [unowned self] in arrived($0) }
     }
@@ -82,8 +82,8 @@ final class LogLink {
                 .warning, "log-disk-full error=\"\(error)\" effect=\"all writes wait for room\"")
             isFull = true
             spaceChanged()
-        case .log(.room):
-            host.say(.notice, "log-disk-has-room effect=\"all commands are served\"")
+        case .log(.headroom):
+            host.say(.notice, "log-disk-recovered effect=\"all commands are served\"")
             isLow = false
             spaceChanged()
         case .log(.goesOn):

@@ -31,8 +31,8 @@ public final class LogThread: Sendable {
         /// The next segment cannot be prepared, or the reserve is not whole. The open segment can
         /// still take up to its size, but it is time to refuse writes of clients.
         case low(FileError)
-        /// Ends `low`: there is room for the next segment, and the reserve is whole.
-        case room
+        /// Ends `low`: there is space for the next segment, and the reserve is whole.
+        case headroom
         /// Not even the reserve has space left: queued batches wait until there is some.
         case full(FileError)
         /// Ends `full`.
@@ -88,7 +88,7 @@ public final class LogThread: Sendable {
         let preparer = try LogFilePreparer(
             directory, reserve, spareBytes: options.segmentBytes,
             .init(
-                space: { error in report(error.map { .low($0) } ?? .room) },
+                space: { error in report(error.map { .low($0) } ?? .headroom) },
                 failed: { error in monitor.update { $0.backgroundError = error } },
                 leftover: { report(.leftover($0)) }))
         self.preparer = preparer

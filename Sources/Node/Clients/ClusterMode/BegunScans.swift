@@ -1,15 +1,16 @@
 internal import Bytes
 internal import Cluster
 
-/// The slots that this node stood for when scans of cluster clients began.
+/// The slots that this node was master of when cluster clients began their scans.
 ///
-/// Such a client scans all masters side by side. If a group went to a master whose scan has passed its slots, nobody would
-/// list its keys. So the old master still does. SCAN may return a key twice, but must not miss one.
+/// A cluster client scans all masters in parallel. If a group moved to a master whose scan has already passed its
+/// slots, no master would list its keys, so the old master keeps listing them. SCAN may return a key twice, but must
+/// not miss one.
 struct BegunScans {
     /// A scan that takes longer may miss a group that moves.
     private static let longest = Interval.seconds(600)
 
-    /// Until when scans visit the slots of a group, which may have been split since.
+    /// How long scans must still visit each slot range. The range's group may have been split since.
     private var ends: [SlotRange: Instant] = [:]
 
     mutating func begin(_ own: [SlotRange], now: Instant) {
@@ -17,7 +18,7 @@ struct BegunScans {
         for slots in own { ends[slots] = now + Self.longest }
     }
 
-    /// Whether a scan that may still be running counts on a group.
+    /// Whether a scan that may still be running expects this node to list these slots.
     func cover(_ slots: SlotRange, now: Instant) -> Bool {
         ends.contains { $0.value > now && $0.key.contains(slots.first) }
     }

@@ -7,7 +7,7 @@ internal import Raft
 internal import Replication
 
 extension Clients {
-    /// Tells the clients that listen to `+switch-master`, as a Sentinel does after a failover.
+    /// Publishes `+switch-master` to local subscribers if the master has changed, as a Sentinel does after a failover.
     public mutating func announceMaster(
         _ replicas: borrowing LocalReplicas, _ context: borrowing NodeContext
     ) {
@@ -20,6 +20,7 @@ extension Clients {
         dispatcher.bus.deliverLocally(text.span, to: channel.span)
     }
 
+    /// Executes a SENTINEL subcommand.
     public mutating func sentinel(
         _ index: Int, _ command: NodeCommand.SentinelCommand, _ request: NodeRequest,
         _ replicas: borrowing LocalReplicas, _ context: inout NodeContext

@@ -7,8 +7,8 @@ internal import Replication
 
 /// The cluster as Redis Cluster would describe it.
 ///
-/// Clients rely on it that a node is either a master or a replica of one master. So a node that leads a group is
-/// a master, whatever else it holds. Any other node is shown as the replica of one master whose groups it holds.
+/// Clients assume that a node is either a master or a replica of one master. So a node that leads a group is a master,
+/// whatever other replicas it hosts. Any other node is shown as the replica of one master whose groups it replicates.
 public struct ClusterTopology {
     public struct Node {
         public let number: NodeID
@@ -16,16 +16,16 @@ public struct ClusterTopology {
         public let id: String
         public let address: RedirectAddress
         public let isLinked: Bool
-        /// What it leads. Adjoining slots are one range.
+        /// The slots of the groups that it leads, with adjacent ranges merged.
         public internal(set) var slots: [SlotRange] = []
         public internal(set) var groups: [GroupID] = []
-        /// The position of its master; nil for a master.
+        /// The index of its master in `nodes`; nil for a master.
         public internal(set) var master: Int?
         /// The highest term in which it leads, as far as this node knows.
         public internal(set) var epoch: Term = 0
     }
 
-    /// Consecutive slots with the same nodes, by their positions: the master first.
+    /// A slot range and the nodes that serve it, as indices into `nodes`, master first.
     public struct Row {
         public internal(set) var slots: SlotRange
         public let nodes: [Int]
@@ -33,7 +33,7 @@ public struct ClusterTopology {
 
     public private(set) var nodes: [Node] = []
     public private(set) var rows: [Row] = []
-    /// This node's position.
+    /// This node's index in `nodes`.
     public let own: Int
     /// The number of slots whose group has a leader.
     public private(set) var ledSlots = 0
@@ -53,7 +53,7 @@ public struct ClusterTopology {
         guard !context.cluster.isExpelled,
             let own = members.firstIndex(where: { $0.id == context.id.raw })
         else {
-            // It waits to join, or was removed: then it knows nobody.
+            // A node that is waiting to join, or was removed, lists only itself.
             nodes = [
                 Node(
                     number: context.id,
@@ -69,7 +69,7 @@ public struct ClusterTopology {
         }
         let holders = groups.map { replicas.holders(of: $0.id, context) }
         for group in groups {
-            // A new group is served by the old one's nodes within moments.
+            // A split child without a leader will shortly be served by its parent's nodes.
             let leader =
                 replicas.leader(of: group.id, context)
                 ?? group.parent.flatMap { replicas.leader(of: $0, context) }
@@ -79,7 +79,7 @@ public struct ClusterTopology {
         for at in nodes.indices where nodes[at].groups.isEmpty {
             let number = nodes[at].number
             let held = groups.indices.filter { holders[$0].contains(number) }
-            // Spread over the masters, in the same way on all nodes.
+            // Spread replicas over the masters, identically on all nodes.
             guard !held.isEmpty else { continue }
             let group = groups[held[Int(number.raw) % held.count]].id
             nodes[at].master = nodes.firstIndex { $0.groups.contains(group) }
@@ -120,7 +120,7 @@ public struct ClusterTopology {
         }
     }
 
-    /// The position of the node with this public id.
+    /// The index in `nodes` of the node with this public id.
     public func position(of id: String) -> Int? { nodes.firstIndex { $0.id == id.lowercased() } }
 
     public func epoch(of node: Node) -> Term { node.master.map { nodes[$0].epoch } ?? node.epoch }

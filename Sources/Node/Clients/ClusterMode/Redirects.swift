@@ -7,13 +7,13 @@ internal import RESP
 internal import Raft
 internal import Routing
 
-/// Clients of `redirect-port` send each command to the node that leads the group of its keys. A node that does
-/// not lead it tells them who does, and forwards nothing.
+/// Clients of `redirect-port` send each command to the leader of the group that owns its keys. Any other node replies
+/// MOVED instead of forwarding.
 ///
-/// It forwards all the same while there is nobody to name: no leader, no link to it, or one without such a port.
-/// So these clients, too, see a failover as a pause, and not as errors.
+/// A node still forwards while it has no redirect target: there is no leader, no link to it, or the leader has no
+/// redirect port. So these clients also see a failover as a pause rather than as errors.
 enum Redirects {
-    /// What becomes of a command on keys.
+    /// Where a keyed command is served.
     enum Direction {
         case here(GroupID)
         /// The text of an error: MOVED, or why no node takes the command.
@@ -27,7 +27,7 @@ enum Redirects {
     ) -> Direction {
         let (slot, isOne) = slot(of: request, spec)
         guard let slot else {
-            // A group that has the scripts and functions which the client loaded through this node.
+            // Pick a group that has the scripts and functions that the client loaded through this node.
             for group in router.routes.ids.data
             where replicas.leader(of: group, context) == context.id { return .here(group) }
             return .here(groupsAsked(by: session, router, replicas, context)[0])
@@ -49,7 +49,8 @@ enum Redirects {
         return .here(group)
     }
 
-    /// A node that was removed sends its clients to one that had the group then. Nil if it knows none, as after a restart.
+    /// The MOVED error with which a removed node redirects a client to one of the group's last known replicas. Nil if
+    /// it knows none, as after a restart.
     static func lastRedirect(
         of request: Request, _ spec: CommandSpec, _ router: borrowing Router,
         _ replicas: borrowing LocalReplicas, _ context: borrowing NodeContext
@@ -87,7 +88,7 @@ enum Redirects {
 
     // MARK: Transactions
 
-    /// Why a transaction of such a client does not take a command; nil if it does.
+    /// The error if a cluster-mode client may not queue this command in its transaction; nil if it may.
     static func refusal(
         of request: Request, _ spec: CommandSpec, in transaction: TransactionQueue,
         _ session: borrowing Session, _ router: borrowing Router,
@@ -129,20 +130,20 @@ enum Redirects {
         return nil
     }
 
-    /// Whether clients are sent to a node: it has a redirect port, and seems to be up.
+    /// Whether a node is a valid redirect target: it is this node, or is linked and has a redirect port.
     static func isNamed(_ node: NodeID, _ context: borrowing NodeContext) -> Bool {
         node == context.id
             || context.cluster.isLinked(node)
                 && (context.cluster.hello(of: node)?.redirects.port ?? 0) != 0
     }
 
-    /// Where clients reach a node, complete except for what is unknown.
+    /// The address at which clients reach a node, with missing fields filled in from the map where possible.
     static func redirects(of node: NodeID, _ context: borrowing NodeContext) -> RedirectAddress {
         var address =
             node == context.id
             ? context.ownRedirects : context.cluster.hello(of: node)?.redirects ?? RedirectAddress()
         let member = context.map?.member(node.raw)
-        // An address that stands for all of a machine's says nothing to others.
+        // A wildcard address is useless to clients.
         if address.ip.isEmpty, let host = member?.host, host != "0.0.0.0", host != "::" {
             address.ip = host
         }
@@ -152,8 +153,8 @@ enum Redirects {
         return address
     }
 
-    /// The node that clients are to ask for a group's keys. All nodes name the same one, as soon as they know
-    /// the same of each other. Without a leader to name, it is one that forwards or waits.
+    /// The node advertised as a group's master. All nodes agree once their views converge. If the leader is not a valid
+    /// redirect target, it is a node that forwards or waits.
     static func master(
         of group: GroupID, _ replicas: borrowing LocalReplicas, _ context: borrowing NodeContext
     ) -> NodeID {
@@ -166,8 +167,8 @@ enum Redirects {
         return context.id
     }
 
-    /// The groups whose keys a client expects here. Clients of `redirect-port` ask every master, so each
-    /// answers for its own groups, which may be none, and a replica for those of its master.
+    /// The groups whose keys a client expects here. Clients of `redirect-port` query every master, so each master
+    /// serves only its own groups, possibly none, and a replica serves its master's groups.
     static func groupsShown(
         to session: borrowing Session, _ router: borrowing Router,
         _ replicas: borrowing LocalReplicas, _ context: borrowing NodeContext
@@ -177,7 +178,7 @@ enum Redirects {
         return view.nodes[view.nodes[view.own].master ?? view.own].groups
     }
 
-    /// The groups that a command on all keys, or on scripts, goes to: all of them if the node stands for none.
+    /// The target groups of a whole-keyspace or script command: `groupsShown`, or all groups if none are shown.
     static func groupsAsked(
         by session: borrowing Session, _ router: borrowing Router,
         _ replicas: borrowing LocalReplicas, _ context: borrowing NodeContext

@@ -5,8 +5,8 @@ internal import Raft
 
 /// The cluster as Redis's Sentinels would describe it: one master, and the other nodes as its replicas.
 ///
-/// Any node would do as master, since all of them serve reads and writes. The leader of the first group with
-/// keys answers soonest, and all nodes name the same one. While it cannot be reached, each names itself.
+/// Any node would do as master, since all of them serve reads and writes. The leader of the first data group is chosen
+/// because it replies fastest and all nodes agree on it. While it is unreachable, each node names itself.
 struct SentinelView {
     struct Place: Equatable {
         var id: String
@@ -50,7 +50,7 @@ struct SentinelView {
         places.indices.filter { $0 != position }.map { places[$0] }
     }
 
-    /// What Sentinels say first of each server.
+    /// The fields that Sentinel reports for every kind of server.
     private static func facts(_ name: String, _ place: Place, _ kind: String)
         -> [(String, String)]
     {

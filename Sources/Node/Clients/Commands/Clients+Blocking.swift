@@ -6,19 +6,19 @@ internal import Raft
 internal import Replication
 public import Routing
 
-/// The ends of blocking commands: see `BlockedClients`.
+/// Timeouts and cancellation of blocking commands: see `BlockedClients`.
 extension Clients {
     /// The number of clients that wait in blocking commands.
     public func blockedCount(_ router: borrowing Router) -> Int {
-        dispatcher.waiting.sleeperCount + router.blockedCount
+        dispatcher.waiting.pausedCount + router.blockedCount
     }
 
-    /// Ends the waits whose time is over, and those whose end no leader has confirmed for long.
+    /// Ends the waits that have timed out, and fails those whose end the leader has not confirmed in time.
     mutating func expireBlocked(
         _ group: GroupID, since limit: Instant, _ router: inout Router, _ context: inout NodeContext
     ) {
         router.routes[group].expireWaits(
-            patience: router.answerPatience(context), now: context.now.boot)
+            timeout: router.replyTimeout(context), now: context.now.boot)
         while let client = router.routes[group].giveUpWait(since: limit) {
             timeOut(
                 client.session, client.ticket, of: group,
@@ -27,7 +27,7 @@ extension Clients {
         }
     }
 
-    /// Ends a wait for keys of several groups. False if the client has none.
+    /// Ends a cross-group blocking command. Returns false if the client has none.
     func endCoordinatedWait(
         _ index: Int, _ end: BlockedClients.End, _ router: inout Router,
         _ context: inout NodeContext
@@ -38,7 +38,7 @@ extension Clients {
         return router.endWait(ofJob: job, end, &context)
     }
 
-    /// Whether the client's blocking command has found nothing, so that it may wait for any length of time.
+    /// Whether the client's blocking command found no element, and so may wait indefinitely.
     func waitsForElement(_ index: Int, _ router: borrowing Router) -> Bool {
         switch sessions[index].pipeline.wait {
         case .elements(let group, let number):
@@ -48,8 +48,8 @@ extension Clients {
         }
     }
 
-    /// The client has closed its side of the connection, so it may be gone. It gets what is there, but
-    /// nothing that comes later.
+    /// The client has half-closed the connection, so it may be gone. It gets elements that are already available, but
+    /// does not block for more.
     mutating func stopWaiting(_ index: Int, _ router: inout Router, _ context: inout NodeContext) {
         if sessions[index].pipeline.wait == .replicas {
             sessions[index].isClosing = true
@@ -153,7 +153,7 @@ extension Clients {
         }
     }
 
-    /// Lets the client wait on if too few replicas have its writes. Returns false if it gets its answer.
+    /// Schedules another poll if too few replicas have the client's writes. Returns false if WAIT should reply now.
     mutating func pause(
         _ index: Int, _ wait: ReplicaWait, _ router: inout Router, _ context: inout NodeContext
     ) -> Bool {
@@ -169,9 +169,9 @@ extension Clients {
         return true
     }
 
-    /// Asks again for the clients whose pause is over.
+    /// Polls the leaders again for the WAIT clients whose backoff has elapsed.
     mutating func continueReplicaWaits(_ router: inout Router, _ context: borrowing NodeContext) {
-        while let session = dispatcher.waiting.takeAwake(now: context.now.boot) {
+        while let session = dispatcher.waiting.takeDue(now: context.now.boot) {
             guard let index = sessions.index(of: session) else { continue }
             continueReplicaWait(index, &router, context)
         }

@@ -7,7 +7,8 @@ public import Raft
 internal import Replication
 public import Routing
 
-/// Commands about the connection or the node. The engine takes each with `beginCommand`, has it executed, and calls `endCommand`.
+/// Commands about the connection or the node. The engine calls `beginCommand`, executes the command, and calls
+/// `endCommand`.
 extension Clients {
     /// A command that is being executed.
     public struct Command {
@@ -56,7 +57,7 @@ extension Clients {
             context.diagnostics.commands.step(command.spec.id)
             return false
         }
-        context.diagnostics.commands.answeredInPlace(command.spec.id, kind)
+        context.diagnostics.commands.servedInPlace(command.spec.id, kind)
         return true
     }
 
@@ -78,7 +79,7 @@ extension Clients {
         }
     }
 
-    /// Leaves the command in the input, and has it tried again soon. It is refused after `request-timeout`.
+    /// Leaves the command in the input and retries it soon. It is refused after `request-timeout`.
     public mutating func retryLater(_ index: Int, _ context: borrowing NodeContext)
         -> NodeCommandStep?
     {
@@ -93,7 +94,7 @@ extension Clients {
         return nil
     }
 
-    /// The error for a command that has been tried again for too long; nil if it may go on.
+    /// Takes the error for a command whose retries have timed out; nil if it may proceed.
     public mutating func takeRefusal(_ index: Int) -> String? {
         sessions[index].pipeline.refusal.take()
     }
@@ -130,7 +131,7 @@ extension Clients {
         return reply(index, &context) { $0.integer(Int64(count)) }
     }
 
-    /// Gives a backup's mark, which locks all groups, to the coordinator.
+    /// Hands a backup's mark to the coordinator as a cross-group transaction that locks all groups.
     public mutating func markAllGroups(
         _ index: Int, _ request: NodeRequest, _ spec: CommandSpec, _ router: inout Router,
         _ context: inout NodeContext
@@ -148,13 +149,13 @@ extension Clients {
     public mutating func configurationChanged(_ context: borrowing NodeContext) {
         for index in sessions.openIndices {
             sessions[index].input.parser.limits = context.respLimits
-            // A client that connected while there was a password may stay without one.
-            sessions[index].input.parser.limits.isStranger =
+            // Once the password is removed, clients that never logged in get the normal parser limits.
+            sessions[index].input.parser.limits.isUnauthenticated =
                 !sessions[index].isLoggedIn && !context.configuration.requirepass.isEmpty
         }
     }
 
-    /// Returns an error, or nil.
+    /// Executes SELECT. Returns the error, or nil on success.
     public mutating func select(_ index: Int, _ request: NodeRequest) -> String? {
         guard let number = request.integer(1) else {
             return "ERR value is not an integer or out of range"
@@ -184,8 +185,8 @@ extension Clients {
         return reply(index, &context) { $0.simple("RESET") }
     }
 
-    /// `HELLO [protover [AUTH user password] [SETNAME name]]`. If any part is invalid, only what stands in
-    /// front of it takes effect.
+    /// `HELLO [protover [AUTH user password] [SETNAME name]]`. If an option is invalid, only the options before it take
+    /// effect.
     public mutating func hello(_ index: Int, _ request: NodeRequest, _ context: inout NodeContext)
         -> NodeCommandStep?
     {
@@ -210,14 +211,14 @@ extension Clients {
                     dispatcher.accepts(
                         user: request.arguments[at + 1], request.arguments[at + 2], context)
                 else { return reply(index, &context) { $0.error(Login.refused) } }
-                // As in Redis, also if a later option is wrong.
+                // As in Redis, the login stands even if a later option is invalid.
                 sessions[index].isLoggedIn = true
                 at += 3
             case "setname" where left >= 1:
                 guard ClientName.isValid(request.arguments[at + 1]) else {
                     return reply(index, &context) { $0.error(text: ClientName.error) }
                 }
-                // The same.
+                // The name also stands if a later option is invalid.
                 sessions[index].info.name = request.text(at + 1)
                 at += 2
             default:
@@ -259,7 +260,7 @@ extension Clients {
         return reply(index, nil, &context)
     }
 
-    /// Waits like a linearizable read that this node's own replica answers, whoever leads.
+    /// Waits until this node's replica has caught up, by running a linearizable follower read (DBSIZE) on it.
     public mutating func syncReplica(
         _ index: Int, _ group: GroupID, _ spec: CommandSpec, _ router: inout Router,
         _ context: inout NodeContext
@@ -441,7 +442,7 @@ extension Clients {
 
     // MARK: Killing
 
-    /// The types of clients in Redis. Nodes are no clients of each other here.
+    /// Redis's client types. `node` matches nothing, because peers do not connect as clients.
     private enum ClientType {
         case normal, subscribed, node
 

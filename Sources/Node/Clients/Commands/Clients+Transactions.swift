@@ -32,7 +32,8 @@ extension Clients {
         return reply(index, &context) { $0.ok() }
     }
 
-    /// Executes EXEC: logs the transaction as one command. Returns nil if it must be retried later.
+    /// Executes EXEC: logs the transaction as one command, or hands it to the coordinator if it spans groups. Returns
+    /// nil if it must be retried later.
     ///
     /// - Parameter once: the `SKEIN.ONCE session sequence` in front of EXEC, if there is one.
     public mutating func executeTransaction(
@@ -99,7 +100,7 @@ extension Clients {
         let group = router.group(ofTransaction: arguments, kind, context)
         if group == nil, !dispatcher.maySpanGroups(sessions[index], context) {
             sessions[index].endTransaction()
-            // A split may have parted the watched keys since. The client tries again then.
+            // A split since WATCH may have separated the keys. A null reply makes the client retry.
             let wasSplit = !watched.isEmpty && context.map?.revision ?? 0 > watched.revision
             return reply(index, &context) {
                 if wasSplit { $0.nullArray() } else { $0.error(Dispatcher.crossSlot) }
@@ -145,7 +146,7 @@ extension Clients {
         sessions[index].pipeline.blockedSince = nil
         sessions[index].endTransaction()
         sessions[index].pipeline.executing = transaction.countedIDs
-        // Later commands must wait until the node has run its own commands of this transaction.
+        // Later commands must wait until this transaction's node-local commands have run.
         sessions[index].pipeline.completing = transaction.ownCommands.isEmpty ? nil : transaction
         guard let group else {
             coordinateTransaction(index, arguments, kind, &router, &context)
@@ -180,7 +181,7 @@ extension Clients {
             &router, &context)
     }
 
-    /// The session's transaction and the group's reply to it, if the node must now run its own commands of it.
+    /// Takes the session's transaction and the group's reply to it, if its node-local commands must now run.
     public mutating func takeRepliedTransaction(_ index: Int) -> (
         transaction: TransactionQueue, reply: [UInt8]
     )? {
@@ -191,20 +192,20 @@ extension Clients {
         return (transaction, reply)
     }
 
-    /// Sends the client the complete reply to that transaction.
+    /// Sends the client the complete reply to the transaction from `takeRepliedTransaction`.
     public mutating func finishTransaction(_ index: Int, with reply: Span<UInt8>) {
-        sessions[index].answer(reply, to: sessions[index].pipeline.order.next)
+        sessions[index].respond(reply, to: sessions[index].pipeline.order.next)
         sessions.markFlushing(index)
     }
 
-    /// A session's output and reply mode, while the reply to its transaction is put together.
+    /// A session's output and reply mode, set aside while the reply to its transaction is assembled.
     public struct SavedOutput: ~Copyable {
         fileprivate var bytes: ByteBuffer
         fileprivate let mode: Session.ReplyMode
     }
 
-    /// Begins the reply to a transaction. The node's own commands write their elements like any reply, and CLIENT REPLY does
-    /// not suppress them.
+    /// Begins the reply to a transaction. Node-local commands write their elements like any reply, and CLIENT REPLY
+    /// does not suppress them.
     public mutating func beginReply(to transaction: TransactionQueue, _ index: Int) -> SavedOutput {
         let saved = SavedOutput(
             bytes: sessions[index].output.take(), mode: sessions[index].replyMode)
@@ -213,7 +214,7 @@ extension Clients {
         return saved
     }
 
-    /// Publishes the messages of the transaction's scripts up to a command.
+    /// Publishes the messages of the transaction's scripts, up to and including the command at `position`.
     public mutating func publishMessages(
         of transaction: TransactionQueue, upTo position: Int, _ context: inout NodeContext
     ) {
@@ -225,7 +226,7 @@ extension Clients {
         sessions[index].output.append(element)
     }
 
-    /// Returns the whole reply.
+    /// Restores the output saved by `beginReply`, and returns the assembled reply.
     public mutating func endReply(_ index: Int, _ saved: consuming SavedOutput) -> ByteBuffer {
         sessions[index].replyMode = saved.mode
         swap(&saved.bytes, &sessions[index].output)
@@ -251,7 +252,7 @@ extension Clients {
 
 extension Clients {
     /// WATCH: asks the leaders of the keys' groups for the conditions that EXEC must carry.
-    public mutating func watch(
+    mutating func watch(
         _ index: Int, _ request: NodeRequest, _ spec: CommandSpec, _ router: inout Router,
         _ replicas: borrowing LocalReplicas, _ context: inout NodeContext
     ) -> NodeCommandStep? {
@@ -286,7 +287,7 @@ extension Clients {
         return .started
     }
 
-    /// Divides a WATCH into several that each fit into a frame. Nil if a single key does not.
+    /// Splits a WATCH into parts that each fit in a frame. Returns nil if a single key is too long.
     private static func parts(ofWatch watch: [[UInt8]]) -> [[[UInt8]]]? {
         // With 8 bytes of framing for each argument.
         let capacity = EngineLimits.inlineCommandBytesMax - watch[0].count - 8
@@ -305,7 +306,7 @@ extension Clients {
         return parts
     }
 
-    /// Asks for the next part of a long WATCH. False if there is none, or if it is refused, which fails EXEC.
+    /// Sends the next part of a long WATCH. Returns false if there is none, or if it is refused, which fails EXEC.
     mutating func continueWatch(
         _ index: Int, tableID: UInt16, _ router: inout Router, _ context: borrowing NodeContext
     ) -> Bool {
@@ -313,7 +314,7 @@ extension Clients {
         return askForConditions(index, part, tableID: tableID, &router, context)
     }
 
-    /// Sends each group a WATCH of its keys. False if the client may not watch keys of several groups, and would.
+    /// Sends each group a WATCH of its keys. Returns false if the keys span groups and this client's commands may not.
     mutating func askForConditions(
         _ index: Int, _ watch: [[UInt8]], tableID: UInt16, _ router: inout Router,
         _ context: borrowing NodeContext
@@ -351,17 +352,17 @@ extension Clients {
         return false
     }
 
-    /// Keeps the leaders' answers to WATCH. False if one of them is an error.
+    /// Keeps the leaders' replies to WATCH. False if one of them is an error.
     mutating func keepWatched(_ index: Int, _ gather: Gather) -> Bool {
-        for (group, answer) in zip(gather.groups, gather.parts) {
-            guard answer.first == UInt8(ascii: "$"),
-                let line = answer.firstIndex(of: UInt8(ascii: "\n"))
+        for (group, reply) in zip(gather.groups, gather.parts) {
+            guard reply.first == UInt8(ascii: "$"),
+                let line = reply.firstIndex(of: UInt8(ascii: "\n"))
             else {
                 sessions[index].watched.isBroken = true
                 return false
             }
             sessions[index].watched.add(
-                Array(answer[(line + 1)...].dropLast(2)), of: group,
+                Array(reply[(line + 1)...].dropLast(2)), of: group,
                 revision: gather.question?.revision ?? 0)
         }
         return true

@@ -6,7 +6,7 @@ public import RESP
 /// is more detailed than ours would be.
 public struct CommandReplies {
     /// The cluster's version. Commands of later versions are unknown.
-    public let version: UInt32
+    let version: UInt32
 
     public init(version: UInt32) {
         self.version = version

@@ -10,7 +10,7 @@ public enum NodeReplies {
         reply.bulk(decimal: now.wall % 1000 * 1000 + now.wallMicroseconds)
     }
 
-    public static func hello(
+    static func hello(
         id: Int64, version: RESPVersion, mode: String, to reply: inout ReplyWriter
     ) {
         reply.map(7)

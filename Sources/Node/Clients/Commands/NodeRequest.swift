@@ -37,7 +37,7 @@ public enum NodeCommandStep {
     case done(ReplyKind)
     /// In progress; the reply comes later.
     case started
-    /// An EXEC of which the node runs all commands itself.
+    /// An EXEC that contains only node-local commands.
     case runsLocally(TransactionQueue)
 }
 

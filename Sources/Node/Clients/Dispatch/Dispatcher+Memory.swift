@@ -5,14 +5,15 @@ internal import NodeCore
 enum DropReason: String {
     case clientMemory = "maxmemory-clients"
     case outputLimit = "client-output-buffer-limit"
-    case longAnswer = "the answer is longer than what clients may still hold"
+    case longReply = "the answer is longer than what clients may still hold"
 }
 
 extension Session {
     /// Output that the kernel has not taken yet.
     var unsentBytes: Int { output.count + flow.queuedInHost }
 
-    public var heldBytes: Int {
+    /// The session's memory usage in bytes, as counted against `maxmemory-clients`.
+    var heldBytes: Int {
         input.bytes.count + unsentBytes + pipeline.order.earlyBytes + (transaction?.byteCount ?? 0)
             + watched.byteCount + (pipeline.gather?.byteCount ?? 0)
             + (subscriptions?.heldBytes ?? 0)
@@ -20,7 +21,7 @@ extension Session {
 }
 
 extension ClientMemory {
-    /// Updates the sum with what the session holds now.
+    /// Updates the total with the session's current memory usage.
     mutating func account(_ session: inout Session) {
         let held = session.isClosing ? 0 : session.heldBytes
         update(from: session.flow.countedBytes, to: held)
@@ -29,8 +30,7 @@ extension ClientMemory {
 }
 
 extension Dispatcher {
-    /// Closes a connection at once and discards all that its client holds here. Commands in flight
-    /// go on.
+    /// Closes a connection immediately, discarding its output and open transaction. In-flight commands continue.
     mutating func drop(_ session: inout Session, reason: DropReason, _ context: inout NodeContext) {
         guard !session.isClosing else { return }
         context.log(

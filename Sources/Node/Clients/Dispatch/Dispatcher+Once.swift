@@ -4,9 +4,8 @@ internal import RESP
 internal import Replication
 internal import Routing
 
-/// SKEIN.ONCE at the client's node. It refuses what cannot be executed. Everything else, reads too,
-/// takes the path of writes to the group that owns the inner command's keys, because the reply must
-/// be kept.
+/// SKEIN.ONCE on the client's node. Invalid requests are refused here. All others, including reads, take the write
+/// path, because their replies must be stored.
 extension Dispatcher {
     mutating func executeOnce(
         _ session: inout Session, _ request: Request, _ spec: CommandSpec, _ router: inout Router,
@@ -16,14 +15,14 @@ extension Dispatcher {
         let resolution = CommandTable.resolve(command, version: context.cluster.commandVersion)
         if let error = refusalOfOnce(request, context) {
             let step = refuse(&session, spec, error, &context)
-            // EXEC ends the transaction, also when it is refused.
+            // EXEC ends the transaction even when it is refused.
             if case .done = step, case .found(let carried) = resolution, carried.id == Self.execID {
                 session.endTransaction()
             }
             return step
         }
         guard case .found(let carried) = resolution else {
-            let step = answerInPlace(&session, spec, isRejection: true, &context) {
+            let step = replyInPlace(&session, spec, isRejection: true, &context) {
                 CommandTable.writeError(resolution, command, to: &$0)
             }
             if case .done = step { session.transaction?.isSpoiled = true }
@@ -37,7 +36,7 @@ extension Dispatcher {
             return refuse(&session, spec, OnceCall.inTransaction, &context)
         }
         guard OnceCall.mayCarry(carried) else {
-            return answerInPlace(&session, spec, isRejection: true, &context) {
+            return replyInPlace(&session, spec, isRejection: true, &context) {
                 $0.error(text: "ERR SKEIN.ONCE cannot carry '\(carried.name)'")
             }
         }
@@ -56,12 +55,12 @@ extension Dispatcher {
         return nil
     }
 
-    /// Refuses a command, and spoils the transaction that it would have joined.
+    /// Refuses a command, and makes the open transaction, if any, fail at EXEC.
     func refuse(
         _ session: inout Session, _ spec: CommandSpec, _ error: StaticString,
         _ context: inout NodeContext
     ) -> Step {
-        let step = answerInPlace(&session, spec, isRejection: true, &context) { $0.error(error) }
+        let step = replyInPlace(&session, spec, isRejection: true, &context) { $0.error(error) }
         if case .done = step { session.transaction?.isSpoiled = true }
         return step
     }

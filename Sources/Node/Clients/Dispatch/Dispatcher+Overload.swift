@@ -7,22 +7,19 @@ internal import Raft
 internal import Replication
 internal import Routing
 
-/// Overload: a command that could not be answered in time is refused on arrival, before it is
-/// queued, so it is certainly not executed. Serving it late would take time from commands that can
-/// still be served in time, until none can.
+/// Load shedding: a command that cannot be served in time is refused on arrival, before it is queued, so it is
+/// certainly not executed. Serving it late would delay commands that can still be served in time, until none can.
 ///
-/// The measure is the wait that a command has before it, at the rate at which its queue is answered
-/// (`AnswerRate`), compared with `queue-wait-limit`. A client's own commands do not count: a long
-/// pipeline on one connection is slowed down by that connection, as always, and none of it is
-/// refused.
+/// A command's expected wait, estimated from its queue's reply rate (`ReplyRate`), is compared with `queue-wait-limit`.
+/// The client's own commands do not count: a long pipeline on one connection is throttled by backpressure on the
+/// connection, and none of it is refused.
 ///
-/// Only pipelines deeper than `EngineLimits.shallowPipeline` are refused. A client that waits for
-/// each answer slows down by itself, and an application that has never seen such an error takes it
-/// for a crash. So clients of this kind wait, up to `request-timeout`, whatever the load is.
+/// Only pipelines deeper than `EngineLimits.shallowPipeline` are refused. A client that waits for each reply throttles
+/// itself, and an application that has never seen this error treats it as a crash. So such clients wait, up to
+/// `request-timeout`, whatever the load.
 ///
-/// Replies are in order. So when a command is refused behind others of its connection, the client
-/// hears of it when those are answered. Until then the commands that follow are refused, too,
-/// because they must not be queued before the reply of the refused one.
+/// Replies are ordered, so the error for a refused command is sent only after the replies to the connection's earlier
+/// commands. Until then, later commands are refused too, because they must not be queued ahead of the error.
 extension Dispatcher {
     static let overloadError: StaticString =
         "TRYAGAIN Too many commands are waiting, this one was not executed"
@@ -33,7 +30,7 @@ extension Dispatcher {
         _ router: borrowing Router, _ context: borrowing NodeContext
     ) -> Bool {
         guard context.configuration.queueWaitLimit > .seconds(0) else { return false }
-        let own = session.pipeline.underWay.count(queue, group)
+        let own = session.pipeline.inProgress.count(queue, group)
         guard own >= EngineLimits.shallowPipeline else { return false }
         guard
             let wait = router.routes[group].expectedWait(queue, without: own, now: context.now.boot)
@@ -50,7 +47,7 @@ extension Dispatcher {
         guard session.leaseMark == nil else { return .wait }
         if session.pipeline.wait == .nothing {
             context.diagnostics.count(.overloadRefusals)
-            return answerInPlace(&session, spec, isRejection: true, &context) {
+            return replyInPlace(&session, spec, isRejection: true, &context) {
                 $0.error(Self.overloadError)
             }
         }
@@ -67,23 +64,22 @@ extension Dispatcher {
 }
 
 extension Session {
-    /// Whether commands may follow others in flight. Not after CLIENT REPLY SKIP, which is about
-    /// one command.
+    /// Whether commands may be pipelined. False after CLIENT REPLY SKIP, which applies to exactly one command.
     var mayPipeline: Bool { replyMode == .on || replyMode == .off }
 
     /// Whether commands may be refused behind those in flight.
     var mayRefuseBehind: Bool {
         guard replyMode == .on else { return false }
         switch pipeline.wait {
-        case .answers: return true
+        case .replies: return true
         case .nothing, .gather, .replicas, .largeCommand, .transaction, .subscription, .elements,
             .coordinatedElements:
             return false
         }
     }
 
-    /// Writes the replies of the refused commands, now that everything before them is answered.
-    mutating func answerRefused() {
+    /// Writes the errors for the refused commands, once all earlier replies are written.
+    mutating func rejectRefused() {
         for _ in 0..<pipeline.refusedBehind {
             output.append(UInt8(ascii: "-"))
             output.append(Dispatcher.overloadError)

@@ -57,8 +57,8 @@ struct WriteSearch {
 
 /// Reads between the writes of a pipeline: see `PlacedReads`.
 extension Dispatcher {
-    /// Whether a read that cannot be answered now may take a place among the session's writes,
-    /// provided that a write follows it.
+    /// Whether a read that cannot be served now may be placed among the session's writes, provided that a write follows
+    /// it.
     func mayPlaceRead(
         _ session: borrowing Session, _ group: GroupID, _ router: borrowing Router,
         _ replicas: borrowing LocalReplicas, _ context: borrowing NodeContext
@@ -82,7 +82,7 @@ extension Dispatcher {
             return queueRead(&session, request, spec, group: group, &router, replicas, &context)
         }
         if router.routes.ids.onlyData == nil {
-            // It may meet a lock, and only in the log can it make the write behind it wait.
+            // The read may hit a lock, and only a logged read can make the following write wait.
             return queueWrite(&session, request, spec, group: group, &router, &context)
         }
         if session.pipeline.refusedBehind > 0
@@ -98,8 +98,8 @@ extension Dispatcher {
         }
         let number = replicas[group].place(
             request,
-            after: router.routes[group].writes.unanswered(
-                session.pipeline.underWay.last(in: .writes, of: group), of: session.id),
+            after: router.routes[group].writes.outstanding(
+                session.pipeline.inProgress.last(in: .writes, of: group), of: session.id),
             before: router.routes[group].writes.next, flags: session.flags,
             database: session.database)
         router.routes[group].addPlacedRead(

@@ -1,16 +1,15 @@
 internal import Bytes
-public import Commands
+internal import Commands
 internal import Configuration
-public import NodeCore
-public import RESP
-public import Raft
+internal import NodeCore
+internal import RESP
+internal import Raft
 internal import Replication
-public import Routing
+internal import Routing
 
-/// Reads that are answered in place, and commands that are queued for their group's leader.
+/// Reads that are served in place, and commands that are queued for their group's leader.
 extension Dispatcher {
-    /// Whether the session's next command may go to a queue of the group now, behind those that are
-    /// under way.
+    /// Whether the session's next command may be queued for the group now, behind its in-flight commands.
     func maySend(
         _ session: borrowing Session, _ queue: OriginQueue, _ group: GroupID,
         _ router: borrowing Router, _ context: borrowing NodeContext
@@ -18,7 +17,7 @@ extension Dispatcher {
         guard session.leaseMark == nil else { return false }
         switch session.pipeline.wait {
         case .nothing: return true
-        case .answers:
+        case .replies:
             guard session.pipeline.moved == 0, session.pipeline.job == nil,
                 !isFenced(group, for: session, router)
             else {
@@ -28,13 +27,13 @@ extension Dispatcher {
             else {
                 return false
             }
-            if session.pipeline.underWay.areAll(in: queue, of: group) { return true }
-            // One group's overload must not have commands for others refused, and one group's
-            // silence must not fill the memory with answers of others.
+            if session.pipeline.inProgress.areAll(in: queue, of: group) { return true }
+            // An overloaded group must not cause commands for other groups to be refused, and a stalled group must not
+            // cause their replies to pile up in memory.
             return context.configuration.pipelineOrder == .group
                 && session.pipeline.refusedBehind == 0
                 && session.pipeline.inFlight < session.pipeline.order.window
-                && session.pipeline.underWay.accepts(queue, group)
+                && session.pipeline.inProgress.accepts(queue, group)
         case .gather, .replicas, .largeCommand, .transaction, .subscription, .elements,
             .coordinatedElements:
             return false
@@ -46,12 +45,13 @@ extension Dispatcher {
         _ group: GroupID, for session: borrowing Session, _ router: borrowing Router
     ) -> Bool {
         guard let fence = router.routes[group].fence else { return false }
-        return session.pipeline.underWay.count(of: fence.parent) > 0
+        return session.pipeline.inProgress.count(of: fence.parent) > 0
     }
 
     // MARK: Reads
 
-    public mutating func read(
+    /// Serves a read in place under the leader's lease if possible, and otherwise queues it.
+    mutating func read(
         _ session: inout Session, _ request: Request, _ spec: CommandSpec, group: GroupID,
         mayRead: Bool, _ router: inout Router, _ replicas: inout LocalReplicas,
         _ context: inout NodeContext
@@ -69,9 +69,9 @@ extension Dispatcher {
             return queueWrite(&session, request, spec, group: group, &router, &context)
         }
         if mayPlaceRead(session, group, router, replicas, context) { return .placeable(group) }
-        if !replicas.keeps(group), session.pipeline.underWay.count(.writes, group) > 0 {
-            // No replica stays here that could execute it between its session's writes. In the log it takes its place
-            // among them, and the pipeline does not stop.
+        if !replicas.keeps(group), session.pipeline.inProgress.count(.writes, group) > 0 {
+            // This node keeps no replica that could execute the read between the session's writes. Logging it preserves
+            // the order without stalling the pipeline.
             return queueWrite(&session, request, spec, group: group, &router, &context)
         }
         return queueRead(&session, request, spec, group: group, &router, replicas, &context)
@@ -94,8 +94,8 @@ extension Dispatcher {
         return enqueueRead(&session, request, spec, group: group, queue, &router, &context)
     }
 
-    /// Executes a read under the leader's lease and appends its answer to the session's output. The
-    /// answer is provisional until the lease is checked again at the end of the turn.
+    /// Executes a read under the leader's lease and appends its reply to the session's output. The
+    /// reply is provisional until the lease is checked again at the end of the turn.
     ///
     /// Returns false, with nothing written, if the read met an expired key that is not deleted yet
     /// or if there is no log time. The read must be queued then.
@@ -107,13 +107,13 @@ extension Dispatcher {
         let before = session.output.count
         let outcome = replicas[group].read(
             request, spec, flags: session.flags, database: session.database, clock: time,
-            limit: context.answerRoom, into: &session.output)
+            limit: context.replyLimit, into: &session.output)
         guard outcome != .mustWait else {
             session.output.truncate(to: before)
             return false
         }
         if outcome == .tooLong {
-            drop(&session, reason: .longAnswer, &context)
+            drop(&session, reason: .longReply, &context)
             return true
         }
         if session.leaseMark == nil {
@@ -121,7 +121,7 @@ extension Dispatcher {
         }
         let kind = context.diagnostics.commands.judge(
             session.output.readable.extracting(before..<session.output.count), isProvisional: true)
-        context.diagnostics.commands.answeredInPlace(spec.id, kind, isProvisional: true)
+        context.diagnostics.commands.servedInPlace(spec.id, kind, isProvisional: true)
         if !session.repliesAreVisible { session.output.truncate(to: before) }
         session.commandFinished()
         return true
@@ -138,11 +138,11 @@ extension Dispatcher {
         let read = router.routes[group].append(
             request, to: queue, flags: session.flags, database: session.database,
             session: session.id, ticket: session.pipeline.nextTicket,
-            after: session.pipeline.underWay.last(in: queue, of: group), command: UInt16(spec.id),
+            after: session.pipeline.inProgress.last(in: queue, of: group), command: UInt16(spec.id),
             now: context.now.boot)
         context.diagnostics.commands.step(spec.id)
         session.pipeline.begin(queue, group)
-        session.pipeline.underWay.queued(read, for: group)
+        session.pipeline.inProgress.queued(read, for: group)
         return .done
     }
 
@@ -173,7 +173,7 @@ extension Dispatcher {
             case .admitted: break
             case .mustWait: return blocked(&session, context)
             case .refused:
-                return answerInPlace(&session, spec, isRejection: true, &context) {
+                return replyInPlace(&session, spec, isRejection: true, &context) {
                     $0.error(AllocationBudget.error)
                 }
             }
@@ -186,11 +186,12 @@ extension Dispatcher {
             flags: runsScript ? session.flags.union(scriptFlags) : session.flags,
             database: session.database,
             session: session.id, ticket: session.pipeline.nextTicket,
-            after: session.pipeline.underWay.last(in: .writes, of: group), command: UInt16(spec.id),
+            after: session.pipeline.inProgress.last(in: .writes, of: group),
+            command: UInt16(spec.id),
             now: context.now.boot)
         context.diagnostics.commands.step(spec.id)
         session.pipeline.begin(.writes, group)
-        session.pipeline.underWay.queued(write, for: group)
+        session.pipeline.inProgress.queued(write, for: group)
         return .done
     }
 
@@ -234,13 +235,13 @@ extension Dispatcher {
         return (NodeRequest(request), spec)
     }
 
-    /// Stops at a command that finds no room.
+    /// Backpressure: leaves the command in the input, to be retried later.
     mutating func blocked(_ session: inout Session, _ context: borrowing NodeContext) -> Step {
         waiting.block(&session, now: context.now.boot)
         return .wait
     }
 
-    /// Whether this node's own replica answers a read of this session.
+    /// Whether this node's own replica serves the session's reads.
     func readsHere(
         _ session: borrowing Session, _ group: GroupID, _ replicas: borrowing LocalReplicas,
         _ context: borrowing NodeContext
@@ -252,7 +253,7 @@ extension Dispatcher {
 
 /// Blocking commands: see `BlockedClients`.
 extension Dispatcher {
-    /// Makes the client wait until the group's leader has an answer. Its later commands wait, too.
+    /// Makes the client wait until the group's leader has a reply. Its later commands wait, too.
     func waitForElements(
         _ session: inout Session, _ request: Request, _ spec: CommandSpec, group: GroupID,
         _ router: inout Router, _ context: inout NodeContext
@@ -260,7 +261,7 @@ extension Dispatcher {
         guard session.pipeline.wait == .nothing, session.leaseMark == nil else { return .wait }
         if let refused = refuseLongWaiter(&session, request, spec, &context) { return refused }
         guard router.routes[group].blocked.byteCount < context.limits.queueBytes else {
-            return answerInPlace(&session, spec, &context) {
+            return replyInPlace(&session, spec, &context) {
                 $0.error("TRYAGAIN Too many clients are blocked, the command was not executed")
             }
         }
@@ -271,14 +272,14 @@ extension Dispatcher {
             timeout: timeout, now: context.now.boot)
         context.diagnostics.commands.step(spec.id)
         session.pipeline.beginWait(for: group, number)
-        // Nobody would notice that this client is gone.
+        // The client has already half-closed, so a disconnect would go unnoticed: do not block.
         if session.input.hasEnded {
             _ = router.routes[group].endWait(number, .timeout, now: context.now.boot)
         }
         return .done
     }
 
-    /// Refuses a blocking command that would not fit into an entry beside others. Nil if it may proceed.
+    /// Refuses a blocking command that is too large to share a log entry with others. Returns nil if it may proceed.
     func refuseLongWaiter(
         _ session: inout Session, _ request: Request, _ spec: CommandSpec,
         _ context: inout NodeContext
@@ -287,12 +288,12 @@ extension Dispatcher {
             encodedArgumentsCount(of: request)
             + (spec.awaits == .stream ? StreamWait.growth(of: request) : 0)
         guard bytes > EngineLimits.blockingCommandBytesMax else { return nil }
-        return answerInPlace(&session, spec, &context) {
+        return replyInPlace(&session, spec, &context) {
             $0.error("ERR The arguments of a blocking command must not exceed 32768 bytes")
         }
     }
 
-    /// How long the client of a blocking command waits; nil without end.
+    /// The timeout of a blocking command; nil if it waits forever.
     static func timeout(of request: Request, _ spec: CommandSpec) -> Interval? {
         spec.timeout(of: request).map { .milliseconds(min($0, EngineLimits.blockingTimeMax)) }
     }

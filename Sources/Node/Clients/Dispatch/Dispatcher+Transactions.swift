@@ -1,11 +1,11 @@
 internal import Bytes
 internal import Cluster
-public import Commands
+internal import Commands
 internal import Configuration
-public import NodeCore
-public import RESP
+internal import NodeCore
+internal import RESP
 internal import Replication
-public import Routing
+internal import Routing
 
 /// MULTI: queues a session's commands until EXEC.
 extension Dispatcher {
@@ -21,7 +21,7 @@ extension Dispatcher {
 
     /// Queues a request in the session's transaction. Returns the error if it is refused. The
     /// caller writes the reply, since commands are queued even if the client wants no replies.
-    public func queue(
+    func queue(
         _ request: Request, _ spec: CommandSpec, in transaction: TransactionQueue,
         of session: borrowing Session, _ router: borrowing Router, _ context: borrowing NodeContext
     ) -> StaticString? {
@@ -39,7 +39,7 @@ extension Dispatcher {
         }
         if router.routes.ids.data.count > 1 {
             switch spec.scope {
-            // Each group has its own scripts and functions, and they have no locks. A script that is added needs none.
+            // Each group has its own scripts and functions, which locks do not cover. SCRIPT LOAD needs no lock.
             case .everyGroup(.scripts(.change)) where spec.script != .loadScript,
                 .everyGroup(.scripts(.kill)):
                 return "ERR Command not allowed inside a transaction when there are several groups"
@@ -66,7 +66,7 @@ extension Dispatcher {
         switch spec.scope {
         // Redis queues them, and then its reply to EXEC has too few elements, or too many.
         case .node(.client(.reply)), .node(.monitor), .node(.subscribe), .node(.unsubscribe): false
-        // The transaction would have to wait for its own commands, or for other answers.
+        // The transaction would have to wait for its own commands, or for other replies.
         case .everyGroup(.replicas), .node(.cluster(.forget)), .node(.cluster(.slotKeys)): false
         case .node(.hello): !changes(version, request)
         default: !spec.flags.contains(.noMulti)
@@ -86,7 +86,7 @@ extension Dispatcher {
     func refuseExec(_ session: inout Session, _ spec: CommandSpec, _ context: inout NodeContext)
         -> Step
     {
-        let step = answerInPlace(&session, spec, isRejection: true, &context) {
+        let step = replyInPlace(&session, spec, isRejection: true, &context) {
             $0.error(
                 "EXECABORT Transaction discarded because of: wrong number of arguments for 'exec' command"
             )
@@ -98,7 +98,7 @@ extension Dispatcher {
     static let crossSlot: StaticString =
         "CROSSSLOT Keys in request don't hash to the same slot"
 
-    /// Counts the commands of a transaction, each by its part of the reply.
+    /// Records statistics for each command of a transaction, from its element of the reply.
     func countTransaction(
         _ session: inout Session, _ reply: Span<UInt8>, _ context: inout NodeContext
     ) {
@@ -108,7 +108,7 @@ extension Dispatcher {
         for command in commands {
             guard let element = elements.next() else { return }
             guard command != CommandStatistics.none else { continue }
-            context.diagnostics.commands.answeredWithin(
+            context.diagnostics.commands.repliedWithin(
                 command, context.diagnostics.commands.judge(element))
         }
     }
@@ -121,7 +121,7 @@ extension Dispatcher {
         !session.isInClusterMode || context.configuration.crossSlot
     }
 
-    /// Starts the session's next command, once all earlier ones are answered.
+    /// Starts the session's next command as a cross-group transaction, once all earlier commands have their replies.
     mutating func beginCoordinated(
         _ session: inout Session, _ request: Request, _ spec: CommandSpec, _ router: inout Router,
         _ context: inout NodeContext
@@ -133,7 +133,7 @@ extension Dispatcher {
             return .done
         }
         guard request.argumentBytes <= context.capacity.memory.largeCommandBytes else {
-            return answerInPlace(&session, spec, isRejection: true, &context) {
+            return replyInPlace(&session, spec, isRejection: true, &context) {
                 $0.error(AllocationBudget.error)
             }
         }
@@ -173,7 +173,7 @@ extension Dispatcher {
 }
 
 extension Session {
-    /// Stands for the session's next command while the coordinator has it.
+    /// The queue item that represents the session's next command at the coordinator.
     func nextItem(_ command: UInt16, now: ClockReading) -> CommandQueue.Item {
         CommandQueue.Item(
             session: id, ticket: pipeline.nextTicket, encodedBytes: 0, command: command,

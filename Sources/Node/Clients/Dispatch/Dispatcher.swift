@@ -1,31 +1,31 @@
 internal import Bytes
-public import Commands
+internal import Commands
 internal import Configuration
-public import NodeCore
-public import RESP
-public import Raft
+internal import NodeCore
+internal import RESP
+internal import Raft
 internal import Replication
-public import Routing
+internal import Routing
 
 /// Why the execution of a session's input stopped.
-public enum ExecutionStop: Equatable {
-    /// No complete request is left, or the next one must wait for an answer.
+enum ExecutionStop: Equatable {
+    /// No complete request is left, or the next one must wait for a reply.
     case waiting
-    /// The next command concerns the node: the engine answers it and continues.
+    /// The next command concerns the node or all groups: the engine executes it and continues.
     case nodeCommand
     /// The session has used up its share of the turn.
     case shared
-    /// The next request is a read, and this late in the turn no reads are executed.
+    /// The next request must wait for the next turn: a read after the lease check, or a PUBLISH over the turn's limit.
     case readHeld
 }
 
-/// Executes the commands of one session at a time: replies in place, or queues them for their group's leader. It holds what all
-/// sessions share. `Clients` keeps the sessions apart from it, so that one of them can be lent to it.
-public struct Dispatcher: ~Copyable {
-    public internal(set) var waiting = WaitingSessions()
+/// Executes the commands of one session at a time: serves them in place, or queues them for their group's leader. It
+/// holds the state that all sessions share. `Clients` stores the sessions separately, so that it can pass one `inout`.
+struct Dispatcher: ~Copyable {
+    var waiting = WaitingSessions()
     var monitors = Monitors()
-    public var bus: MessageBus
-    /// Sessions that were closed because they, or all clients together, held too much.
+    var bus: MessageBus
+    /// Sessions that were closed for exceeding a per-client or total memory limit.
     var dropped: [SessionID] = []
     private let addressOnly = AddressOnly()
 
@@ -33,9 +33,9 @@ public struct Dispatcher: ~Copyable {
 
     /// Executes what the session has sent, as far as program order allows.
     ///
-    /// Reads on a leader with a lease are answered in place; everything else is queued for its
-    /// group's leader, which may be this node.
-    public mutating func execute(
+    /// Reads on a leader with a lease are served in place; everything else is queued for its group's leader, which may
+    /// be this node, or handed to the coordinator.
+    mutating func execute(
         _ session: inout Session, mayRead: Bool, _ router: inout Router,
         _ replicas: inout LocalReplicas, _ context: inout NodeContext
     )
@@ -54,7 +54,7 @@ public struct Dispatcher: ~Copyable {
                 waiting.holdOutput(&session, now: context.now.boot)
                 return .waiting
             }
-            // These answers wait for that to an earlier command, not for the client.
+            // Backpressure: too many replies are buffered behind an earlier command's reply.
             if session.pipeline.order.earlyBytes > EngineLimits.heldOutputBytesMax {
                 return .waiting
             }
@@ -141,7 +141,7 @@ public struct Dispatcher: ~Copyable {
     }
 
     /// The outcome of one request.
-    public enum Step {
+    enum Step {
         case done, wait, node, held, taken
         /// A read that may take a place among the session's writes to this group (`PlacedReads`).
         case placeable(GroupID)
@@ -153,7 +153,7 @@ public struct Dispatcher: ~Copyable {
         _ context: inout NodeContext
     ) -> Step {
         let request = parser.request(over: input)
-        // What a transaction queues now is logged as it is.
+        // A command that a transaction queues now is later logged unchanged.
         let version =
             session.transaction == nil
             ? context.cluster.commandVersion : context.cluster.clusterVersion
@@ -163,7 +163,7 @@ public struct Dispatcher: ~Copyable {
             var spec: CommandSpec?
             if case .wrongArity(let refused) = resolution { spec = refused }
             if let spec, spec.id == Self.execID { return refuseExec(&session, spec, &context) }
-            let step = answerInPlace(&session, spec, isRejection: true, &context) {
+            let step = replyInPlace(&session, spec, isRejection: true, &context) {
                 CommandTable.writeError(resolution, request, to: &$0)
             }
             if case .done = step { session.transaction?.isSpoiled = true }
@@ -171,11 +171,11 @@ public struct Dispatcher: ~Copyable {
         }
         session.info.lastActive = context.now.boot
         session.info.lastCommand = spec.id
-        if !session.isLoggedIn, let refused = refuseStranger(&session, spec, &context) {
+        if !session.isLoggedIn, let refused = refuseUnauthenticated(&session, spec, &context) {
             return refused
         }
         if session.subscriptions != nil, session.resp == .two, !Self.isForSubscribers(spec) {
-            return answerInPlace(&session, spec, isRejection: true, &context) {
+            return replyInPlace(&session, spec, isRejection: true, &context) {
                 $0.error(
                     text:
                         "ERR Can't execute '\(spec.name)': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context"
@@ -195,21 +195,21 @@ public struct Dispatcher: ~Copyable {
                     of: request, spec, in: transaction, session, router, replicas, context)
             {
                 transaction.isSpoiled = true
-                return answerInPlace(&session, spec, isRejection: true, &context) {
+                return replyInPlace(&session, spec, isRejection: true, &context) {
                     $0.error(text: refusal)
                 }
             }
             if let refusal = queue(request, spec, in: transaction, of: session, router, context) {
-                return answerInPlace(&session, spec, isRejection: true, &context) {
+                return replyInPlace(&session, spec, isRejection: true, &context) {
                     $0.error(refusal)
                 }
             }
             context.diagnostics.commands.step(spec.id)
-            return answerInPlace(&session, nil, &context) { $0.simple("QUEUED") }
+            return replyInPlace(&session, nil, &context) { $0.simple("QUEUED") }
         }
         if spec.id == Self.readyID { return replyWhetherReady(&session, spec, replicas, &context) }
         if context.isLoading, !spec.flags.contains(.loading) {
-            return answerInPlace(&session, spec, isRejection: true, &context) {
+            return replyInPlace(&session, spec, isRejection: true, &context) {
                 $0.error(Self.loadingError)
             }
         }
@@ -219,14 +219,16 @@ public struct Dispatcher: ~Copyable {
         case .node:
             guard session.pipeline.wait == .nothing, session.leaseMark == nil else { return .wait }
             return .node
-        // With one group it may be pipelined. If that is split meanwhile, the new group fetches the script when it needs it.
+        // With one group, SCRIPT LOAD may be pipelined. If the group splits meanwhile, the child fetches the script on
+        // demand.
         case .everyGroup where spec.script == .loadScript && router.routes.ids.onlyData != nil:
             return executeKeyed(
                 &session, request, spec, keysOf: request, spec, mayRead: mayRead, &router,
                 &replicas, &context)
         case .everyGroup:
             guard session.pipeline.wait == .nothing, session.leaseMark == nil else { return .wait }
-            if let refused = refuseForRoom(&session, spec, isWrite: spec.isWrite, in: nil, &context)
+            if let refused = refuseForCapacity(
+                &session, spec, isWrite: spec.isWrite, in: nil, &context)
             {
                 return refused
             }
@@ -247,14 +249,14 @@ public struct Dispatcher: ~Copyable {
         _ context: inout NodeContext
     ) -> Step {
         if context.isLoading {
-            return answerInPlace(&session, spec, isRejection: true, &context) {
+            return replyInPlace(&session, spec, isRejection: true, &context) {
                 $0.error(Self.loadingError)
             }
         }
         guard let reason = whyNotReady(replicas, context) else {
-            return answerInPlace(&session, spec, &context) { $0.ok() }
+            return replyInPlace(&session, spec, &context) { $0.ok() }
         }
-        return answerInPlace(&session, spec, &context) { $0.error(text: "CLUSTERDOWN \(reason)") }
+        return replyInPlace(&session, spec, &context) { $0.error(text: "CLUSTERDOWN \(reason)") }
     }
 
     static let loadingError: StaticString = "LOADING Redis is loading the dataset in memory"
@@ -262,7 +264,7 @@ public struct Dispatcher: ~Copyable {
     /// Sends a request to the group of its keys.
     ///
     /// - Parameters:
-    ///   - command: the command whose keys choose the group: the request itself, or the one in it.
+    ///   - command: the command whose keys choose the group: the request itself, or the one inside SKEIN.ONCE.
     ///   - carried: the table entry of `command`.
     mutating func executeKeyed(
         _ session: inout Session, _ request: Request, _ spec: CommandSpec, keysOf command: Request,
@@ -272,13 +274,13 @@ public struct Dispatcher: ~Copyable {
         if let reason = session.pipeline.refusal {
             guard session.pipeline.wait == .nothing, session.leaseMark == nil else { return .wait }
             session.pipeline.refusal = nil
-            return answerInPlace(&session, spec, &context) { $0.error(text: reason) }
+            return replyInPlace(&session, spec, &context) { $0.error(text: reason) }
         }
         if let reason = context.cluster.muteReason {
             let moved =
                 session.isInClusterMode
                 ? Redirects.lastRedirect(of: command, carried, router, replicas, context) : nil
-            return answerInPlace(&session, spec, &context) {
+            return replyInPlace(&session, spec, &context) {
                 $0.error(text: moved ?? "CLUSTERDOWN \(reason)")
             }
         }
@@ -291,7 +293,7 @@ public struct Dispatcher: ~Copyable {
                     context.configuration.crossSlot
                         && router.group(of: command, carried, context) == nil ? nil : group
             case .refused(let text):
-                return answerInPlace(&session, spec, isRejection: true, &context) {
+                return replyInPlace(&session, spec, isRejection: true, &context) {
                     $0.error(text: text)
                 }
             }
@@ -299,9 +301,9 @@ public struct Dispatcher: ~Copyable {
             owner = router.group(of: command, carried, context)
         }
         guard owner != nil || maySpanGroups(session, context) else {
-            return answerInPlace(&session, spec, &context) { $0.error(Self.crossSlot) }
+            return replyInPlace(&session, spec, &context) { $0.error(Self.crossSlot) }
         }
-        if let refused = refuseForRoom(
+        if let refused = refuseForCapacity(
             &session, carried, isWrite: spec.isWrite, in: owner, &context)
         {
             return refused
@@ -310,7 +312,7 @@ public struct Dispatcher: ~Copyable {
             return beginCoordinated(&session, request, spec, &router, &context)
         }
         if let script = router.busyScript(in: group, replicas, context) {
-            return answerInPlace(&session, spec, isRejection: true, &context) {
+            return replyInPlace(&session, spec, isRejection: true, &context) {
                 $0.error(script.busyError)
             }
         }
@@ -326,8 +328,8 @@ public struct Dispatcher: ~Copyable {
                 &context)
     }
 
-    /// Refuses a write when the disk has no room for it. Returns nil if the command may proceed.
-    private func refuseForRoom(
+    /// Refuses a write when the disk has no space for it. Returns nil if the command may proceed.
+    private func refuseForCapacity(
         _ session: inout Session, _ spec: CommandSpec, isWrite: Bool, in group: GroupID?,
         _ context: inout NodeContext
     ) -> Step? {
@@ -336,7 +338,7 @@ public struct Dispatcher: ~Copyable {
         else {
             return nil
         }
-        return answerInPlace(&session, spec, isRejection: true, &context) {
+        return replyInPlace(&session, spec, isRejection: true, &context) {
             $0.error(text: refusal.error)
         }
     }
@@ -360,15 +362,15 @@ public struct Dispatcher: ~Copyable {
         return .done
     }
 
-    /// Answers a request that needs only the session, and counts it under `spec`.
-    func answerInPlace(
+    /// Replies to a request that needs only the session, and counts it under `spec`.
+    func replyInPlace(
         _ session: inout Session, _ spec: CommandSpec?, isRejection: Bool = false,
         _ context: inout NodeContext, _ body: (inout ReplyWriter) -> Void
     ) -> Step {
         guard session.pipeline.wait == .nothing, session.leaseMark == nil else { return .wait }
         let kind = writeReply(to: &session, &context, body)
         if let spec {
-            context.diagnostics.commands.answeredInPlace(spec.id, isRejection ? .rejection : kind)
+            context.diagnostics.commands.servedInPlace(spec.id, isRejection ? .rejection : kind)
         }
         return .done
     }
@@ -393,7 +395,7 @@ public struct Dispatcher: ~Copyable {
             default: reply.error("ERR wrong number of arguments for 'ping' command")
             }
         }
-        context.diagnostics.commands.answeredInPlace(spec.id, kind, isProvisional: isProvisional)
+        context.diagnostics.commands.servedInPlace(spec.id, kind, isProvisional: isProvisional)
         return .done
     }
 
@@ -443,16 +445,16 @@ public struct Dispatcher: ~Copyable {
         restart the server.
         """
 
-    /// Answers PUBLISH or SPUBLISH. The message leaves with the turn.
-    public mutating func publish(
+    /// Executes PUBLISH or SPUBLISH. The message is sent at the end of the turn.
+    mutating func publish(
         _ session: inout Session, _ request: Request, _ spec: CommandSpec, _ kind: TopicKind,
         _ context: inout NodeContext
     ) -> Step {
         guard session.pipeline.wait == .nothing, session.leaseMark == nil else { return .wait }
-        // This one continues in the next turn, in which the messages have left.
+        // Backpressure: continue next turn, after this turn's messages are delivered.
         if bus.pushes.byteCount > EngineLimits.pushedBytesPerTurn { return .held }
         if let reason = context.cluster.muteReason {
-            return answerInPlace(&session, spec, &context) {
+            return replyInPlace(&session, spec, &context) {
                 $0.error(text: "CLUSTERDOWN \(reason)")
             }
         }
@@ -461,13 +463,13 @@ public struct Dispatcher: ~Copyable {
         if bus.mustWaitToPublish(session, context) { return blocked(&session, context) }
         session.pipeline.refusal = nil
         let count = bus.publish(request[2], to: request[1], kind, &context)
-        return answerInPlace(&session, spec, &context) { $0.integer(Int64(count)) }
+        return replyInPlace(&session, spec, &context) { $0.integer(Int64(count)) }
     }
 
     /// Why clients should use another node; nil if this one is ready.
     ///
-    /// Groups that are down do not count, since they are down on every node, and a load balancer would drop them all. A node
-    /// can route unless it is cut off: from the majority of the nodes, and from every leader of a group with keys.
+    /// Unavailable groups do not count: they are unavailable on every node, so a load balancer would drop all nodes. A
+    /// node can route unless it is cut off both from a majority of the nodes and from every data group's leader.
     func whyNotReady(_ replicas: borrowing LocalReplicas, _ context: borrowing NodeContext)
         -> String?
     {

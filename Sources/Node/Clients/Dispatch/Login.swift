@@ -35,13 +35,15 @@ extension Dispatcher {
     }
 
     /// Refuses a command of a client that must log in first; nil if it may proceed.
-    func refuseStranger(_ session: inout Session, _ spec: CommandSpec, _ context: inout NodeContext)
+    func refuseUnauthenticated(
+        _ session: inout Session, _ spec: CommandSpec, _ context: inout NodeContext
+    )
         -> Step?
     {
         guard !spec.flags.contains(.noAuth), !context.configuration.requirepass.isEmpty else {
             return nil
         }
-        return answerInPlace(&session, spec, isRejection: true, &context) {
+        return replyInPlace(&session, spec, isRejection: true, &context) {
             if case .node(.exec) = spec.scope {
                 $0.error(
                     "EXECABORT Transaction discarded because of: NOAUTH Authentication required.")

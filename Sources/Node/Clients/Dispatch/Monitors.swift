@@ -4,7 +4,7 @@ internal import NodeCore
 internal import RESP
 internal import Replication
 
-/// The clients that watch with MONITOR what this node's clients ask for.
+/// The MONITOR clients, which see the commands of this node's clients.
 struct Monitors {
     private(set) var clients: [SessionID] = []
 
@@ -25,7 +25,7 @@ struct Monitors {
 }
 
 extension Dispatcher {
-    /// Shows a command to all monitors, unless it is an administrator's, as in Redis.
+    /// Shows a command to all monitors. As in Redis, admin commands are hidden.
     mutating func show(
         _ request: Request, of session: inout Session, _ context: borrowing NodeContext
     ) {
@@ -66,7 +66,7 @@ extension Dispatcher {
         }
     }
 
-    /// Shows the commands of a transaction, which were queued in silence.
+    /// Shows the commands of a transaction, which were not shown when they were queued.
     mutating func show(
         _ transaction: TransactionQueue, of session: inout Session, _ context: borrowing NodeContext
     ) {
@@ -83,10 +83,10 @@ extension Dispatcher {
         }
     }
 
-    /// Reports the calls and publishes the messages in front of a reply.
+    /// Reports the script calls and publishes the messages that precede a reply.
     ///
-    /// - Parameter transaction: the client's, if this node is still to run its own commands in it. They may publish,
-    ///   too, and all must keep their order.
+    /// - Parameter transaction: the client's transaction, if its node-local commands have yet to run. They may also
+    ///   publish, and all messages must stay in order.
     mutating func announce(
         _ ahead: Span<UInt8>, within transaction: TransactionQueue?, _ context: inout NodeContext
     ) {

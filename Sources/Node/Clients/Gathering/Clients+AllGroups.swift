@@ -3,12 +3,12 @@ public import Cluster
 public import Commands
 public import NodeCore
 internal import RESP
-public import Raft
-public import Replication
+internal import Raft
+internal import Replication
 public import Routing
 internal import Store
 
-/// Commands that go to every group, or to one after the other.
+/// Commands that go to every group, in parallel or one group at a time.
 extension Clients {
     /// Returns nil if the command must be retried later.
     public mutating func executeOnAllGroups(
@@ -126,8 +126,8 @@ extension Clients {
         return reply(index, &context) { $0.error(text: error) }
     }
 
-    /// The group that handles a SCAN cursor. SCAN visits the slots, and so the groups, in order.
-    /// Any group can answer for an invalid cursor.
+    /// The group that handles a SCAN cursor. SCAN visits the slots, and so the groups, in order. Any group can reject
+    /// an invalid cursor.
     func groupOfCursor(
         _ request: NodeRequest, _ router: borrowing Router, _ context: borrowing NodeContext
     ) -> GroupID {
@@ -138,8 +138,8 @@ extension Clients {
         return context.cluster.group(of: HashSlot(UInt16(slot)))
     }
 
-    /// SCAN of a client that asks every master: visits the groups of this one (`groupsShown`), and those that it had
-    /// when the scan began. A cursor within a group goes on there, even if another node leads it by now.
+    /// SCAN for a cluster client, which scans every master: visits this master's groups (`groupsShown`) and the groups
+    /// it had when the scan began. A cursor inside a group continues there, even if the group's leader has changed.
     mutating func scanOwnGroups(
         _ index: Int, _ request: NodeRequest, _ spec: CommandSpec, _ router: inout Router,
         _ replicas: borrowing LocalReplicas, _ context: inout NodeContext
@@ -177,13 +177,13 @@ extension Clients {
 
     // MARK: Gathering
 
-    /// Starts a command whose parts go to all groups that the client means.
+    /// Starts a scatter-gather command on the groups that the client addresses.
     mutating func beginGather(
         _ index: Int, _ spec: CommandSpec, merge: Gather.Merge, request: [[UInt8]],
         flags: LoggedCommand.Flags = [], isWrite: Bool, _ router: inout Router,
         _ replicas: borrowing LocalReplicas, _ context: borrowing NodeContext
     ) {
-        // A cluster client may not know all masters yet. So each one does everywhere what can be done twice.
+        // A cluster client may not know all masters yet, so each master applies idempotent writes to all groups.
         let groups =
             sessions[index].isInClusterMode && Self.isRepeatable(spec, request)
             ? Array(router.routes.ids.data)
@@ -194,7 +194,7 @@ extension Clients {
             Gather(merge: merge, tableID: UInt16(spec.id), groups: groups), &router, context)
     }
 
-    /// Whether a write to all groups succeeds a second time, too.
+    /// Whether a write to all groups is idempotent.
     private static func isRepeatable(_ spec: CommandSpec, _ request: [[UInt8]]) -> Bool {
         let packed = PackedRequest(request)
         let words = packed.request
@@ -206,7 +206,8 @@ extension Clients {
         }
     }
 
-    public mutating func ask(
+    /// Sends `request` to each of `groups`, and makes the session collect their replies in `gather`.
+    mutating func ask(
         _ index: Int, _ groups: [GroupID], _ request: [[UInt8]], _ flags: LoggedCommand.Flags = [],
         isWrite: Bool, _ gather: Gather, _ router: inout Router, _ context: borrowing NodeContext
     ) {
@@ -279,11 +280,11 @@ extension Clients {
             command: command,
             now: context.now.boot)
         if sessions[index].pipeline.gather == nil {
-            sessions[index].pipeline.underWay.queued(number, for: group)
+            sessions[index].pipeline.inProgress.queued(number, for: group)
         }
     }
 
-    /// Queues a read that the engine itself routes to one group: SCAN.
+    /// Queues a read that the engine itself routes to one group, such as SCAN.
     mutating func beginSingle(
         _ index: Int, _ command: UInt16, group: GroupID, request: [[UInt8]], _ router: inout Router,
         _ context: borrowing NodeContext
@@ -292,7 +293,7 @@ extension Clients {
         enqueue(index, group, request, command: command, isWrite: false, &router, context)
     }
 
-    /// Answers a command whose parts have all arrived, or starts its second step.
+    /// Replies to a gathered command once all parts have arrived, or starts its next step.
     mutating func finishGather(
         _ index: Int, _ router: inout Router, _ replicas: borrowing LocalReplicas,
         _ context: inout NodeContext
@@ -340,7 +341,7 @@ extension Clients {
     private mutating func countGathered(
         _ index: Int, _ gather: Gather, _ kind: ReplyKind, _ context: inout NodeContext
     ) {
-        context.diagnostics.commands.answered(
+        context.diagnostics.commands.replied(
             gather.tableID, kind,
             since: sessions[index].pipeline.startedAt.take() ?? context.now.boot,
             now: context.now.boot)

@@ -1,54 +1,55 @@
 internal import Bytes
 internal import Cluster
 internal import NodeCore
-public import Raft
+internal import Raft
 internal import Replication
 
-/// A command that is sent to every group, with the groups' answers so far.
-public struct Gather {
+/// A command that is sent to every group, with the groups' replies so far.
+struct Gather {
     enum Merge: Equatable {
         /// Adds integers: DBSIZE.
         case sum
         /// Concatenates arrays: KEYS.
         case concatenate
-        /// Takes the first answer, since all are the same: FLUSHALL, FLUSHDB.
+        /// Takes the first reply, since all are the same: FLUSHALL, FLUSHDB.
         case first
         /// Collects the groups' key counts, which weight the random choice of a group: RANDOMKEY.
         case pick
-        /// Asks one group after the other until one has an answer other than nil: RANDOMKEY.
+        /// Asks one group after the other until one has a reply other than nil: RANDOMKEY.
         case firstFound
-        /// Keeps the leader's answer for EXEC: WATCH.
+        /// Keeps the leader's reply for EXEC: WATCH.
         case watch
-        /// Takes the greatest integer at each place of the arrays: SCRIPT EXISTS.
+        /// Takes the element-wise maximum of the arrays: SCRIPT EXISTS.
         case maximum
-        /// Takes the first answer that is no error: SCRIPT KILL.
+        /// Takes the first reply that is not an error: SCRIPT KILL.
         case firstSuccess
-        /// Merges names in order, and asks on if some may be missing: SKEIN.RANGE.
+        /// Merges names in order, and requests more if some may be missing: SKEIN.RANGE.
         case names
-        /// Asks a slot's group for all its keys, piece by piece: CLUSTER GETKEYSINSLOT.
+        /// Pages through the keys of a slot: CLUSTER GETKEYSINSLOT and COUNTKEYSINSLOT.
         case slot
         /// Asks again until enough replicas have the client's writes: WAIT.
         case replicas
     }
 
     let merge: Merge
-    /// The command's place in the command table.
+    /// The command's id in the command table.
     let tableID: UInt16
-    public private(set) var remaining: Int
-    /// The groups that were asked, and the answer of each.
-    public let groups: [GroupID]
+    /// The number of replies still outstanding.
+    private(set) var remaining: Int
+    /// The groups that were asked, and the reply of each.
+    let groups: [GroupID]
     private(set) var parts: [[UInt8]]
     /// For `firstFound`: the groups still to be asked, in order.
     private(set) var candidates: [GroupID] = []
     /// For `names`: what has been found so far.
     private(set) var listing: NameListing?
-    /// For `slot`, likewise.
+    /// For `slot`: the keys found so far.
     private(set) var slotListing: SlotListing?
     /// For `replicas`.
     var replicaWait: ReplicaWait?
     /// What the groups were asked.
     var question: Question?
-    /// The groups that had other slots than this node knew, and have executed nothing.
+    /// The groups that executed nothing, because their slots differed from this node's map.
     var staleGroups: [GroupID] = []
     var isStale: Bool { !staleGroups.isEmpty }
 
@@ -95,7 +96,8 @@ public struct Gather {
             .map { counts.groups[$0] }
     }
 
-    /// For a write, which no group may execute twice: the answers so far, and the groups that have the stale ones' slots now.
+    /// Prepares the retry of a write, which no group may execute twice. Returns a gather with the replies so far, and
+    /// the groups that now own the stale groups' slots.
     func remainder(by map: ClusterMap) -> (Gather, missing: [GroupID]) {
         guard let former = question?.map else { invariantFailed("a write before genesis") }
         let missing = map.groups.filter {
@@ -114,8 +116,8 @@ public struct Gather {
         return candidates.removeFirst()
     }
 
-    /// Adds a group's answer, which may be an error.
-    public mutating func add(_ part: [UInt8], of group: GroupID) {
+    /// Adds a group's reply, which may be an error.
+    mutating func add(_ part: [UInt8], of group: GroupID) {
         if merge == .firstFound {
             invariant(remaining == 1, "a group answered that was not asked")
             parts = [part]
@@ -130,7 +132,7 @@ public struct Gather {
     }
 
     /// The integer in a part such as `:12\r\n`.
-    public static func integer(in part: [UInt8]) -> Int64? {
+    static func integer(in part: [UInt8]) -> Int64? {
         guard part.first == UInt8(ascii: ":") else { return nil }
         return Int64(String(decoding: part.dropFirst().dropLast(2), as: UTF8.self))
     }
@@ -139,8 +141,8 @@ public struct Gather {
     static let partialError =
         "UNCERTAIN Not every group answered in time, the command may have been executed in some of them"
 
-    /// The error to report if any group answered with one. It never claims that a write was not
-    /// executed if some group has, or may have, executed it.
+    /// The error to report if any group replied with one. It never claims that a write was not executed if some group
+    /// has, or may have, executed it.
     private var error: [UInt8]? {
         guard let first = parts.first(where: { $0.first == UInt8(ascii: "-") }) else { return nil }
         if merge == .first, parts.contains(where: { $0 != first }) {
@@ -149,23 +151,23 @@ public struct Gather {
         return first
     }
 
-    /// Adds the answers to the listing, if there is one. Returns false if a group answered with an error.
-    public mutating func list() -> Bool {
+    /// Adds the replies to the listing, if there is one. Returns false if a group replied with an error.
+    mutating func list() -> Bool {
         guard error == nil else { return false }
         listing?.add(parts)
         slotListing?.add(parts[0])
         return true
     }
 
-    /// Takes note of how many replicas have the client's writes. Returns false if a leader answered
-    /// with an error, or if nobody wants to know.
-    public mutating func count() -> Bool {
+    /// Records how many replicas have the client's writes. Returns false if a leader replied with an error, or if the
+    /// command is not WAIT.
+    mutating func count() -> Bool {
         guard replicaWait != nil, error == nil else { return false }
         replicaWait?.add(parts)
         return true
     }
 
-    /// The merged reply: an error if any group answered with one, otherwise as `merge` says.
+    /// The merged reply: an error if any group replied with one, otherwise as `merge` says.
     func merged() -> [UInt8] {
         if merge == .firstSuccess {
             return parts.first { $0.first != UInt8(ascii: "-") } ?? parts[0]
@@ -200,9 +202,9 @@ public struct Gather {
         }
     }
 
-    /// The data group (0-based) that holds the key with this rank, counted over all groups; nil if
-    /// the rank is beyond the last key.
-    public func group(holding rank: UInt64) -> GroupID? {
+    /// The group that holds the key with this zero-based rank, counted over all groups; nil if the rank is beyond the
+    /// last key.
+    func group(holding rank: UInt64) -> GroupID? {
         var rest = rank
         for (at, part) in parts.enumerated() {
             let keys = UInt64(Gather.integer(in: part) ?? 0)
@@ -212,25 +214,25 @@ public struct Gather {
         return nil
     }
 
-    /// Whether the answer is nil, in either protocol version.
+    /// Whether the reply is nil, in either protocol version.
     var isNothing: Bool {
         parts == [Array("$-1\r\n".utf8)] || parts == [Array("_\r\n".utf8)]
     }
 
-    public var byteCount: Int {
+    var byteCount: Int {
         let listed = (listing?.byteCount ?? 0) + (slotListing?.byteCount ?? 0)
         return parts.reduce(listed) { $0 + $1.count }
     }
 
-    public func checkInvariants() {
+    func checkInvariants() {
         invariant(
             merge == .firstFound
                 ? 0...1 ~= remaining : remaining == parts.count(where: \.isEmpty),
-            "a gathered command miscounts the missing answers")
+            "a gathered command miscounts the missing replies")
     }
 
     /// The number of keys in all groups.
-    public var total: UInt64 {
+    var total: UInt64 {
         parts.reduce(0) { $0 + UInt64(max(0, Gather.integer(in: $1) ?? 0)) }
     }
 }

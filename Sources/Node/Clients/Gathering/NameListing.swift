@@ -2,11 +2,11 @@ internal import Commands
 internal import NodeCore
 internal import RESP
 
-/// SKEIN.RANGE at the client's node: asks all groups for their next names, merges the answers in
-/// order, and asks on behind them, until it has LIMIT names or has reached the end.
+/// SKEIN.RANGE on the client's node: requests the next names from all groups, merges the replies in order, and repeats
+/// until it has LIMIT names or reaches the end.
 ///
-/// So an answer with fewer names means that there are no more, whatever a group left out because
-/// its key had expired or because its answer grew too long. And no group works for long at a time.
+/// So a short reply to the client means that there are no more names, even if a group skipped expired keys or truncated
+/// its own reply. Paging also bounds each group's work per request.
 struct NameListing {
     /// What is still to be listed.
     private var rest: NameRange
@@ -15,13 +15,13 @@ struct NameListing {
     private var isComplete = false
     private var refusal: StaticString?
 
-    private static let answerBytesMax = 16 << 20
-    /// Longer bounds do not fit into a question.
+    private static let replyBytesMax = 16 << 20
+    /// Longer bounds do not fit in a request to a group.
     private static let boundBytesMax = EngineLimits.inlineCommandBytesMax - 256
 
     init(_ range: NameRange) { rest = range }
 
-    /// The next question to each of so many groups, for `most` names together; nil if there is none.
+    /// The next request to send to each of `groups` groups, for about `most` names in total; nil when done.
     func request(groups: Int, atMost most: Int) -> [[UInt8]]? {
         guard !isComplete, refusal == nil else { return nil }
         // Hash slots spread the names evenly, so each group is asked for little more than its share.
@@ -36,7 +36,7 @@ struct NameListing {
             + (refusal == nil ? names : [])
     }
 
-    /// Adds the groups' answers: `[last, name ...]`, where `last` is null if the group has no more.
+    /// Adds the groups' replies: `[last, name ...]`, where `last` is null if the group has no more.
     mutating func add(_ parts: [[UInt8]]) {
         var found: [[UInt8]] = []
         // All groups have looked at the names up to here.
@@ -60,18 +60,18 @@ struct NameListing {
             rest.limit -= 1
         }
         isComplete = rest.limit == 0 || !goOn(behind: border)
-        if names.count > Self.answerBytesMax, count > 1 {
+        if names.count > Self.replyBytesMax, count > 1 {
             refusal = "ERR The names take more than 16 MB, ask for fewer with LIMIT"
         } else if !isComplete, rest.start.count + rest.end.count > Self.boundBytesMax {
             refusal = "ERR A name is too long to list what follows it, use SCAN"
         }
     }
 
-    /// Leaves out what has been listed. Returns false if nothing can follow.
+    /// Advances the range past `border`. Returns false if no names can follow.
     private mutating func goOn(behind border: [UInt8]?) -> Bool {
         guard let border else { return false }
         if rest.isReversed { rest.end = border } else { rest.start = border + [0] }
-        // As an end, the empty name would mean all.
+        // An empty end bound would mean unbounded.
         return !border.isEmpty || !rest.isReversed
     }
 

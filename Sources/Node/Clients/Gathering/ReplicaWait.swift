@@ -6,16 +6,15 @@ internal import Routing
 
 /// A client in WAIT: the entries that replicas must have, and how many have them.
 ///
-/// The client's earlier writes are answered, so they are committed. Its node asks the leader of every
-/// group how many replicas have all that is committed. While there are too few, it asks again, each
-/// time after a longer pause.
+/// The client's earlier writes have been acknowledged, so they are committed. Its node asks every group's leader how
+/// many replicas have all committed entries, and polls with exponential backoff while there are too few.
 struct ReplicaWait {
     let wanted: Int64
     let deadline: Instant
     let tableID: UInt16
-    /// What the groups' replicas must have; 0 until the leader has said which entry that is.
+    /// The log index that each group's replicas must reach; 0 until the leader has reported it.
     private(set) var targets: [(group: GroupID, index: Int64)]
-    /// The replicas that have it, in the group where they are fewest.
+    /// The number of replicas that have reached the target: the minimum over all groups.
     private(set) var count: Int64 = 0
     private var pause = EngineLimits.replicaPauseMin
     /// CLIENT UNBLOCK ends the wait.
@@ -28,10 +27,10 @@ struct ReplicaWait {
         targets = groups.map { ($0, 0) }
     }
 
-    /// Whether the client gets its answer now.
+    /// Whether the client gets its reply now.
     func isOver(now: Instant) -> Bool { count >= wanted || end != nil || deadline <= now }
 
-    /// Adds the leaders' answers, which are no errors.
+    /// Adds the leaders' replies, which must not be errors.
     mutating func add(_ parts: [[UInt8]]) {
         invariant(parts.count == targets.count, "other groups answered than were asked")
         count = .max
@@ -47,13 +46,13 @@ struct ReplicaWait {
         }
     }
 
-    /// Groups may leave the cluster meanwhile.
+    /// Drops the targets of groups that have left the cluster during the wait.
     mutating func keep(_ groups: some Sequence<GroupID>) {
         let groups = Set(groups)
         targets.removeAll { !groups.contains($0.group) }
     }
 
-    /// When to ask again.
+    /// Returns the time of the next poll, and doubles the backoff.
     mutating func nextQuestion(now: Instant) -> Instant {
         defer { pause = min(pause + pause, EngineLimits.replicaPauseMax) }
         return min(now + pause, deadline)

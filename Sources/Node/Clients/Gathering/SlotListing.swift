@@ -3,8 +3,8 @@ internal import Cluster
 internal import RESP
 internal import Store
 
-/// CLUSTER COUNTKEYSINSLOT and GETKEYSINSLOT at the client's node: scans the slot, with one question after the other
-/// to its group. So the leader needs to know no command but SCAN, and never works for long at a time.
+/// CLUSTER COUNTKEYSINSLOT and GETKEYSINSLOT on the client's node: pages through the slot with SCAN. The leader needs
+/// no dedicated command, and its work per request is bounded.
 struct SlotListing {
     let slot: HashSlot
     /// How many names are wanted; nil if only the number of keys is.
@@ -16,7 +16,7 @@ struct SlotListing {
     private var isComplete: Bool
 
     private static let pieceMax = 2000
-    private static let answerBytesMax = 16 << 20
+    private static let replyBytesMax = 16 << 20
 
     init(_ slot: HashSlot, most: Int?) {
         self.slot = slot
@@ -25,7 +25,7 @@ struct SlotListing {
         isComplete = most == 0
     }
 
-    /// The next question; nil if there is none.
+    /// The next SCAN request; nil when the listing is complete.
     var request: [[UInt8]]? {
         isComplete ? nil : ["SCAN", "\(cursor)", "COUNT", "\(piece)"].map { Array($0.utf8) }
     }
@@ -34,18 +34,18 @@ struct SlotListing {
 
     var reply: [UInt8] {
         guard most != nil else { return Array(":\(count)\r\n".utf8) }
-        guard names.count <= Self.answerBytesMax else {
+        guard names.count <= Self.replyBytesMax else {
             return Array("-ERR The names take more than 16 MB, ask for fewer\r\n".utf8)
         }
         return Array("*\(count)\r\n".utf8) + names
     }
 
-    /// Adds the group's answer: the next cursor, and names. The last ones may be of the next slots.
-    mutating func add(_ answer: [UInt8]) {
-        var elements = ReplyElements(of: answer.span)
+    /// Adds the group's reply: the next cursor, and names. The last names may belong to later slots.
+    mutating func add(_ reply: [UInt8]) {
+        var elements = ReplyElements(of: reply.span)
         guard let text = elements.nextText(), let next = IntegerText.parse(text.span),
             let list = elements.next()
-        else { invariantFailed("an answer that is not SCAN's") }
+        else { invariantFailed("a reply that is not SCAN's") }
         var found = ReplyElements(of: list)
         while let name = found.nextText() {
             guard HashSlot.of(key: name.span) == slot, count < most ?? .max else { continue }
@@ -59,6 +59,6 @@ struct SlotListing {
         piece = min(2 * piece, Self.pieceMax)
         isComplete =
             next == 0 || ScanCursor(raw: cursor).slot != Int(slot.raw) || count == most
-            || names.count > Self.answerBytesMax
+            || names.count > Self.replyBytesMax
     }
 }

@@ -35,12 +35,12 @@ extension Clients {
         return confirm(index, confirmation.bytes.take(), isNews: isNews, spec, context)
     }
 
-    /// Without arguments, from all topics of the kind.
+    /// Unsubscribes from the named topics or, without arguments, from all topics of the kind.
     public mutating func unsubscribe(
         _ index: Int, _ kind: TopicKind, _ request: NodeRequest, _ spec: CommandSpec,
         _ context: borrowing NodeContext
     ) -> NodeCommandStep? {
-        // The client expects no message behind the confirmation.
+        // The client expects no message after the confirmation.
         dispatcher.bus.pushes.deliver(to: &sessions[index])
         let subscriptions = sessions[index].subscriptions
         var names = Array(request.arguments[1...])
@@ -87,7 +87,7 @@ extension Clients {
 
     // MARK: Confirmations
 
-    /// Answers at once, or when the other nodes know of the change.
+    /// Confirms immediately, or once the other nodes have acknowledged the change.
     private mutating func confirm(
         _ index: Int, _ confirmation: consuming ByteBuffer, isNews: Bool, _ spec: CommandSpec,
         _ context: borrowing NodeContext
@@ -101,17 +101,17 @@ extension Clients {
         return .started
     }
 
-    /// Answers the clients whose changes the other nodes have seen.
+    /// Confirms the subscription changes that the other nodes have acknowledged, or that have timed out.
     public mutating func confirmSubscriptions(_ context: inout NodeContext) {
         guard !dispatcher.bus.pubsub.unconfirmed.isEmpty else { return }
         let seen = dispatcher.bus.markSeenByAll(context)
-        let limit = context.now.boot - EngineLimits.publishedPatience
+        let limit = context.now.boot - EngineLimits.publishedTimeout
         while let change = dispatcher.bus.pubsub.takeConfirmed(upTo: seen, since: limit) {
             guard let index = sessions.index(of: change.client), !sessions[index].isClosing else {
                 continue
             }
             sessions[index].confirmed()
-            context.diagnostics.commands.answered(
+            context.diagnostics.commands.replied(
                 change.command, .success, since: change.since, now: context.now.boot)
             sessions.markFlushing(index)
             sessions.markReady(index)
@@ -128,7 +128,7 @@ extension Clients {
                 sessions[index].lists.isPushed = true
                 pushed.append(index)
             }
-            // One message may be too much for all clients together.
+            // A single message to many subscribers can exceed `maxmemory-clients`.
             if sessions[index].output.count > EngineLimits.heldOutputBytesMax {
                 boundPushed(index, &context)
                 boundClientMemory(&context)
@@ -231,7 +231,7 @@ extension Session {
         commandFinished()
     }
 
-    /// The confirmation that `awaitConfirmation` got is due.
+    /// Writes the confirmation that `awaitConfirmation` deferred.
     mutating func confirmed() {
         guard let subscriptions else { invariantFailed("a confirmation that nobody waits for") }
         endAwaitedConfirmation()

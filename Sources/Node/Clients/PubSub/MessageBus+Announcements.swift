@@ -3,9 +3,9 @@ internal import Commands
 internal import NodeCore
 internal import Raft
 
-/// Messages of scripts and transactions that wait until the peers have told their subscriptions.
+/// Messages from scripts and transactions, held until the peers have sent their subscriptions.
 ///
-/// PUBLISH itself waits for that. These messages cannot, because their commands have taken effect.
+/// A plain PUBLISH blocks instead. Scripts and transactions cannot, because they have already taken effect.
 struct HeldMessages: ~Copyable {
     var list = ByteBuffer()
     var since: Instant?
@@ -16,8 +16,8 @@ extension MessageBus {
     /// Publishes the first messages of a list, and removes them from it.
     ///
     /// - Parameters:
-    ///   - place: of the last script in its transaction whose messages are due.
-    ///   - mayWait: false for messages that have waited.
+    ///   - place: the position in its transaction of the last script whose messages are due.
+    ///   - mayWait: false for messages that were already held.
     mutating func announce(
         _ list: inout ByteBuffer, upTo place: Int = .max, mayWait: Bool = true,
         _ context: inout NodeContext
@@ -40,7 +40,7 @@ extension MessageBus {
         }
     }
 
-    /// Publishes a message, or keeps it. Returns how many clients get it.
+    /// Publishes a message, or holds it in `heldMessages`. Returns the number of receivers.
     mutating func announce(
         _ text: Span<UInt8>, to channel: Span<UInt8>, _ kind: TopicKind,
         _ context: inout NodeContext
@@ -52,12 +52,13 @@ extension MessageBus {
         return pubsub.countReceivers(of: channel, kind).clients
     }
 
-    /// Whether a peer has told its subscriptions.
+    /// Whether a peer has sent all its subscriptions.
     private func hasInformed(_ peer: ClusterView.Peer) -> Bool {
         peer.isReplaced || stream(to: peer.id)?.isInformed ?? false
     }
 
-    /// Publishes what was kept, once all live peers have told their subscriptions, or after `publishedPatience`.
+    /// Publishes the held messages once all live peers have sent their subscriptions, after `publishedTimeout`, or when
+    /// they reach `publishedBacklogBytes`.
     mutating func releaseMessages(_ context: inout NodeContext) {
         guard !heldMessages.list.isEmpty else { return }
         let since = heldMessages.since ?? context.now.boot
@@ -65,7 +66,7 @@ extension MessageBus {
         let mustWait = context.cluster.peers.contains {
             !hasInformed($0) && context.liveness.isUp($0.id, now: context.now.boot)
         }
-        if mustWait, context.now.boot - since < EngineLimits.publishedPatience,
+        if mustWait, context.now.boot - since < EngineLimits.publishedTimeout,
             heldMessages.list.count < EngineLimits.publishedBacklogBytes
         {
             return

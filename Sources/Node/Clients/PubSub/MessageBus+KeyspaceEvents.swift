@@ -5,17 +5,18 @@ internal import PeerProtocol
 internal import Raft
 internal import Replication
 
-/// Keyspace notifications. A node applies all commands of the groups that it holds, so it makes their events for its own
-/// subscribers. Other nodes get from the group's leader the events that their `notify-keyspace-events` names.
+/// Keyspace notifications. A node applies all commands of the groups it replicates, so it generates their events for
+/// its own subscribers. Every other node receives the events that its `notify-keyspace-events` selects from the group's
+/// leader.
 ///
-/// The voters as of each entry decide which of the two applies. So a replica that is catching up repeats no old events, and
-/// none is lost or doubled when it takes over from the leader.
+/// The voter set as of each entry decides which path applies. So a replica that is catching up repeats no old events,
+/// and no event is lost or duplicated when it switches to generating them itself.
 extension MessageBus {
-    /// Has the group's replica note what commands do as long as somebody wants to know.
+    /// Enables event recording on the group's replica while there are subscribers, and disables it otherwise.
     func listenToChanges(
         of group: GroupID, _ replicas: inout LocalReplicas, _ context: borrowing NodeContext
     ) {
-        // What a script writes on trial has not happened yet.
+        // What a script writes speculatively has not happened yet.
         guard !replicas[group].isRunningScript else { return }
         let isWanted =
             pubsub.eventListeners > 0 && !context.configuration.notifiedEvents.isEmpty
@@ -35,7 +36,7 @@ extension MessageBus {
             .isEmpty
     }
 
-    /// The nodes that make the events of an entry themselves.
+    /// The nodes that generate an entry's events locally.
     private func eventMakers(
         of group: GroupID, at entry: LogIndex, _ replicas: borrowing LocalReplicas
     ) -> [NodeID] {
@@ -67,7 +68,7 @@ extension MessageBus {
             if event.entry != entry {
                 entry = event.entry
                 let makers = eventMakers(of: group, at: event.entry, replicas)
-                // A leader that removes itself gets them from nobody else.
+                // No other node sends these events to a leader that is removing itself.
                 isMaker = makers.contains(context.id) || replicas[group].isLeader
                 distant = distantListeners(to: group, makers, replicas, context)
             }

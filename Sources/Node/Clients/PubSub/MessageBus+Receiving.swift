@@ -1,14 +1,14 @@
 internal import Bytes
 internal import Commands
-public import NodeCore
+internal import NodeCore
 internal import PeerProtocol
-public import Peers
-public import Raft
+internal import Peers
+internal import Raft
 
 /// What the other nodes publish, and what their clients are subscribed to.
 extension MessageBus {
     /// Begins the streams over a new link.
-    public mutating func linkUp(
+    mutating func linkUp(
         _ peer: NodeID, _ peers: inout Peers, _ context: borrowing NodeContext
     ) {
         linkDown(peer)
@@ -17,7 +17,7 @@ extension MessageBus {
         listen(to: stream, &peers, context)
     }
 
-    public mutating func linkDown(_ peer: NodeID) {
+    mutating func linkDown(_ peer: NodeID) {
         pubsub.forget(peer)
         streams.removeAll { $0.peer == peer }
     }
@@ -31,9 +31,9 @@ extension MessageBus {
         peers.send(.listening, to: stream.peer) { $0.append(varint: number) }
     }
 
-    /// Continues with what earlier turns could not deliver, and asks again where nothing comes: the peer may not have admitted
-    /// this node at first.
-    public mutating func tick(_ peers: inout Peers, _ context: inout NodeContext) {
+    /// Delivers input that earlier turns deferred, and repeats the request for a silent stream: the peer may not have
+    /// admitted this node at first.
+    mutating func tick(_ peers: inout Peers, _ context: inout NodeContext) {
         for at in streams.indices {
             let stream = streams[at]
             do throws(DecodeError) {
@@ -72,7 +72,7 @@ extension MessageBus {
         }
     }
 
-    /// Takes a piece of a peer's stream.
+    /// Handles a frame of a peer's stream.
     mutating func receivePublished(
         _ body: Span<UInt8>, from peer: NodeID, _ peers: inout Peers,
         _ context: borrowing NodeContext
@@ -103,7 +103,7 @@ extension MessageBus {
         stream.received(piece.count)
     }
 
-    /// Takes the complete records that this turn can deliver. Returns their length in bytes.
+    /// Consumes the complete records that this turn can deliver. Returns their length in bytes.
     private mutating func receiveRecords(_ bytes: Span<UInt8>, from stream: PubSubStream)
         throws(DecodeError) -> Int
     {
@@ -124,7 +124,7 @@ extension MessageBus {
                 pubsub.set(count, of: stream.peer, for: record.name, try topicKind(record))
             case .mark:
                 stream.isInformed = true
-                stream.answer(.seen, record.number)
+                stream.respond(.seen, record.number)
             case .seen:
                 guard record.number <= pubsub.lastMark else { throw .invalid("mark") }
                 stream.hasSeen(record.number)

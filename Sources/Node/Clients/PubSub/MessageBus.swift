@@ -1,13 +1,14 @@
-public import Bytes
-public import Commands
-public import NodeCore
+internal import Bytes
+internal import Commands
+internal import NodeCore
 internal import PeerProtocol
-public import Peers
-public import Raft
+internal import Peers
+internal import Raft
 
-/// Carries pub/sub messages and subscriptions between this node's clients and the other nodes. `PubSub` gives the guarantees.
-public struct MessageBus: ~Copyable {
-    public var pubsub: PubSub
+/// Carries pub/sub messages and subscriptions between this node's clients and the other nodes. See `PubSub` for the
+/// guarantees.
+struct MessageBus: ~Copyable {
+    var pubsub: PubSub
     var pushes = Pushes()
     var heldMessages = HeldMessages()
     /// One for each peer that is linked.
@@ -20,10 +21,10 @@ public struct MessageBus: ~Copyable {
 
     // MARK: Publishing
 
-    /// Whether a peer that is alive has not sent its subscriptions yet, or does not keep up with the messages. Nobody waits
-    /// for that longer than `publishedPatience`.
+    /// Whether PUBLISH must wait, because a live peer has not sent its subscriptions yet or is falling behind. The wait
+    /// is bounded by `publishedTimeout`.
     func mustWaitToPublish(_ session: borrowing Session, _ context: borrowing NodeContext) -> Bool {
-        // Messages that are held come first. They wait no longer.
+        // Held messages go first. They are bounded by the same timeout.
         !heldMessages.list.isEmpty || mustWaitForPeers(session, context)
     }
 
@@ -38,13 +39,13 @@ public struct MessageBus: ~Copyable {
         {
             let since = session.pipeline.blockedSince ?? context.now.boot
             return session.pipeline.refusal == nil
-                && context.now.boot - since < EngineLimits.publishedPatience
+                && context.now.boot - since < EngineLimits.publishedTimeout
         }
         return false
     }
 
-    /// Sends a message to all subscribers in the cluster. Returns how often it is delivered.
-    public mutating func publish(
+    /// Sends a message to all subscribers in the cluster. Returns the number of deliveries.
+    mutating func publish(
         _ text: Span<UInt8>, to channel: Span<UInt8>, _ kind: TopicKind,
         _ context: inout NodeContext
     ) -> Int {
@@ -57,8 +58,9 @@ public struct MessageBus: ~Copyable {
         _ = pubsub.deliver(text, to: channel, .channel, by: &pushes)
     }
 
-    /// Sends a message to the subscribers of other nodes. Returns how often it is delivered there.
-    public mutating func send(
+    /// Sends a message to the subscribers on other nodes. Returns the number of deliveries. The message is dropped for
+    /// a peer that lags by more than `publishedBacklogBytesMax`.
+    mutating func send(
         _ text: Span<UInt8>, to channel: Span<UInt8>, _ kind: TopicKind,
         only nodes: [NodeID]? = nil, _ context: inout NodeContext
     ) -> Int {
@@ -111,9 +113,9 @@ public struct MessageBus: ~Copyable {
 
     // MARK: Turns
 
-    /// Sends the streams' bytes as far as the links take them, with what the peers must know to confirm the turn's
-    /// subscriptions.
-    public mutating func flush(_ peers: inout Peers) {
+    /// Sends as much of each stream as its link accepts, with the mark that peers acknowledge to confirm the turn's
+    /// subscription changes.
+    mutating func flush(_ peers: inout Peers) {
         let mark = pubsub.takeMark()
         for at in streams.indices where streams[at].isOpen {
             let stream = streams[at]
@@ -135,15 +137,15 @@ public struct MessageBus: ~Copyable {
     }
 
     /// Whether another turn can send or deliver more.
-    public func hasWork(_ peers: borrowing Peers) -> Bool {
+    func hasWork(_ peers: borrowing Peers) -> Bool {
         for at in streams.indices where streams[at].isHeldBack || maySend(streams[at], peers) {
             return true
         }
         return false
     }
 
-    /// When to look after clients or streams that wait.
-    public func nextDeadline(_ context: borrowing NodeContext) -> Instant {
+    /// When waiting clients or streams must next be checked.
+    func nextDeadline(_ context: borrowing NodeContext) -> Instant {
         var deadline = Instant.distantFuture
         if !pubsub.unconfirmed.isEmpty || !heldMessages.list.isEmpty {
             deadline = context.now.boot + EngineLimits.pubSubInterval

@@ -1,33 +1,33 @@
-public import Bytes
+internal import Bytes
 public import Commands
 internal import DequeModule
-public import NodeCore
-public import Raft
+internal import NodeCore
+internal import Raft
 
 /// Who is subscribed to what, on this node and on the others.
 ///
-/// Messages are not logged. Each node tells the others how many of its clients are subscribed to
-/// each topic, so the node of a publisher knows where to send a message and how many get it. One
-/// ordered stream leads from node to node (`PubSubStream`):
+/// Messages are not logged. Each node tells the others how many of its clients are subscribed to each topic, so a
+/// publisher's node knows where to send a message and how many clients receive it. Each node has one ordered stream to
+/// every other node (`PubSubStream`):
 ///
 /// 1. Messages of one publisher arrive in order at each subscriber, and none twice: what a link
 ///    loses is not sent again.
-/// 2. SUBSCRIBE is answered when the stream to every other live node has brought the subscription
-///    there. So a message that is published afterwards, through any node, reaches the client.
+/// 2. SUBSCRIBE is confirmed once every other live node has acknowledged the subscription, or after `publishedTimeout`.
+///    A message published after the acknowledgements, through any node, reaches the client.
 /// 3. A stream begins with all subscriptions.
 public struct PubSub {
     private var tables: [TopicTable]
     /// This node's subscriptions that keyspace events may match.
     private(set) var eventListeners = 0
-    /// The same of other nodes, as far as there are any.
+    /// The same count for each other node that has any.
     private var eventListenersElsewhere: [NodeID: Int] = [:]
     /// Clients whose change the other nodes have not confirmed yet, oldest first.
     private(set) var unconfirmed = Deque<Unconfirmed>()
     /// The last mark that was sent. Changes since then belong to the next one.
     private(set) var lastMark: UInt64 = 0
-    /// Somebody waits for the next mark.
+    /// Whether a client or a peer is waiting for the next mark.
     private var owesMark = false
-    /// The other nodes that get a message, and how many of their clients, while it is published.
+    /// Scratch result of `address`: the other nodes that receive a message, with their subscriber counts.
     private(set) var addressees: [(node: NodeID, count: Int)] = []
 
     struct Unconfirmed {
@@ -37,7 +37,7 @@ public struct PubSub {
         let command: UInt16
     }
 
-    public init(order: SipHash) {
+    init(order: SipHash) {
         tables = TopicKind.allCases.map { TopicTable(order: order, arePatterns: $0 == .pattern) }
     }
 
@@ -46,7 +46,7 @@ public struct PubSub {
     // MARK: Subscriptions
 
     /// Returns false if the client was subscribed already.
-    public mutating func subscribe(
+    mutating func subscribe(
         _ client: SessionID, _ subscriptions: ClientSubscriptions, to name: Span<UInt8>,
         _ kind: TopicKind
     ) -> Bool {
@@ -61,7 +61,7 @@ public struct PubSub {
     }
 
     /// Returns false if the client was not subscribed.
-    public mutating func unsubscribe(
+    mutating func unsubscribe(
         _ client: SessionID, _ subscriptions: ClientSubscriptions, from name: Span<UInt8>,
         _ kind: TopicKind
     ) -> Bool {
@@ -75,7 +75,8 @@ public struct PubSub {
         return true
     }
 
-    public mutating func set(
+    /// Records how many of another node's clients are subscribed to a topic.
+    mutating func set(
         _ count: Int, of node: NodeID, for name: Span<UInt8>, _ kind: TopicKind
     ) {
         let table = Int(kind.rawValue)
@@ -100,15 +101,16 @@ public struct PubSub {
     }
     var hasEventListenersElsewhere: Bool { !eventListenersElsewhere.isEmpty }
 
-    public mutating func forget(_ node: NodeID) {
+    /// Discards everything known about another node's subscriptions.
+    mutating func forget(_ node: NodeID) {
         eventListenersElsewhere[node] = nil
         for table in tables.indices { tables[table].forget(node) }
     }
 
     // MARK: Messages
 
-    /// Leaves a message for this node's subscribers. Returns how often it will be delivered.
-    public func deliver(
+    /// Queues a message for this node's subscribers. Returns the number of deliveries.
+    func deliver(
         _ text: Span<UInt8>, to channel: Span<UInt8>, _ kind: TopicKind, by pushes: inout Pushes
     ) -> Int {
         var count = 0
@@ -141,7 +143,7 @@ public struct PubSub {
         return count
     }
 
-    /// How many clients of all nodes get a message, and how many patterns were compared for that.
+    /// How many clients across the cluster would receive a message, and how many patterns were compared to find out.
     public func countReceivers(of channel: Span<UInt8>, _ kind: TopicKind) -> (
         clients: Int, compared: Int
     ) {
@@ -154,7 +156,7 @@ public struct PubSub {
     }
 
     /// Lists as `addressees` the other nodes that have subscribers to a channel.
-    public mutating func address(_ channel: Span<UInt8>, _ kind: TopicKind) {
+    mutating func address(_ channel: Span<UInt8>, _ kind: TopicKind) {
         addressees.removeAll(keepingCapacity: true)
         let table = Int(kind.rawValue)
         if let place = tables[table].find(channel) { addSubscribers(of: place, in: table) }
@@ -188,7 +190,7 @@ public struct PubSub {
             Unconfirmed(client: client, mark: lastMark + 1, since: now, command: command))
     }
 
-    /// Somebody must see the next mark: a peer whose stream begins.
+    /// Requests a mark, for a peer whose stream has just begun.
     mutating func oweMark() { owesMark = true }
 
     /// The mark to send behind this turn's changes; nil if nobody waits for one.
@@ -199,8 +201,7 @@ public struct PubSub {
         return lastMark
     }
 
-    /// The next client to be answered: the other nodes have seen its change, or it has waited since
-    /// `limit`.
+    /// The next change to confirm: the other nodes have acknowledged it, or it has waited since `limit`.
     mutating func takeConfirmed(upTo seen: UInt64, since limit: Instant) -> Unconfirmed? {
         guard let first = unconfirmed.first, first.mark <= seen || first.since <= limit else {
             return nil
@@ -210,7 +211,7 @@ public struct PubSub {
 
     // MARK: Invariants
 
-    public func checkInvariants(_ sessions: borrowing SessionTable) {
+    func checkInvariants(_ sessions: borrowing SessionTable) {
         for kind in TopicKind.allCases {
             self[kind].checkInvariants()
             var listed = 0

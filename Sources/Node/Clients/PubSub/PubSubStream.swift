@@ -4,12 +4,11 @@ internal import NodeCore
 internal import PeerProtocol
 internal import Raft
 
-/// One link's part in pub/sub: the stream to the peer, the stream from it, and how much each of the
-/// two knows of the other's subscriptions.
+/// The pub/sub state of one link: the outgoing stream, the incoming stream, and how much each side knows of the other's
+/// subscriptions.
 ///
-/// The receiver asks for the stream by a number (`listening`), which the frames repeat, and the
-/// frames are numbered, too. If one is missing, the receiver asks for a new stream, which begins with
-/// all subscriptions.
+/// The receiver requests a stream by number (`listening`). Each frame carries the stream number and a sequence number.
+/// On a gap, the receiver requests a new stream, which begins with all subscriptions.
 final class PubSubStream {
     let peer: NodeID
 
@@ -22,20 +21,20 @@ final class PubSubStream {
     private var nextFrame: UInt64 = 0
     /// Records that were not sent yet (`PublishedRecord`).
     private(set) var output = ByteBuffer()
-    /// Bytes that the peer has not taken up yet, besides `output`.
+    /// Bytes sent that the peer has not acknowledged yet.
     private var inFlight = 0
-    /// The longest message since everything was taken up. Others need not wait for it.
+    /// The size of the largest message since the stream last drained. It does not count as backlog.
     private var longest = 0
-    /// Bytes of the messages of this turn, and the most of any turn since everything was taken up.
+    /// Message bytes in this turn, and the maximum of any turn since the stream last drained.
     private var burst = 0
     private var largestBurst = 0
-    /// The next of this node's topics to tell the peer; nil once it knows them all. Changes are told
-    /// at once, whatever is still to come.
+    /// The next topic to send in the initial sync; nil once all are sent. Changes are sent immediately, even during the
+    /// sync.
     private(set) var next: (kind: TopicKind, place: Int)?
     /// The last of this node's marks that the peer has seen in this stream.
     private(set) var seen: UInt64?
     private var firstMark: UInt64 = 0
-    /// Messages that found no room.
+    /// The number of messages dropped because the peer lagged too far.
     var dropped = 0
 
     // From the peer.
@@ -43,13 +42,12 @@ final class PubSubStream {
     private(set) var wanted: UInt64 = 0
     private var expected: UInt64 = 0
     private(set) var heardAt = Instant(nanoseconds: .min)
-    /// The peer has told all its subscriptions.
+    /// Whether the peer has sent all its subscriptions.
     var isInformed = false
-    /// What this node has not taken up yet: the beginning of a record, or more than this turn may
-    /// deliver.
+    /// Unprocessed input: a partial record, or records beyond this turn's delivery limit.
     var input = ByteBuffer()
     var isHeldBack = false
-    /// Bytes of the peer's stream of which the peer does not know yet that they were taken up.
+    /// Bytes received that this node has not acknowledged yet.
     private var untold = 0
 
     // MARK: To the peer
@@ -58,7 +56,7 @@ final class PubSubStream {
 
     /// Begins the stream that the peer asks for. Returns false if it has begun already.
     ///
-    /// - Parameter mark: the next one.
+    /// - Parameter mark: the next mark that this node will send.
     func open(_ wanted: UInt64, before mark: UInt64) -> Bool {
         guard wanted > number else { return false }
         number = wanted
@@ -71,8 +69,7 @@ final class PubSubStream {
         return true
     }
 
-    /// Tells the peer more of this node's subscriptions, as far as there is room. Returns whether it
-    /// now knows them all.
+    /// Continues the initial sync of subscriptions, while there is buffer space. Returns whether it is complete.
     func tell(_ pubsub: borrowing PubSub) -> Bool {
         while let (kind, place) = next {
             guard output.count < EngineLimits.toldTopicBytes else { return false }
@@ -117,15 +114,15 @@ final class PubSubStream {
 
     func endTurn() { burst = 0 }
 
-    /// Bytes that the peer has not taken up, besides those of one turn. A transaction publishes all its messages in
-    /// one turn, so however many they are, they do not show that the peer is slow.
+    /// Unacknowledged bytes, excluding the largest single-turn burst. A transaction publishes all its messages in one
+    /// turn, so a burst of any size does not mean that the peer is slow.
     var lag: Int { output.count + inFlight - largestBurst }
 
-    /// Bytes that the peer has not taken up, besides one long message.
+    /// Unacknowledged bytes, excluding the largest message.
     var backlog: Int { output.count + inFlight - longest }
 
     func peerTook(_ count: UInt64) {
-        // After a new stream has begun, this may be about the old one.
+        // After a new stream has begun, the acknowledgement may be for the old stream.
         inFlight -= min(inFlight, Int(clamping: count))
     }
 
@@ -165,17 +162,17 @@ final class PubSubStream {
         return .next
     }
 
-    /// So many bytes have arrived. The peer hears of them when none are held back any more.
+    /// Counts received bytes, and acknowledges them in batches while no input is deferred.
     func received(_ count: Int) {
         untold += count
         guard !isHeldBack, untold >= EngineLimits.takenNoticeBytes else { return }
-        answer(.taken, UInt64(untold))
+        respond(.taken, UInt64(untold))
         untold = 0
     }
 
-    /// Answers a record of the peer's stream, in the stream to it.
-    func answer(_ kind: PublishedRecord.Kind, _ number: UInt64) {
-        // Without a stream to it, the peer hears nothing. It will ask for one.
+    /// Replies to a record of the peer's stream, on the outgoing stream.
+    func respond(_ kind: PublishedRecord.Kind, _ number: UInt64) {
+        // Without an outgoing stream, the reply is dropped. The peer will request a stream.
         if isOpen { PublishedRecord.encode(kind, number: number, into: &output) }
     }
 }

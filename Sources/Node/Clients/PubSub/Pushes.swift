@@ -2,27 +2,27 @@ internal import Bytes
 internal import NodeCore
 internal import RESP
 
-/// Bytes for clients that did not ask for them at this moment: messages, and the lines of MONITOR.
+/// Unsolicited output for clients: pub/sub messages and MONITOR lines.
 ///
-/// Any part of the node may leave some in the course of a turn. When the turn ends, and no reply can
-/// be taken back any more, they go behind the turn's replies. From then on they are output like any
-/// other: a client that does not read them is closed at `client-output-buffer-limit`.
-public struct Pushes: ~Copyable {
+/// Pushes are queued during a turn. At its end, when no reply can be rolled back any more, they are appended after the
+/// turn's replies. From then on they are ordinary output: a client that does not read them is closed at
+/// `client-output-buffer-limit`.
+struct Pushes: ~Copyable {
     private var bytes = ByteBuffer()
     /// Who gets which part of `bytes`, in order.
     private var parcels: [Parcel] = []
-    /// The sum of all parcels.
-    public private(set) var byteCount = 0
+    /// The total size in bytes, counted once per receiver.
+    private(set) var byteCount = 0
 
     private struct Parcel {
         let receiver: SessionID
         let part: Range<Int>
     }
 
-    public var isEmpty: Bool { parcels.isEmpty }
-    public var count: Int { parcels.count }
+    var isEmpty: Bool { parcels.isEmpty }
+    var count: Int { parcels.count }
 
-    /// Leaves what `body` writes for each of the receivers.
+    /// Queues what `body` writes for each of the receivers.
     mutating func push(to receivers: [SessionID], _ body: (inout ByteBuffer) -> Void) {
         let start = bytes.count
         body(&bytes)
@@ -32,7 +32,7 @@ public struct Pushes: ~Copyable {
         byteCount += receivers.count * (bytes.count - start)
     }
 
-    /// Discards what was left for a client that no longer wants it.
+    /// Discards the pushes queued for a client.
     mutating func withdraw(from receiver: SessionID) {
         for at in parcels.indices where parcels[at].receiver == receiver {
             byteCount -= parcels[at].part.count
@@ -40,8 +40,8 @@ public struct Pushes: ~Copyable {
         parcels.removeAll { $0.receiver == receiver }
     }
 
-    /// Appends to a client's output what was left for it, ahead of a reply that must follow it.
-    public mutating func deliver(to session: inout Session) {
+    /// Appends a client's queued pushes to its output now, ahead of a reply that must follow them.
+    mutating func deliver(to session: inout Session) {
         guard !parcels.isEmpty else { return }
         for at in parcels.indices where parcels[at].receiver == session.id {
             session.take(push: bytes.readable.extracting(parcels[at].part))
@@ -49,26 +49,26 @@ public struct Pushes: ~Copyable {
         withdraw(from: session.id)
     }
 
-    /// Appends one of the parcels to its receiver's output. Returns the session; nil if it is gone.
-    public func deliver(_ at: Int, _ sessions: inout SessionTable) -> Int? {
+    /// Appends one parcel to its receiver's output. Returns the session's index; nil if it is gone or closing.
+    func deliver(_ at: Int, _ sessions: inout SessionTable) -> Int? {
         guard let index = sessions.index(of: parcels[at].receiver), !sessions[index].isClosing
         else { return nil }
         sessions[index].take(push: bytes.readable.extracting(parcels[at].part))
         return index
     }
 
-    public mutating func removeAll() {
+    mutating func removeAll() {
         parcels.removeAll(keepingCapacity: parcels.count <= EngineLimits.idlePushes)
         bytes.removeAll(keepingCapacityUpTo: EngineLimits.idleBufferBytes)
         byteCount = 0
     }
 
-    public func checkInvariants() { invariant(isEmpty, "a push that no turn has delivered") }
+    func checkInvariants() { invariant(isEmpty, "a push that no turn has delivered") }
 }
 
 extension Session {
-    /// Takes a push, which is written as in RESP2. In RESP3 a message differs in its first byte.
-    public mutating func take(push: Span<UInt8>) {
+    /// Appends a push that is encoded in RESP2. For RESP3, only a message's first byte changes.
+    mutating func take(push: Span<UInt8>) {
         invariant(leaseMark == nil, "a push behind replies that may be taken back")
         if pipeline.wait == .subscription, let subscriptions {
             subscriptions.confirmation.append(push: push, resp)

@@ -1,11 +1,10 @@
 internal import Bytes
-public import NodeCore
-public import Raft
+internal import NodeCore
+internal import Raft
 
 /// The topics of one kind that have subscribers anywhere in the cluster.
 ///
-/// A topic has a place as long as somebody is subscribed to it. Another topic may get the place
-/// later.
+/// A topic keeps its index (`place`) while it has subscribers. The index may then be reused.
 public struct TopicTable {
     struct Topic {
         var name: [UInt8] = []
@@ -20,7 +19,7 @@ public struct TopicTable {
 
         var isIdle: Bool { subscribers.isEmpty && elsewhere.isEmpty }
 
-        /// The clients of all nodes.
+        /// The number of subscribers across the cluster.
         var count: Int {
             var count = subscribers.count
             for at in elsewhere.indices { count += elsewhere[at].count }
@@ -30,7 +29,7 @@ public struct TopicTable {
 
     private(set) var topics: [Topic] = []
     private var free: [Int] = []
-    /// By the hash of the name. Clients choose the names, so the hash has a secret key.
+    /// The first topic of each hash chain. Clients choose the names, so the hash has a secret key.
     private var places: [UInt64: Int] = [:]
     private let order: SipHash
     private let arePatterns: Bool
@@ -52,7 +51,7 @@ public struct TopicTable {
         return nil
     }
 
-    /// The place of a topic, which gets one if it has none. The caller then adds a subscriber.
+    /// Returns a topic's index, adding the topic if needed. The caller then adds a subscriber.
     private mutating func findOrAdd(_ name: Span<UInt8>) -> Int {
         if let place = find(name) { return place }
         let place = free.popLast() ?? topics.count
@@ -80,18 +79,18 @@ public struct TopicTable {
         }
         topics[place] = Topic()
         free.append(place)
-        // Messages are compared with every place that there ever was.
+        // Pattern matching scans free entries too, so release them once the table is empty.
         if count == 0 { (topics, free) = ([], []) }
     }
 
     /// Adds a client of this node, which is not subscribed yet.
-    public mutating func subscribe(_ client: SessionID, to name: Span<UInt8>) -> Int {
+    mutating func subscribe(_ client: SessionID, to name: Span<UInt8>) -> Int {
         let place = findOrAdd(name)
         topics[place].subscribers.append(client)
         return place
     }
 
-    public mutating func unsubscribe(_ client: SessionID, from place: Int) {
+    mutating func unsubscribe(_ client: SessionID, from place: Int) {
         guard let at = topics[place].subscribers.firstIndex(of: client) else {
             invariantFailed("a client that is not subscribed leaves")
         }
@@ -99,8 +98,8 @@ public struct TopicTable {
         removeIfIdle(place)
     }
 
-    /// Another node has so many subscribers.
-    public mutating func set(_ count: Int, of node: NodeID, for name: Span<UInt8>) {
+    /// Records another node's subscriber count for a topic.
+    mutating func set(_ count: Int, of node: NodeID, for name: Span<UInt8>) {
         guard count > 0 || find(name) != nil else { return }
         let place = findOrAdd(name)
         let at = topics[place].elsewhere.firstIndex { $0.node == node }
@@ -113,8 +112,8 @@ public struct TopicTable {
         removeIfIdle(place)
     }
 
-    /// Nothing is known any more of what another node's clients are subscribed to.
-    public mutating func forget(_ node: NodeID) {
+    /// Discards another node's subscriptions.
+    mutating func forget(_ node: NodeID) {
         var place = 0
         while place < topics.count {
             if let at = topics[place].elsewhere.firstIndex(where: { $0.node == node }) {
@@ -125,7 +124,7 @@ public struct TopicTable {
         }
     }
 
-    public func checkInvariants() {
+    func checkInvariants() {
         var inUse = 0
         for (place, topic) in topics.enumerated() where !topic.isIdle {
             inUse += 1

@@ -1,20 +1,20 @@
-public import Bytes
+internal import Bytes
 
 /// What CLIENT LIST shows about a connection. None of it affects how commands run.
 public struct ClientInfo {
     /// The CLIENT ID, never reused within a process.
-    public let id: Int64
-    public let address: String
+    let id: Int64
+    let address: String
     public let localAddress: String
     let descriptor: Int32
-    public let openedAt: Instant
+    let openedAt: Instant
 
-    public internal(set) var name = ""
+    var name = ""
     var libraryName = ""
     var libraryVersion = ""
     var noEvict = false
     /// The id in the command table; nil before the first command.
     var lastCommand: Int?
     var lastActive: Instant
-    public internal(set) var commands: Int64 = 0
+    var commands: Int64 = 0
 }

@@ -5,7 +5,7 @@ internal import NodeCore
 struct OutputFlow {
     /// Output bytes that the host has taken but not written yet.
     var queuedInHost = 0
-    /// Commands wait until the client has read more of the output.
+    /// Whether commands are paused until the client reads more of its output.
     var isHeld = false
     /// Commands wait while more output than this is unsent, in bytes.
     var allowance = EngineLimits.heldOutputBytesMax

@@ -1,6 +1,6 @@
 public import Bytes
-public import Raft
-public import Replication
+internal import Raft
+internal import Replication
 internal import Routing
 
 /// A session's commands that are in flight, and what it waits for.
@@ -8,11 +8,11 @@ public struct Pipeline: ~Copyable {
     /// What the session waits for before it can continue.
     enum Wait: Equatable {
         case nothing
-        /// The groups' answers to `underWay`.
-        case answers
-        /// The groups' answers to a command that was sent to all of them.
+        /// The groups' replies to `inProgress`.
+        case replies
+        /// The groups' replies to a command that was sent to all of them.
         case gather
-        /// The next time that the groups' leaders are asked: WAIT.
+        /// The next poll of the groups' leaders: WAIT.
         case replicas
         /// The fragments of a large command to this group are still being sent or applied.
         case largeCommand(GroupID)
@@ -20,39 +20,38 @@ public struct Pipeline: ~Copyable {
         case elements(GroupID, UInt64)
         /// The group's reply to a transaction that also has commands for this node to run.
         case transaction
-        /// The other nodes, which are told of changed subscriptions.
+        /// The other nodes' acknowledgement of a subscription change.
         case subscription
         /// A blocking command on keys of several groups.
         case coordinatedElements
     }
     var wait = Wait.nothing
-    /// The number of commands without an answer, or with one that must wait for earlier ones. A
+    /// The number of commands without a reply, or with one that must wait for earlier ones. A
     /// gathered command does not count.
     var inFlight = 0
-    var underWay = CommandsUnderWay()
-    public internal(set) var order = ReplyOrder()
-    /// Commands refused while others were in flight. Their errors are sent after the answers to
-    /// those.
+    var inProgress = InFlightCommands()
+    var order = ReplyOrder()
+    /// The number of commands refused while earlier ones were in flight. Their errors follow the earlier replies.
     var refusedBehind = 0
     var gather: Gather?
-    /// Commands that came to a group without their keys, and wait to be sent again (`MovedCommands`). No later one may
-    /// overtake them.
+    /// The number of commands that reached a group that no longer owns their keys, and wait to be resent
+    /// (`MovedCommands`). No later command may overtake them.
     var moved = 0
-    /// The number of its command at the coordinator. No later one may overtake that either.
+    /// The coordinator's job for the session's cross-group command. No later command may overtake it.
     var job: UInt64?
-    /// WAIT, until the leaders are asked again.
+    /// The state of WAIT between two polls.
     var replicaWait: ReplicaWait?
     /// When the command in flight began, if no queue entry records that.
-    public internal(set) var startedAt: Instant?
+    var startedAt: Instant?
     /// The commands of the transaction in flight, as ids in the command table.
     var executing: [UInt16] = []
     /// The transaction in flight, if the node must add replies of its own commands.
     var completing: TransactionQueue?
-    /// When the session began to wait for room in a queue.
+    /// When the session began to wait for space in a queue.
     public internal(set) var blockedSince: Instant?
-    /// The error for the next command, which waited too long for room.
-    public internal(set) var refusal: String?
-    /// The large command under way runs a script.
+    /// The error for the next command, which waited too long for space.
+    var refusal: String?
+    /// The large command in progress runs a script.
     var sendsScript = false
 
     /// Whether the client waits in a blocking command.
@@ -64,14 +63,14 @@ public struct Pipeline: ~Copyable {
         }
     }
 
-    /// One more command is on its way to a group.
-    public mutating func begin(_ queue: OriginQueue, _ group: GroupID) {
+    /// Records one more command in flight to a group.
+    mutating func begin(_ queue: OriginQueue, _ group: GroupID) {
         invariant(
-            wait == .nothing ? inFlight == 0 : wait == .answers && inFlight > 0,
+            wait == .nothing ? inFlight == 0 : wait == .replies && inFlight > 0,
             "a command is sent behind one that goes alone")
-        underWay.begin(queue, group)
+        inProgress.begin(queue, group)
         inFlight += 1
-        wait = .answers
+        wait = .replies
     }
 
     mutating func beginLargeCommand(to group: GroupID) {
@@ -80,7 +79,7 @@ public struct Pipeline: ~Copyable {
         wait = .largeCommand(group)
     }
 
-    public mutating func beginTransaction(in group: GroupID) {
+    mutating func beginTransaction(in group: GroupID) {
         invariant(wait == .nothing, "a transaction is not alone")
         begin(.writes, group)
         if completing != nil { wait = .transaction }
@@ -92,14 +91,14 @@ public struct Pipeline: ~Copyable {
         wait = .elements(group, number)
     }
 
-    /// A command goes to several groups, or to one after the other.
-    public mutating func begin(_ gather: Gather) {
+    /// Starts a scatter-gather command. No other command may be in flight.
+    mutating func begin(_ gather: Gather) {
         invariant(wait == .nothing && inFlight == 0, "a gathered command is not alone")
         self.gather = gather
         wait = .gather
     }
 
-    /// A group's part of the answer has arrived, or an error in its place.
+    /// A group's part of the reply has arrived, or an error in its place.
     mutating func gathered(_ part: [UInt8], of group: GroupID) { gather?.add(part, of: group) }
 
     /// The gathered command, once all parts have arrived.
@@ -141,9 +140,9 @@ public struct Pipeline: ~Copyable {
         wait = .elements(group, number)
     }
 
-    /// The oldest command under way is the coordinator's from now on.
-    public mutating func coordinated(as job: UInt64, isBlocking: Bool) {
-        invariant(self.job == nil && inFlight > 0, "a command over several groups is not alone")
+    /// Records that the coordinator has taken over the oldest in-flight command.
+    mutating func coordinated(as job: UInt64, isBlocking: Bool) {
+        invariant(self.job == nil && inFlight > 0, "a cross-group command is not alone")
         self.job = job
         if isBlocking { wait = .coordinatedElements }
     }
@@ -151,18 +150,18 @@ public struct Pipeline: ~Copyable {
     /// A large command must be sent again, because another group has its keys now.
     mutating func largeCommandMoved(to group: GroupID) {
         invariant(
-            wait == .answers || wait == .transaction, "a large command that was not under way")
+            wait == .replies || wait == .transaction, "a large command that was not in progress")
         wait = .largeCommand(group)
     }
 
-    /// A part of the answer came from a group that had other slots than expected.
+    /// Records that a group's slots differed from this node's map, so its part must be retried.
     mutating func gatheredElsewhere(_ group: GroupID) { gather?.staleGroups.append(group) }
 
     /// All fragments of the large command are applied. From now on it is a write like any other.
     mutating func largeCommandQueued(as write: UInt64) {
         guard case .largeCommand(let group) = wait else { return }
-        wait = completing == nil ? .answers : .transaction
-        underWay.queued(write, for: group)
+        wait = completing == nil ? .replies : .transaction
+        inProgress.queued(write, for: group)
     }
 
     /// The ticket for a command that starts now.
@@ -170,7 +169,7 @@ public struct Pipeline: ~Copyable {
 
     func isNext(_ ticket: UInt32) -> Bool {
         let ahead = ticket &- order.next
-        invariant(ahead < UInt32(inFlight), "an answer without a command")
+        invariant(ahead < UInt32(inFlight), "a reply without a command")
         return ahead == 0
     }
 }

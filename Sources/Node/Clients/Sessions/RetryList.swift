@@ -1,7 +1,7 @@
 internal import Bytes
 internal import NodeCore
 
-/// Sessions that wait for something that no event announces, and try again after an interval.
+/// Sessions that poll at a fixed interval, because no event signals the condition they wait for.
 struct RetryList {
     private let interval: Interval
     private var sessions: [SessionID] = []
@@ -17,7 +17,7 @@ struct RetryList {
         sessions.append(session)
     }
 
-    /// The sessions that try again now. Those that must go on waiting are to be added again.
+    /// Removes and returns the sessions due for a retry. The caller re-adds any that must keep waiting.
     mutating func takeDue(now: Instant) -> [SessionID] {
         guard deadline <= now else { return [] }
         var due: [SessionID] = []

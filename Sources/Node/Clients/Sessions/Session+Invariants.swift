@@ -4,7 +4,7 @@ internal import RESP
 
 extension Session {
     /// What must be true between two events.
-    public func checkInvariants() {
+    func checkInvariants() {
         switch pipeline.wait {
         case .subscription:
             invariant(pipeline.inFlight == 0, "commands in flight behind a subscription")
@@ -13,7 +13,7 @@ extension Session {
             invariant(pipeline.inFlight == 0, "commands in flight that nobody waits for")
         case .transaction, .elements, .coordinatedElements:
             invariant(pipeline.inFlight == 1, "a command that goes alone is not alone")
-        case .answers, .largeCommand:
+        case .replies, .largeCommand:
             invariant(pipeline.inFlight > 0, "a session waits for no command")
         }
         invariant(
@@ -23,22 +23,22 @@ extension Session {
             (pipeline.wait == .replicas) == (pipeline.replicaWait != nil),
             "a WAIT that nobody continues")
         if pipeline.inFlight == 0 {
-            invariant(pipeline.job == nil, "the coordinator owes an answer that was given")
-            invariant(pipeline.underWay.isEmpty, "a group owes an answer that was given")
+            invariant(pipeline.job == nil, "the coordinator owes a reply that was given")
+            invariant(pipeline.inProgress.isEmpty, "a group owes a reply that was given")
             invariant(pipeline.refusedBehind == 0, "refused commands that are never answered")
             invariant(pipeline.executing.isEmpty, "a transaction in flight that is answered")
         }
         invariant(
-            pipeline.refusedBehind == 0 || pipeline.wait == .answers || pipeline.inFlight > 1,
+            pipeline.refusedBehind == 0 || pipeline.wait == .replies || pipeline.inFlight > 1,
             "refused commands behind one that goes alone")
         pipeline.order.checkInvariants(inFlight: pipeline.inFlight)
-        pipeline.underWay.checkInvariants()
+        pipeline.inProgress.checkInvariants()
         pipeline.gather?.checkInvariants()
         let isCompleted = pipeline.completing.map { $0.groupReply != nil } ?? false
         invariant(
-            pipeline.underWay.count + pipeline.order.earlyCount + (isCompleted ? 1 : 0)
+            pipeline.inProgress.count + pipeline.order.earlyCount + (isCompleted ? 1 : 0)
                 == pipeline.inFlight,
-            "a command in flight that no group owes an answer to")
+            "a command in flight that no group owes a reply to")
 
         if let transaction {
             invariant(

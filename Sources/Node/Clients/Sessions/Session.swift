@@ -1,23 +1,23 @@
-public import Bytes
+internal import Bytes
 public import NodeCore
 public import RESP
-public import Replication
+internal import Replication
 
 /// One client connection.
 ///
-/// Program order: a session's commands for one group take effect in the order in which the client
-/// sent them (see `CommandsUnderWay`). A command that may not follow those under way stays unparsed
-/// in `input` until they are answered.
+/// Program order: a session's commands for one group take effect in the order in which the client sent them (see
+/// `InFlightCommands`). A command that may not be pipelined behind the in-flight commands stays in `input` until their
+/// replies arrive.
 ///
 /// Reads under the leader's lease are provisional until the lease is checked again at the end of
 /// the turn. `leaseMark` holds the positions in input and output before the first of them, and
 /// commands that would change state wait until they are confirmed.
 public struct Session: ~Copyable {
     /// The mode set by CLIENT REPLY.
-    enum ReplyMode: Equatable { case on, off, skipNext, skipping }
+    enum ReplyMode: Equatable { case on, off, skipping }
 
     public let id: SessionID
-    /// The client came to `redirect-port`, where this node speaks as one of Redis Cluster.
+    /// Whether the client connected to `redirect-port`, where this node acts as a Redis Cluster node.
     public let isInClusterMode: Bool
     public internal(set) var info: ClientInfo
     var input: SessionInput
@@ -25,33 +25,33 @@ public struct Session: ~Copyable {
     var flow = OutputFlow()
     var lists = Lists()
 
-    public internal(set) var output = ByteBuffer()
+    var output = ByteBuffer()
 
     /// The queued commands between MULTI and EXEC.
     var transaction: TransactionQueue?
     var watched = WatchedKeys()
     /// Nil for a client without subscriptions.
-    public internal(set) var subscriptions: ClientSubscriptions?
+    var subscriptions: ClientSubscriptions?
     var leaseMark: LeaseMark?
 
     /// Whether the client has logged in, or needed no password when it connected. Parsers of
     /// requests have smaller limits until then.
     var isLoggedIn = true {
-        didSet { input.parser.limits.isStranger = !isLoggedIn }
+        didSet { input.parser.limits.isUnauthenticated = !isLoggedIn }
     }
     public internal(set) var resp = RESPVersion.two
-    /// READONLY: this node's own replicas answer reads. The answers are linearizable, too.
+    /// READONLY: this node's own replicas serve reads, which remain linearizable.
     var wantsFollowerReads = false
     var database = 0
     var replyMode = ReplyMode.on
     /// The connection closes once the output is written.
-    public internal(set) var isClosing = false
+    var isClosing = false
     /// The connection is closed and the slot is free.
     private(set) var isGone = false
     /// Commands do not count as uses of their keys (CLIENT NO-TOUCH).
     var noTouch = false
-    /// What the session's commands bring along to where they are executed.
-    public var flags: LoggedCommand.Flags {
+    /// The session state that travels with each command to the node that executes it.
+    var flags: LoggedCommand.Flags {
         var flags: LoggedCommand.Flags = resp == .three ? .resp3 : []
         if noTouch { flags.insert(.noTouch) }
         return flags
@@ -64,7 +64,7 @@ public struct Session: ~Copyable {
         var replyMode: ReplyMode
     }
 
-    /// The work lists that have the session, so that none gets it twice.
+    /// Which work lists contain the session, so that it is never added twice.
     struct Lists {
         var isReady = false
         var isFlushing = false
@@ -83,7 +83,7 @@ public struct Session: ~Copyable {
         input = SessionInput(parser: RequestParser(limits: limits))
     }
 
-    /// Whether every complete command is answered and all output is written.
+    /// Whether every complete command has its reply and all output is written.
     var isDone: Bool {
         pipeline.wait == .nothing && leaseMark == nil && pipeline.blockedSince == nil
             && !input.isParsed && !lists.isReady
@@ -91,15 +91,11 @@ public struct Session: ~Copyable {
     }
 
     /// Whether CLIENT REPLY lets the client see the reply to the current command.
-    var repliesAreVisible: Bool { replyMode == .on || replyMode == .skipNext }
+    var repliesAreVisible: Bool { replyMode == .on }
 
     /// Updates the mode after a command: CLIENT REPLY SKIP covers exactly the next one.
     mutating func commandFinished() {
-        switch replyMode {
-        case .skipNext: replyMode = .skipping
-        case .skipping: replyMode = .on
-        case .on, .off: break
-        }
+        if replyMode == .skipping { replyMode = .on }
     }
 
     /// Frees what the session holds, as its connection is closed.
@@ -123,7 +119,7 @@ public struct Session: ~Copyable {
 
     // MARK: Subscriptions
 
-    /// A change of subscriptions is answered later.
+    /// Defers the confirmation of a subscription change until `confirmed`.
     mutating func awaitConfirmation(_ confirmation: consuming ByteBuffer) {
         invariant(
             pipeline.wait == .nothing && subscriptions != nil,
@@ -137,13 +133,13 @@ public struct Session: ~Copyable {
         pipeline.wait = .nothing
     }
 
-    /// Takes the answer to a command in flight.
-    mutating func answer(_ reply: Span<UInt8>, to ticket: UInt32) {
+    /// Takes the reply to a command in flight.
+    mutating func respond(_ reply: Span<UInt8>, to ticket: UInt32) {
         guard pipeline.isNext(ticket) else {
             pipeline.order.keep(ByteBuffer(copying: reply), for: ticket)
             return
         }
-        // `*-1` is the answer if watched keys have changed.
+        // `*-1` is the reply if watched keys have changed.
         if let completing = pipeline.completing, reply.count > 1, reply[0] == UInt8(ascii: "*"),
             reply[1] != UInt8(ascii: "-")
         {
@@ -156,27 +152,27 @@ public struct Session: ~Copyable {
         finishOne()
     }
 
-    /// Takes the answer to a command in flight, without copying it if possible.
-    mutating func answer(moving reply: inout ByteBuffer, to ticket: UInt32) {
+    /// Takes the reply to a command in flight, without copying it if possible.
+    mutating func respond(moving reply: inout ByteBuffer, to ticket: UInt32) {
         guard pipeline.isNext(ticket) else {
             pipeline.order.keep(reply.take(), for: ticket)
             return
         }
         guard output.isEmpty, repliesAreVisible, pipeline.completing == nil else {
-            return answer(reply.readable, to: ticket)
+            return respond(reply.readable, to: ticket)
         }
         swap(&output, &reply)
         finishOne()
     }
 
-    /// Takes an error from the engine itself in place of an answer.
-    mutating func answer(error: String, to ticket: UInt32) {
+    /// Takes an error from the engine itself in place of a reply.
+    mutating func respond(error: String, to ticket: UInt32) {
         var reply = ByteBuffer()
         reply.append("-\(error)\r\n")
-        answer(reply.readable, to: ticket)
+        respond(reply.readable, to: ticket)
     }
 
-    /// Finishes the oldest command, and those after it whose answers have already arrived.
+    /// Finishes the oldest command, and those after it whose replies have already arrived.
     private mutating func finishOne() {
         var early: SharedBytes?
         repeat {
@@ -188,6 +184,6 @@ public struct Session: ~Copyable {
         } while early != nil
         guard pipeline.inFlight == 0 else { return }
         if !input.isParsed { pipeline.order.resetWindow() }
-        if pipeline.refusedBehind > 0 { answerRefused() }
+        if pipeline.refusedBehind > 0 { rejectRefused() }
     }
 }

@@ -10,7 +10,7 @@ struct SessionInput: ~Copyable {
     /// Whether `parser` holds a complete request that could not be executed yet.
     var isParsed = false
     var search = WriteSearch()
-    /// The client has closed its side. It gets the answers to what it sent, then the connection
+    /// The client has closed its side. It gets the replies to what it sent, then the connection
     /// closes.
     var hasEnded = false
     /// The host was told to stop reading from the socket.

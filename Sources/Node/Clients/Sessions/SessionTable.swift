@@ -1,21 +1,21 @@
-public import Bytes
+internal import Bytes
 public import NodeCore
-public import RESP
+internal import RESP
 
 /// All client connections, by index. A freed index is reused with a new generation.
 public struct SessionTable: ~Copyable {
-    public private(set) var slots = Slab<Session>()
+    private(set) var slots = Slab<Session>()
     private var generations: [UInt32] = []
     private var free: [UInt32] = []
     private var nextClientID: Int64 = 1
     /// The number of open connections.
     public private(set) var count = 0
-    /// Sessions that may be able to continue: input or an answer arrived.
+    /// Sessions that may be able to continue: input or a reply arrived.
     var ready: [SessionID] = []
     /// Sessions with new output.
     var flushing: [SessionID] = []
 
-    public mutating func open(
+    mutating func open(
         address: String, localAddress: String, descriptor: Int32, isInClusterMode: Bool = false,
         limits: RESPLimits, now: Instant
     ) -> SessionID {
@@ -37,7 +37,7 @@ public struct SessionTable: ~Copyable {
     }
 
     /// Frees the slot. `id` is invalid from then on.
-    public mutating func remove(_ id: SessionID) {
+    mutating func remove(_ id: SessionID) {
         guard let index = index(of: id) else { return }
         invariant(slots[index].flow.countedBytes == 0, "a closed client's memory is still counted")
         generations[index] &+= 1
@@ -62,7 +62,7 @@ public struct SessionTable: ~Copyable {
     }
 
     /// The indices of all open sessions.
-    public var openIndices: [Int] {
+    var openIndices: [Int] {
         var open: [Int] = []
         for index in 0..<slots.count where !slots[index].isGone { open.append(index) }
         return open
@@ -80,7 +80,7 @@ public struct SessionTable: ~Copyable {
         flushing.append(slots[index].id)
     }
 
-    public func checkInvariants() {
+    func checkInvariants() {
         var (open, isReadyCount, isFlushingCount) = (0, 0, 0)
         for index in 0..<slots.count where !slots[index].isGone {
             let id = slots[index].id
@@ -95,7 +95,7 @@ public struct SessionTable: ~Copyable {
         }
         invariant(open == count, "\(open) sessions are open, not \(count)")
         invariant(open + free.count == slots.count, "a slot is neither in use nor free")
-        // Each list names a session once, so equal numbers mean that no flag is without its entry.
+        // Each list contains a session at most once, so equal counts mean that every flag has its list entry.
         for id in ready {
             guard let index = index(of: id) else { continue }
             invariant(slots[index].lists.isReady, "a session is listed as ready and is not marked")

@@ -1,14 +1,15 @@
 internal import Bytes
-public import Cluster
-public import Commands
+internal import Cluster
+internal import Commands
 internal import NodeCore
-public import RESP
+internal import RESP
 internal import Replication
 
 /// The commands between MULTI and EXEC, in the binary form in which they are logged.
 ///
-/// The transaction is logged as one command, `EXEC`, with the queued commands as its arguments. So
-/// it takes effect at one place in the group's order, on every replica, and has one reply.
+/// A single-group transaction is logged as one command, `EXEC`, with the queued commands as its arguments. So it takes
+/// effect at one position in the group's log, on every replica, and has one reply. A cross-group transaction goes to
+/// the `Coordinator` in the same form.
 ///
 /// **Commands about the node or the connection** (TIME, CONFIG, CLIENT ...) cannot run on every
 /// replica. The client's node keeps them and logs a PING in place of each, so that the group's
@@ -16,25 +17,25 @@ internal import Replication
 /// order and replaces these elements (`Engine.finishTransaction`). SELECT runs in both places: the
 /// replicas need it for the commands after it, the node for its session.
 public final class TransactionQueue {
-    public private(set) var commands: [[UInt8]] = []
+    private(set) var commands: [[UInt8]] = []
     /// Their ids in the command table.
     public private(set) var tableIDs: [UInt16] = []
-    /// The commands that the node answers itself, by their positions in `commands`.
+    /// The node-local commands, by their positions in `commands`.
     public private(set) var ownCommands: [Int: NodeRequest] = [:]
     private var ownBytes = 0
-    public private(set) var byteCount = 0
+    private(set) var byteCount = 0
     /// A command was refused, so EXEC will refuse the whole transaction.
     var isSpoiled = false
 
     /// The slot of the first key, for clients in cluster mode.
     private var slot: HashSlot?
-    /// These have named keys of several slots.
+    /// Whether a cluster-mode client has queued keys of several slots.
     private(set) var crossesSlots = false
     /// The group's reply, kept until the node has added the replies of its own commands.
     var groupReply: [UInt8]?
 
-    /// What its scripts have published (`Announcement`), kept likewise, because some of the node's own commands may
-    /// publish, too.
+    /// The messages that its scripts published (`Announcement`), held until the node-local commands run, since those
+    /// commands may also publish.
     var announcements = ByteBuffer()
 
     /// Whether it has a PUBLISH or SPUBLISH.
@@ -50,7 +51,7 @@ public final class TransactionQueue {
 
     /// Adds a command. Returns false, and adds nothing, if the commands would exceed `bytesMax`
     /// bytes in total.
-    public func append(_ request: Request, _ spec: CommandSpec, bytesMax: Int) -> Bool {
+    func append(_ request: Request, _ spec: CommandSpec, bytesMax: Int) -> Bool {
         let size = encodedArgumentsCount(of: request)
         guard byteCount + ownBytes + size <= bytesMax else { return false }
         var encoded = ByteBuffer()
@@ -70,18 +71,18 @@ public final class TransactionQueue {
         return true
     }
 
-    /// A client in cluster mode names a key of this slot.
-    public func note(_ slot: HashSlot) {
+    /// Records the slot of a key that a cluster-mode client has queued.
+    func note(_ slot: HashSlot) {
         if self.slot == nil { self.slot = slot }
         if self.slot != slot { crossesSlots = true }
     }
 
-    /// Whether the client's node answers this command itself.
+    /// Whether the client's node executes this command itself.
     private static func isOwn(_ spec: CommandSpec) -> Bool {
-        spec.handler == nil && !LoggedTransaction.isAnswerable(spec)
+        spec.handler == nil && !LoggedTransaction.isServable(spec)
     }
 
-    /// Whether the node answers all commands itself, so that there is nothing to log.
+    /// Whether all commands are node-local, so that there is nothing to log.
     var isOwnAlone: Bool { ownCommands.count == commands.count }
 
     /// The first command that no replica runs, if there is one. SKEIN.ONCE cannot keep the reply of
@@ -99,12 +100,12 @@ public final class TransactionQueue {
 
     /// The request that is logged.
     ///
-    /// - Parameter conditions: of WATCH.
-    public func request(after conditions: [[UInt8]]) -> [[UInt8]] {
+    /// - Parameter conditions: the WATCH conditions to check first.
+    func request(after conditions: [[UInt8]]) -> [[UInt8]] {
         [Array("EXEC".utf8)] + conditions + commands
     }
 
-    public func checkInvariants() {
+    func checkInvariants() {
         invariant(commands.count == tableIDs.count, "queued commands without a name")
         invariant(ownCommands.count <= commands.count, "the node answers more than was queued")
         invariant(
@@ -122,6 +123,6 @@ extension TransactionQueue {
         tableIDs.contains { CommandTable.all[Int($0)].flags.contains(.denyoom) }
     }
 
-    /// Whether one of them runs a script.
+    /// Whether one of the queued commands runs a script.
     var runsScript: Bool { tableIDs.contains { CommandTable.all[Int($0)].script != nil } }
 }

@@ -1,32 +1,33 @@
-public import Bytes
+internal import Bytes
 internal import DequeModule
-public import NodeCore
+internal import NodeCore
 internal import RESP
 
-/// Sessions that wait for something else than an answer.
-public struct WaitingSessions: ~Copyable {
+/// Sessions that wait for something other than a reply.
+struct WaitingSessions: ~Copyable {
     /// Sessions that read under the lease in this turn. Their replies wait for its end.
     private(set) var leaseReaders: [SessionID] = []
-    /// Sessions that wait for room in a queue, or for the cluster.
+    /// Sessions that wait for space in a queue, or for the cluster.
     private var blocked = RetryList(every: EngineLimits.blockedRetryInterval)
     /// Sessions whose commands wait until the client has read more output.
     private var held = RetryList(every: EngineLimits.heldOutputTime)
-    /// Searches a session's input for writes that a read may wait for. All share it, as it keeps
-    /// its memory.
+    /// The parser for `WriteSearch`. All sessions share it, so that its buffers are reused.
     private var searchParser: RequestParser? = RequestParser()
 
     /// Sessions in WAIT, in order of the time at which they ask again.
-    private var sleepers = Deque<(until: Instant, session: SessionID)>()
+    private var paused = Deque<(until: Instant, session: SessionID)>()
 
-    /// When sessions try again next.
-    public var deadline: Instant {
+    /// The time of the next retry.
+    var deadline: Instant {
         // `first` would allocate in debug builds.
-        min(blocked.deadline, held.deadline, sleepers.isEmpty ? .distantFuture : sleepers[0].until)
+        min(
+            blocked.deadline, held.deadline, paused.isEmpty ? .distantFuture : paused[0].until
+        )
     }
 
     // MARK: Reads under the lease
 
-    /// The session's next reply is provisional, and all that follow in this turn.
+    /// Marks the session's latest reply, and all later replies in this turn, as provisional.
     mutating func readsUnderLease(_ session: inout Session, outputBefore: Int) {
         invariant(session.leaseMark == nil, "a second mark would lose the first")
         invariant(session.pipeline.wait == .nothing, "a read overtakes the commands in flight")
@@ -35,12 +36,12 @@ public struct WaitingSessions: ~Copyable {
         leaseReaders.append(session.id)
     }
 
-    /// The replies were confirmed or taken back.
+    /// Call after the provisional replies were confirmed or rolled back.
     mutating func leaseReadsSettled() { leaseReaders.removeAll(keepingCapacity: true) }
 
     // MARK: Sessions that try again
 
-    /// Makes the session wait for room: a group's queue is full, or there are no groups yet. The
+    /// Makes the session wait for space: a group's queue is full, or there are no groups yet. The
     /// command stays in the input.
     mutating func block(_ session: inout Session, now: Instant) {
         guard session.pipeline.blockedSince == nil else { return }
@@ -48,8 +49,8 @@ public struct WaitingSessions: ~Copyable {
         blocked.add(session.id, now: now)
     }
 
-    /// Lets blocked sessions try again, and refuses the command of those that have waited since
-    /// `limit` or longer. Returns how many these are.
+    /// Retries blocked sessions, and refuses the commands that have waited since `limit` or longer. Returns the number
+    /// refused.
     mutating func retryBlocked(
         _ sessions: inout SessionTable, refusal: String, since limit: Instant, now: Instant
     ) -> Int {
@@ -70,7 +71,7 @@ public struct WaitingSessions: ~Copyable {
         return refused
     }
 
-    /// Holds the session's commands until the client has read some of its output.
+    /// Backpressure: pauses the session's commands until the client has read some of its output.
     mutating func holdOutput(_ session: inout Session, now: Instant) {
         guard !session.flow.isHeld else { return }
         session.flow.isHeld = true
@@ -78,9 +79,8 @@ public struct WaitingSessions: ~Copyable {
         held.add(session.id, now: now)
     }
 
-    /// Resumes held sessions whose client has read nothing for `heldOutputTime`: it may have to
-    /// send its whole pipeline before it reads. Each time, such a session may have more unsent
-    /// output.
+    /// Resumes held sessions whose client has read nothing for `heldOutputTime`: it may have to send its whole pipeline
+    /// before it reads. Each time, the session's output allowance grows.
     mutating func releaseHeld(_ sessions: inout SessionTable, now: Instant) {
         for id in held.takeDue(now: now) {
             guard let index = sessions.index(of: id), sessions[index].flow.isHeld else { continue }
@@ -97,18 +97,19 @@ public struct WaitingSessions: ~Copyable {
 
     // MARK: Sessions in WAIT
 
-    var sleeperCount: Int { sleepers.count }
+    var pausedCount: Int { paused.count }
 
-    public mutating func sleep(_ session: SessionID, until: Instant) {
-        var at = sleepers.count
-        while at > 0, sleepers[at - 1].until > until { at -= 1 }
-        sleepers.insert((until, session), at: at)
+    /// Schedules the next poll for a session in WAIT.
+    mutating func sleep(_ session: SessionID, until: Instant) {
+        var at = paused.count
+        while at > 0, paused[at - 1].until > until { at -= 1 }
+        paused.insert((until, session), at: at)
     }
 
-    /// The next session whose pause is over. It may be gone, or continue already.
-    mutating func takeAwake(now: Instant) -> SessionID? {
-        guard !sleepers.isEmpty, sleepers[0].until <= now else { return nil }
-        return sleepers.removeFirst().session
+    /// The next session whose backoff has elapsed. It may have been closed or resumed meanwhile.
+    mutating func takeDue(now: Instant) -> SessionID? {
+        guard !paused.isEmpty, paused[0].until <= now else { return nil }
+        return paused.removeFirst().session
     }
 
     // MARK: Searches
@@ -124,7 +125,7 @@ public struct WaitingSessions: ~Copyable {
     // MARK: Invariants
 
     /// - Parameter isServed: whether something else will wake a blocked session.
-    public func checkInvariants(_ sessions: borrowing SessionTable, isServed: (SessionID) -> Bool) {
+    func checkInvariants(_ sessions: borrowing SessionTable, isServed: (SessionID) -> Bool) {
         invariant(searchParser != nil, "the search parser was not given back")
         blocked.checkInvariants()
         held.checkInvariants()

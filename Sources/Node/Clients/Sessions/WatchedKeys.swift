@@ -7,11 +7,11 @@ struct WatchedKeys {
     /// For each WATCH the condition that EXEC carries to the group's leader (`WatchMark`).
     private(set) var conditions: [[UInt8]] = []
     private(set) var byteCount = 0
-    /// The revision of the map by which the first one's group was found.
+    /// The map revision that was used to route the first WATCH.
     private(set) var revision: UInt64 = 0
-    /// A WATCH failed, and the client may not have looked at the answer: EXEC must not run.
+    /// A WATCH failed, and the client may not have looked at the reply: EXEC must not run.
     var isBroken = false { didSet { if isBroken { parts = [] } } }
-    /// The parts of a long WATCH that are still to be asked for, the next one last.
+    /// The parts of a long WATCH that are still to be sent, in reverse order.
     var parts: [[[UInt8]]] = []
 
     var isEmpty: Bool { conditions.isEmpty }

@@ -10,7 +10,7 @@ internal import RESP
 internal import Raft
 internal import Replication
 
-/// The answers of CLUSTER, in the forms of redis-server 7.0.
+/// Replies to CLUSTER subcommands, in the formats of redis-server 7.0.
 extension ClusterTopology {
     func writeSlots(to reply: inout ReplyWriter) {
         reply.array(rows.count)

@@ -42,10 +42,10 @@ extension Engine {
             && argument.allSatisfy { (0x21..<0x7F).contains($0) }
     }
 
-    /// `SKEIN.FORGET node-id`: replies OK once the node is marked as leaving in the log. The rest
-    /// happens by itself.
+    /// `SKEIN.FORGET node-id`: replies OK once the node is marked as leaving in the log. The removal then proceeds in
+    /// the background.
     ///
-    /// - Parameter at: the position of the id.
+    /// - Parameter at: the index of the node id among the arguments.
     mutating func forget(_ index: Int, _ request: NodeRequest, at: Int) -> NodeCommandStep? {
         if let refusal = refusal(index) { return reply(index, refusal) }
         guard let map = membership.map else {
@@ -92,8 +92,8 @@ extension Engine {
         return clients.retryLater(index, context)
     }
 
-    /// `SKEIN.SPLIT group [slot]`: gives the slots from this one on, or the upper half, to a new group. Replies with that
-    /// slot. The split has only begun then: SKEIN.GROUPS shows the progress.
+    /// `SKEIN.SPLIT group [slot]`: moves the slots from `slot` on, by default the upper half, to a new group. Replies
+    /// with the split point as soon as the split is requested; SKEIN.GROUPS shows the progress.
     mutating func split(_ index: Int, _ request: NodeRequest) -> NodeCommandStep? {
         guard request.count <= 3 else {
             return reply(index, "ERR wrong number of arguments for 'skein.split' command")
@@ -123,7 +123,8 @@ extension Engine {
         return reply(index) { $0.integer(Int64(slot.raw)) }
     }
 
-    /// `SKEIN.DRAIN node-id [ON|OFF]`: replies OK once the decision is in the log. The replicas then move by themselves.
+    /// `SKEIN.DRAIN node-id [ON|OFF]`: replies OK once the decision is in the log. The replicas then move in the
+    /// background.
     mutating func drain(_ index: Int, _ request: NodeRequest) -> NodeCommandStep? {
         guard request.count <= 3 else {
             return reply(index, "ERR wrong number of arguments for 'skein.drain' command")
@@ -156,11 +157,11 @@ extension Engine {
 
 /// Before a node that has run alone adds another one, two things must change.
 ///
-/// 1. It must never found a cluster again. If it lost its directory, it would serve an empty one under its old address. That
-///    cannot be noted in the directory, so the host writes `join yes` into the configuration file.
-/// 2. Other machines need an address for it. It takes the one at which the client has reached it.
+/// 1. It must never bootstrap a cluster again: after losing its directory, it would serve an empty cluster at its old
+///    address. This cannot be recorded in the directory, so the host writes `join yes` to the configuration file.
+/// 2. Other machines need an address for it. It adopts the address that the client connected to.
 extension Engine {
-    /// Starts to look for a node at an address, as soon as this node is ready for that. Nil until then.
+    /// Starts contacting the node at an address. The command is retried until this node is ready to add a peer.
     mutating func meet(_ index: Int, host: String, clientPort: UInt16, peerPort: UInt16)
         -> NodeCommandStep?
     {
@@ -215,10 +216,13 @@ extension Engine {
         return address[..<end].filter { $0 != "[" && $0 != "]" }
     }
 
-    /// Whether the host is to open the cluster port, append `join yes` to the configuration file, and call `growthPrepared`.
+    /// Whether the host must open the cluster port, append `join yes` to the configuration file, and call
+    /// `growthPrepared`.
     public var wantsToGrow: Bool { membership.firstGrowth == .wanted }
 
-    /// - Parameter problem: why that has failed; nil if it is done, and durable.
+    /// Reports the outcome of the work that `wantsToGrow` requested.
+    ///
+    /// - Parameter problem: why it failed; nil if it succeeded and the change is durable.
     public mutating func growthPrepared(problem: String?) {
         membership.firstGrowth = problem.map { .failed($0) } ?? .notAsked
         guard problem == nil else { return }

@@ -10,8 +10,8 @@ internal import RESP
 internal import Raft
 internal import Routing
 
-/// CLUSTER. Skein's nodes divide the groups among themselves, so subcommands that would do this by hand either do
-/// what is meant, or say what to use.
+/// The CLUSTER command. Skein places groups automatically, so subcommands for manual placement either do the equivalent
+/// or reply with an error that names the alternative.
 extension Engine {
     static let noClusterMode = "ERR This instance has cluster support disabled"
 
@@ -64,7 +64,7 @@ extension Engine {
             guard let at = view.position(of: request.text(2)) else {
                 return reply(index, "ERR Unknown node \(request.shown(2))")
             }
-            // Nodes do not tell each other whom they miss, so this node's own view is all it knows.
+            // Nodes do not exchange failure reports, so only this node's own view counts.
             return reply(index) { $0.integer(view.nodes[at].isLinked ? 0 : 1) }
         case .slotKeys: return listSlot(index, request)
         case .meet: return clusterMeet(index, request)
@@ -73,7 +73,7 @@ extension Engine {
             if view.position(of: id) == view.own {
                 return reply(index, "ERR I tried hard but I can't forget myself...")
             }
-            // redis-cli has every node forget the same one.
+            // redis-cli sends the same FORGET to every node.
             if let map = membership.map, PublicID.hasLeft(id, map) { return reply(index, nil) }
             return forget(index, request, at: 2)
         case .failover: return failover(index, request, view)
@@ -87,7 +87,7 @@ extension Engine {
                 && !(membership.map?.member(membership.id.raw)?.isLeaving ?? true)
             return reply(index, isMember ? Self.noReset : nil)
         case .saveConfiguration:
-            // It is in the log.
+            // Nothing to save: the cluster configuration is in the log.
             return reply(index, nil)
         case .changeEpoch: return reply(index, Self.noEpoch)
         case .changeSlots, .changeSlotRanges, .setSlot:
@@ -109,7 +109,7 @@ extension Engine {
     private static let noFounding =
         "ERR This node belongs to no cluster: nodes found one by initial-cluster, or are added with SKEIN.MEET"
 
-    /// `CLUSTER COUNTKEYSINSLOT slot` and `CLUSTER GETKEYSINSLOT slot count`, whatever node is asked.
+    /// `CLUSTER COUNTKEYSINSLOT slot` and `CLUSTER GETKEYSINSLOT slot count`. Any node serves any slot.
     private mutating func listSlot(_ index: Int, _ request: NodeRequest) -> NodeCommandStep? {
         let wantsNames = request.count == 4
         guard let slot = request.integer(2), let most = wantsNames ? request.integer(3) : 0 else {
@@ -129,8 +129,8 @@ extension Engine {
 
     // MARK: Nodes
 
-    /// `CLUSTER MEET host port [bus-port]`. The port is another node's redirect port. Without a bus port, its
-    /// ports are taken to be as far apart as this node's.
+    /// `CLUSTER MEET host port [bus-port]`. `port` is the other node's redirect port. The bus port defaults to the same
+    /// offset from it as on this node.
     private mutating func clusterMeet(_ index: Int, _ request: NodeRequest) -> NodeCommandStep? {
         guard request.count <= 5 else { return reply(index, Self.wrongCount("meet")) }
         guard let port = request.integer(3) else {
@@ -160,8 +160,8 @@ extension Engine {
             index, host: request.text(2), clientPort: UInt16(port), peerPort: UInt16(busPort))
     }
 
-    /// `CLUSTER FAILOVER [FORCE|TAKEOVER]`: asks the master that this node stands behind for its groups. As in
-    /// Redis, OK means that this has begun.
+    /// `CLUSTER FAILOVER [FORCE|TAKEOVER]`: requests leadership of the groups led by this node's master. As in Redis,
+    /// OK only means that the failover has begun.
     private mutating func failover(_ index: Int, _ request: NodeRequest, _ view: ClusterTopology)
         -> NodeCommandStep?
     {
@@ -181,7 +181,8 @@ extension Engine {
         return reply(index, nil)
     }
 
-    /// Every node already replicates what the cluster gives it.
+    /// The error for CLUSTER REPLICATE; nil if this node already replicates the master's groups. The command changes
+    /// nothing.
     private func refusalToReplicate(_ request: NodeRequest, _ view: ClusterTopology) -> String? {
         guard let at = view.position(of: request.text(2)) else {
             return "ERR Unknown node \(request.shown(2))"

@@ -83,14 +83,14 @@ extension Engine {
         do throws(ConfigSetError) {
             var changed = context.configuration
             try changed.set((2..<request.count).map { request.text($0) })
-            try checkRoom(for: changed)
-            try checkFactor(of: changed)
+            try checkCapacity(for: changed)
+            requestFactor(of: changed)
             let hello = membership.hello(peers, context)
             context.configuration = changed
             if membership.hello(peers, context) != hello {
                 membership.sendHelloAgain(&peers, context)
             }
-            // `node-replace-after` or `maxmemory` may be lower.
+            // `node-replace-after` or `maxmemory` may have been lowered.
             context.reconcile(at: Instant(nanoseconds: .min))
         } catch {
             guard case .unknown(let name) = error,
@@ -109,23 +109,23 @@ extension Engine {
         return reply(index) { $0.ok() }
     }
 
-    /// `replication-factor` is the cluster's. The system group's leader changes it.
-    private mutating func checkFactor(of changed: Configuration) throws(ConfigSetError) {
+    /// `replication-factor` is cluster-wide, so a new value is requested from the system group's leader.
+    private mutating func requestFactor(of changed: Configuration) {
         guard changed.replicationFactor != context.configuration.replicationFactor else { return }
         membership.request(replicationFactor: changed.replicationFactor)
         context.reconcile(at: Instant(nanoseconds: .min))
     }
 
     /// Refuses a `maxclients` that exceeds the process's limit of file descriptors.
-    private func checkRoom(for changed: Configuration) throws(ConfigSetError) {
-        let room = context.diagnostics.host.clientsMax
-        guard room > 0, changed.maxclients > room,
+    private func checkCapacity(for changed: Configuration) throws(ConfigSetError) {
+        let headroom = context.diagnostics.host.clientsMax
+        guard headroom > 0, changed.maxclients > headroom,
             changed.maxclients > context.configuration.maxclients
         else { return }
         throw .failed(
             directive: "maxclients",
             reason:
-                "The operating system is not able to handle the specified number of clients, try with \(room)"
+                "The operating system is not able to handle the specified number of clients, try with \(headroom)"
         )
     }
 }

@@ -34,7 +34,7 @@ extension Engine {
         guard let group = request.integer(2).flatMap({ groups.replicas.group(numbered: $0) }) else {
             return reply(index, "ERR Unknown group \(request.shown(2))")
         }
-        // By the first words `skein backup` knows to ask another node.
+        // `skein backup` recognizes the prefix of this error and tries another node.
         guard !groups.replicas[group].isWitness else {
             return reply(index, "ERR Unknown group \(group.raw): a witness has no keys")
         }
@@ -89,7 +89,7 @@ extension Engine {
         return describe(index, wanted: wanted, found: found.map { ($0.id, $0.fileBytes) })
     }
 
-    /// Tells of the snapshot that was found, and how far the node has come with the one that it writes.
+    /// Replies with the snapshot that was found, if any, and the progress of the one being written.
     private mutating func describe(
         _ index: Int, wanted: LogIndex, found: (id: SnapshotID, fileBytes: Int)?
     ) -> NodeCommandStep? {
@@ -140,7 +140,7 @@ extension Engine {
         }
         groups.snapshots.exports.read(id, offset: Int(offset), by: session, now: context.now.boot)
         groups.snapshots.ask(.read(id, offset: Int(offset), count: Int(count)))
-        // Pause the session's input until the host answers the read, which it always does.
+        // Pause the session's input until the host completes the read, which it always does.
         return clients.suspend(index, context)
     }
 }

@@ -7,12 +7,13 @@ internal import RESP
 public import Raft
 internal import Replication
 
-/// Frames from peers for this node's replicas, among them what other nodes forward to a leader: commands, reads and fragments.
+/// Handles frames from peers for this node's replicas, including the commands, reads and fragments forwarded to a
+/// leader.
 extension Groups {
-    /// Takes a frame about a group. Frames for a replica that is not here are dropped, except that forwarded commands are
-    /// refused.
+    /// Handles a frame for a group. Frames for a replica that is not here are dropped, except that forwarded commands
+    /// are refused.
     ///
-    /// - Parameter body: begins with the group's number.
+    /// - Parameter body: begins with the group id.
     /// - Throws: `DecodeError` if the peer violates the protocol.
     public mutating func receive(
         _ kind: PeerFrameKind, _ body: Span<UInt8>, of group: GroupID, from peer: NodeID,
@@ -39,7 +40,7 @@ extension Groups {
         case .snapshotProgress: try receiveSnapshotProgress(&whole, from: peer, &peers, &context)
         case .snapshotTurn:
             try receiveSnapshotTurn(&reader, group: group, from: peer, &peers, context)
-        case .auditDigest: try receiveAuditDigest(&whole, from: peer, &peers, &context)
+        case .checkDigest: try receiveCheckDigest(&whole, from: peer, &peers, &context)
         case .diverged:
             let frame = try DivergedFrame(from: &reader)
             if replicas[group].core.leader == peer {
@@ -48,7 +49,7 @@ extension Groups {
         case .heldEntriesWanted: tellHeldEntries(of: group, to: peer, &peers, context)
         case .heldEntries:
             receive(try HeldEntriesFrame(from: &reader), of: group, from: peer, &context)
-        case .hello, .refused, .welcome, .farewell, .published, .listening, .leader, .loads,
+        case .hello, .refused, .welcome, .removalNotice, .published, .listening, .leader, .loads,
             .request, .reply, .readReply,
             .waiterReply, .fragmentApplied, .forwardRefused, .busy:
             invariantFailed("\(kind) is no frame for a replica")
@@ -101,8 +102,8 @@ extension Groups {
         }
     }
 
-    /// With a new stream, the origin asks again for everything that it has no complete answer to.
-    /// Large answers that still wait to be sent would arrive twice.
+    /// On a new stream, the origin resends every command for which it has no complete reply. Large replies that are
+    /// still queued would arrive twice.
     private func beginStream(
         _ header: ForwardHeader, _ kind: PeerFrameKind, to peer: NodeID, _ peers: inout Peers
     ) {
@@ -113,8 +114,8 @@ extension Groups {
     /// what is copied into an entry must be readable on every replica forever.
     ///
     /// - Parameters:
-    ///   - version: raised to the cluster version since which all commands exist.
-    ///   - hasScripts: set if one of them runs a script.
+    ///   - version: raised to the lowest cluster version that supports all the commands.
+    ///   - hasScripts: set if any command runs a script.
     @_lifetime(copy reader)
     private func checkedRun(
         _ reader: inout ByteReader, from peer: NodeID, isRead: Bool, needing version: inout UInt32,
@@ -138,7 +139,7 @@ extension Groups {
         return run
     }
 
-    /// Returns the cluster version since which the command exists.
+    /// Validates a command, and returns the cluster version that introduced it.
     private func checkCommand(
         _ command: borrowing LoggedCommand, isRead: Bool
     ) throws(DecodeError) -> UInt32 {
@@ -207,9 +208,9 @@ extension Groups {
         replicas[group].add(reads: run, .reads, stream: header.stream, now: context.now.boot)
     }
 
-    /// Executes a peer's reads under the lease; the replies are provisional until the end of the
-    /// turn. False when one met a key that has expired by the clock, but not by the log's time:
-    /// then all of them go to the backlog.
+    /// Executes a peer's reads under the lease; the replies are provisional until the end of the turn. Returns false if
+    /// a read hit a key that has expired by the clock but not by the log's time; the caller then moves the whole run to
+    /// the backlog.
     private mutating func readForPeer(
         _ run: Span<UInt8>, of stream: UInt64, group: GroupID, _ context: inout NodeContext
     ) throws(DecodeError) -> Bool {
@@ -222,7 +223,7 @@ extension Groups {
         let replies = provisional.count
         for offset in 0..<header.count {
             let command = try LoggedCommand(from: &reader)
-            if context.clientMemory.isFullOfPeerAnswers {
+            if context.clientMemory.isFullOfPeerReplies {
                 // Once one read is in the backlog, the following ones go there, too, to keep their
                 // order.
                 replicas[group].add(
@@ -239,7 +240,7 @@ extension Groups {
                 }
                 let outcome = replicas[group].read(
                     request, spec, flags: command.flags, database: Int(command.database),
-                    slotsEnd: command.slotsEnd, clock: time, limit: context.answerRoom,
+                    slotsEnd: command.slotsEnd, clock: time, limit: context.replyLimit,
                     into: &provisional.bytes)
                 guard outcome != .mustWait else {
                     provisional.keepFirst(replies)
@@ -249,7 +250,7 @@ extension Groups {
                     provisional.dropNew()
                     status = .tooLong
                 }
-                context.clientMemory.addPeerAnswer(provisional.newBytes)
+                context.clientMemory.addPeerReply(provisional.newBytes)
             }
             provisional.add(
                 group: group, sequence: header.first + UInt64(offset),
@@ -275,7 +276,7 @@ extension Groups {
             offset: fragment.header.offset, fragment.piece, context.moment)
     }
 
-    /// Takes a peer's news. If this node does not lead, the peer will learn who does, and tell that one.
+    /// Handles a peer's updates on its waiters. A non-leader drops them: the peer will find the leader and resend them.
     private mutating func receiveNews(
         _ reader: inout ByteReader, group: GroupID, from peer: NodeID, _ peers: borrowing Peers,
         _ context: borrowing NodeContext
@@ -306,7 +307,7 @@ extension Groups {
 
     // MARK: Refusals
 
-    /// Tells all origins to send again what they sent in this turn.
+    /// Tells all origins to resend the commands that they sent in this turn.
     mutating func tellRefusal(
         _ group: GroupID, _ peers: inout Peers, _ context: borrowing NodeContext
     ) {
@@ -343,12 +344,12 @@ extension Groups {
 
     // MARK: Leases
 
-    /// Whether all leases that the turn's reads relied on still hold. Sends the provisional replies to peers, or drops them and
-    /// tells their origins to ask again.
+    /// Whether all leases that the turn's reads relied on still hold. Sends the provisional replies to peers, or, if a
+    /// lease was lost, drops them and tells their origins to retry.
     public mutating func confirmLeases(_ peers: inout Peers, _ context: inout NodeContext) -> Bool {
         var holds = true
         let moment = context.moment
-        for group in replicas.awake where !replicas[group].confirmLease(moment) { holds = false }
+        for group in replicas.active where !replicas[group].confirmLease(moment) { holds = false }
         guard !provisional.isEmpty else { return holds }
         var bytes = ByteBuffer()
         let replies = provisional.take(&bytes)
@@ -361,7 +362,7 @@ extension Groups {
     ) {
         var start = 0
         for reply in replies {
-            if reply.count >= EngineLimits.movedAnswerBytes {
+            if reply.count >= EngineLimits.movedReplyBytes {
                 var long = bytes.takeOut(start..<start + reply.count)
                 peers.reply(
                     .readReply, of: reply.group, sequence: reply.sequence, order: reply.order,
@@ -410,18 +411,18 @@ extension Groups {
         replicas[group].add(request, from: peer)
     }
 
-    mutating func sendIndexAnswers(_ group: GroupID, _ peers: inout Peers) {
-        guard replicas[group].hasIndexAnswers else { return }
-        for answer in replicas[group].takeIndexAnswers() {
-            peers.send(.readIndexReply, of: group, to: answer.peer, in: .client) {
-                answer.frame.encode(into: &$0)
+    mutating func sendIndexReplies(_ group: GroupID, _ peers: inout Peers) {
+        guard replicas[group].hasIndexReplies else { return }
+        for reply in replicas[group].takeIndexReplies() {
+            peers.send(.readIndexReply, of: group, to: reply.peer, in: .client) {
+                reply.frame.encode(into: &$0)
             }
         }
     }
 
     mutating func receiveIndex(_ reader: inout ByteReader, group: GroupID) throws(DecodeError) {
-        let answer = try ReadIndexReplyFrame(from: &reader)
-        guard replicas[group].receive(answer) else {
+        let reply = try ReadIndexReplyFrame(from: &reader)
+        guard replicas[group].receive(reply) else {
             throw .invalid("a read index reply without a request")
         }
     }

@@ -6,10 +6,10 @@ public import NodeCore
 internal import PeerProtocol
 public import Peers
 public import Raft
-public import Replication
+internal import Replication
 internal import Store
 
-/// How a node comes by its replica of the system group.
+/// How a node obtains its replica of the system group.
 public enum SystemGroupStart { case restart, founding, joining }
 
 /// Replicas come and go with the cluster map while the node runs.
@@ -27,7 +27,7 @@ extension Groups {
         }
     }
 
-    /// Whether `arrange` must run although the map is the same: a replica may have made way for that of a new group.
+    /// Whether `arrange` must run even though the map is unchanged: a split child's replica may have become creatable.
     public var mustArrange: Bool { splits.mustArrange }
 
     /// Adds the replicas that the map gives to this node, and notes which ones are to leave.
@@ -37,7 +37,8 @@ extension Groups {
         splits.mustArrange = false
         for group in map.groups {
             let number = GroupID(group.id)
-            // The map may be older than the group's log in this directory. Whether that is still needed, the replica knows.
+            // The map may be older than the group's log in this directory. Only the replica can tell whether the log is
+            // still needed.
             let isHere =
                 map.isHeld(group, by: context.id.raw) || recovered.holdsEntries(of: number)
                 || snapshots.hasListed(number)
@@ -61,8 +62,8 @@ extension Groups {
         }
     }
 
-    /// Compares the groups that this node leads with the map, and takes the next step for each: changes its members, splits it,
-    /// or reports its voters. Returns whether there is more to do.
+    /// Compares the groups that this node leads with the map, and takes the next step for each: changes its members,
+    /// splits it, or reports its voters. Returns whether there is more to do.
     public mutating func reconcile(
         with map: ClusterMap, _ peers: borrowing Peers, _ context: inout NodeContext
     ) -> Bool {
@@ -75,7 +76,8 @@ extension Groups {
         return isPending
     }
 
-    public mutating func addReplica(
+    /// Creates a replica from its recovered log, and starts loading its newest snapshot if the log connects to it.
+    mutating func addReplica(
         _ group: GroupID, slots: SlotRange?, restored: consuming RestoredGroup,
         _ peers: inout Peers, _ context: inout NodeContext
     ) {
@@ -106,14 +108,14 @@ extension Groups {
         }
     }
 
-    /// Whether the node is to get a replica of a group in which it does not vote. After a restart, only this tells a replica
-    /// that was dropped, whose log begins behind its removal, from one whose snapshots are lost.
+    /// Whether the node is to get a replica of a group in which it does not vote. After a restart, this is the only way
+    /// to distinguish a dropped replica, whose log begins after its removal, from one whose snapshots are lost.
     private func isArriving(in group: GroupID, _ context: borrowing NodeContext) -> Bool {
         context.map?.placement(of: group.raw)?.voters.contains(context.id.raw) == false
     }
 
-    /// The consensus of a replica, as its log left it.
-    public func core(
+    /// Builds a replica's Raft core from its recovered log state.
+    func core(
         of group: GroupID, founders: [NodeID], restored: consuming RestoredGroup,
         _ context: inout NodeContext
     ) -> RaftCore {
@@ -129,8 +131,8 @@ extension Groups {
             raft, restored: restored, seed: context.random.next(), now: context.now.boot)
     }
 
-    /// Adds a replica everywhere but to `snapshots`.
-    public mutating func add(
+    /// Registers a replica. The caller must add its group to `snapshots`.
+    mutating func add(
         _ core: consuming RaftCore, _ state: consuming ReplicatedState, _ context: inout NodeContext
     ) {
         let group = state.group
@@ -148,7 +150,7 @@ extension Groups {
         if group != .system { replicas[group].setWitnesses(context.cluster.witnesses) }
     }
 
-    /// Lets go of a group that the cluster no longer has.
+    /// Removes the local replica, if any, of a group that the cluster no longer has.
     public mutating func removeGroup(
         _ group: GroupID, _ peers: inout Peers, _ context: inout NodeContext
     ) {
@@ -161,9 +163,9 @@ extension Groups {
 
     }
 
-    /// Takes out the replicas that this node may drop: the group's leader has reported that its members, which are
-    /// committed, do not include this node. The report may be older than what the replica itself knows: somebody with an
-    /// older map may have made it a member again.
+    /// Removes from `leaving`, and returns, the groups whose replicas can be dropped: the leader has reported a
+    /// committed membership that excludes this node. The replica's own state is checked too, because a leader with a
+    /// stale map may have re-added this node since the report.
     public mutating func takeReplicasToDrop(_ context: borrowing NodeContext) -> [GroupID] {
         guard !leaving.isEmpty, let map = context.map else { return [] }
         let gone = leaving.filter { group in
@@ -202,13 +204,13 @@ extension Groups {
 
     /// Removes a replica with its log, its snapshots and what is in flight.
     ///
-    /// The node may get the group again. It must not have forgotten then in which terms it voted, and it must accept
-    /// no state from before its removal: otherwise it could help a node to lead that knows nothing of that removal. So
-    /// its term and vote stay in the log, which begins behind the removal from now on.
+    /// The node may rejoin the group. It must then remember the terms in which it voted, and reject any state from
+    /// before its removal; otherwise it could help elect a leader that is unaware of the removal. So its term and vote
+    /// stay in the WAL, and the group's log now begins after the removal.
     ///
     /// - Parameters:
-    ///   - index: a committed entry as of which this node is no member.
-    ///   - term: of that entry.
+    ///   - index: a committed entry as of which this node is not a member.
+    ///   - term: the term of the entry at `index`.
     private mutating func removeReplica(
         _ group: GroupID, after index: LogIndex, term: Term, _ peers: inout Peers,
         _ context: inout NodeContext
@@ -222,7 +224,7 @@ extension Groups {
         wal.release(group, departure)
         context.log(
             .notice, "replica-removed group=\(group) applied=\(replicas[group].state.applied)")
-        // Freeing its keys at once would stop the loop for as long as that takes.
+        // Freeing all its keys at once would stall the event loop.
         var removed = replicas.remove(group)
         replicas[.system].discardKeys(of: &removed)
         memberChanges.remove(group)
@@ -234,7 +236,7 @@ extension Groups {
     ///   - walksLogs: false skips the logs in memory.
     ///   - walksKeys: false skips the keys, and the groups that are quiescent.
     public func checkInvariants(walksLogs: Bool, walksKeys: Bool) {
-        for group in walksKeys ? replicas.ids : replicas.awake {
+        for group in walksKeys ? replicas.ids : replicas.active {
             replicas[group].checkInvariants(walksLog: walksLogs, walksKeys: walksKeys)
         }
         replicas.checkInvariants(sameAs: replicas.ids)
@@ -255,7 +257,7 @@ extension Groups {
         )
     }
 
-    /// Checks what a replica has in common with the snapshots.
+    /// Checks that a replica's state is consistent with `snapshots`.
     private func checkReplica(_ group: GroupID) {
         invariant(replicas[group].group == group, "\(group) has the replica of another group")
         invariant(

@@ -12,7 +12,7 @@ struct MemberChange {
     var retryAt = Instant(nanoseconds: .min)
     /// Why the last change was refused or failed, so that each reason is logged once.
     var lastFailure = ""
-    /// The voters that the map demands, and since when this node knows that.
+    /// The voters that the map requires, and when this node first saw them.
     var wanted: [NodeID] = []
     var wantedSince = Instant(nanoseconds: .min)
 }
@@ -25,11 +25,11 @@ struct MemberChange {
 extension Groups {
     private static let retryTime = Interval.milliseconds(500)
 
-    /// A node learns this much earlier that it is to leave a group, and has it answer no more reads.
+    /// A node gets this much notice before it leaves a group, so that it can stop serving the group's reads.
     private static let notice = Interval.milliseconds(300)
 
     /// A change is abandoned if one of its learners has had no link for this long.
-    private static let catchUpPatience = Interval.seconds(10)
+    private static let catchUpTimeout = Interval.seconds(10)
 
     /// Takes the next step towards the members that the map demands. False if there is nothing to
     /// do here.
@@ -50,7 +50,7 @@ extension Groups {
             let isVain = wish.voters.contains {
                 !wanted.contains($0)
                     || !members.voters.contains($0)
-                        && peers.isUnlinked($0, for: Self.catchUpPatience, context)
+                        && peers.isUnlinked($0, for: Self.catchUpTimeout, context)
             }
             if isVain { replicas[group].giveUpChange(now: context.now.boot) }
             return true
@@ -59,8 +59,8 @@ extension Groups {
             return true
         }
         if !wanted.contains(context.id) {
-            // Whoever takes over goes on with the change. Without such a voter this node removes itself; but as a learner
-            // it could not lead.
+            // The new leader continues the change. If no voter can take over, this node removes itself, unless it is to
+            // become a learner, which cannot lead.
             if handOver(group, to: wanted, peers, &context) || learners.contains(context.id) {
                 return true
             }
@@ -71,7 +71,7 @@ extension Groups {
         // A replacement for a missing node may be about to connect. Wait for it, to make one change
         // instead of two.
         if target != wanted,
-            context.now.boot < memberChanges[group].wantedSince + EngineLimits.linkPatience
+            context.now.boot < memberChanges[group].wantedSince + EngineLimits.linkTimeout
         {
             return true
         }
@@ -90,7 +90,7 @@ extension Groups {
                 + old.filter { $0 != context.id && !peers.isLinked($0) }
             target = (target + best.prefix(wanted.count - target.count)).sorted()
         }
-        // Without the missing node, the witnesses may be too many.
+        // Without the missing node, witnesses may make up too many of the voters.
         guard group == .system || map.outnumberWitnesses(target.map(\.raw)) else { return true }
         guard !target.isEmpty, target != members.voters || learners != members.learners else {
             return true
@@ -203,13 +203,14 @@ extension Groups {
         )
     }
 
-    /// Reports the voters of the groups that this node leads, if the map does not know them. Returns whether it waits
-    /// for a report to arrive there.
+    /// Reports the voters of the groups that this node leads, if the map does not know them. Returns whether any report
+    /// has yet to reach the map.
     mutating func reportVoters(_ map: ClusterMap, _ context: borrowing NodeContext) -> Bool {
         var isWaiting = false
         for group in replicas.ids.data where replicas[group].isLeader {
             let members = replicas[group].core.committedMembers
-            // Members that came and went again count, too: a node may wait for that report to drop its replica.
+            // A member that was added and removed again counts too: it may be waiting for this report to drop its
+            // replica.
             guard let entry = map.group(group.raw),
                 case let known = entry.placement,
                 entry.parent != nil || known.voters != members.voters.map(\.raw)
@@ -221,7 +222,8 @@ extension Groups {
                 replicas[group].core.committedInTerm,
                 let term = replicas[group].core.log.term(at: commit)
             else { continue }
-            // The map takes only a report of a later entry. After a move that was taken back, there may be none.
+            // The map only accepts a report for a later entry. After a reverted move there may be none, so propose a
+            // no-op.
             if commit <= known.since { replicas[group].proposeNothing(context.moment) }
             events.append(
                 .request(

@@ -6,12 +6,12 @@ internal import Peers
 public import Raft
 internal import Replication
 
-/// Repair of a log that was cut at damage. The node does not vote in a group until a leader has seen
-/// it acknowledge everything again that it may have acknowledged before (`RaftCore+Recovery.swift`).
-/// A node record lists the affected groups, so that this survives restarts.
+/// Repair of a log that was truncated at damage. The node does not vote in a group until a leader has seen it
+/// acknowledge everything again that it may have acknowledged before (`RaftCore+Recovery.swift`). A node record lists
+/// the affected groups, so that this survives restarts.
 extension Groups {
     /// Marks groups that may lack entries.
-    public mutating func distrust(_ groups: [GroupID], _ context: inout NodeContext) {
+    mutating func distrust(_ groups: [GroupID], _ context: inout NodeContext) {
         groupsUnderRepair = groups
         wal.write(NodeRecord.distrusted(groups.map(\.raw)))
         context.log(
@@ -20,20 +20,21 @@ extension Groups {
         )
     }
 
-    /// Unmarks groups that have recovered all their entries.
+    /// Clears the repair mark of groups that have recovered all their entries.
     public mutating func considerRepaired(_ context: inout NodeContext) {
         let distrusted = groupsUnderRepair
         guard !distrusted.isEmpty, context.cluster.isStarted else { return }
         var remaining: [GroupID] = []
         for group in distrusted {
             guard replicas.contains(group) else {
-                // A group that does not belong here needs no entries. One that is still to be split off does.
+                // A group that does not belong here needs no entries. A group that is still to be split off does need
+                // them.
                 let place = context.map?.group(group.raw)
                 let isAwaited = place.map { awaitsSplit($0) } ?? false
                 if group == .system || context.map == nil || isAwaited { remaining.append(group) }
                 continue
             }
-            // What it has not applied may split off a group that was here before.
+            // An unapplied entry may split off a group that this node held before.
             if !replicas[group].core.isLogWhole
                 || replicas[group].state.applied < replicas[group].core.commit
             {
@@ -55,7 +56,7 @@ extension Groups {
 
     /// Lets the replicas vote again after the machine went down with relaxed `appendfsync`.
     ///
-    /// - Parameter isCaughtUp: false if the node has given up waiting for the missing entries.
+    /// - Parameter isCaughtUp: false if the node has stopped waiting for the missing entries.
     public mutating func resumeVoting(isCaughtUp: Bool, _ context: borrowing NodeContext) {
         for group in replicas.ids {
             replicas[group].endSilence(
@@ -65,34 +66,36 @@ extension Groups {
     }
 }
 
-/// Takes the digests of audits to the leader, and its judgement to the replicas: see `Replica+Audit.swift`.
+/// Sends consistency check digests to the leader, and its verdict to the replicas: see
+/// `Replica+ConsistencyCheck.swift`.
 extension Groups {
     /// Sends the digests of this node's replica to the leader.
-    mutating func reportAudits(_ group: GroupID, _ peers: inout Peers, _ context: inout NodeContext)
-    {
-        let digests = replicas[group].takeAuditDigests()
+    mutating func reportConsistencyChecks(
+        _ group: GroupID, _ peers: inout Peers, _ context: inout NodeContext
+    ) {
+        let digests = replicas[group].takeCheckDigests()
         guard !digests.isEmpty, let leader = replicas[group].core.leader else { return }
         for (index, digest) in digests {
             if leader == context.id {
-                judgeAudit(group, digest, of: context.id, at: index, &peers, &context)
+                judgeConsistencyCheck(group, digest, of: context.id, at: index, &peers, &context)
             } else {
-                let frame = AuditDigestFrame(group: group.raw, index: index, digest: digest)
-                peers.send(.auditDigest, to: leader) { frame.encode(into: &$0) }
+                let frame = CheckDigestFrame(group: group.raw, index: index, digest: digest)
+                peers.send(.checkDigest, to: leader) { frame.encode(into: &$0) }
             }
         }
     }
 
-    mutating func receiveAuditDigest(
+    mutating func receiveCheckDigest(
         _ reader: inout ByteReader, from peer: NodeID, _ peers: inout Peers,
         _ context: inout NodeContext
     ) throws(DecodeError) {
-        let frame = try AuditDigestFrame(from: &reader)
+        let frame = try CheckDigestFrame(from: &reader)
         let group = GroupID(frame.group)
         guard replicas.contains(group), replicas[group].isLeader else { return }
-        judgeAudit(group, frame.digest, of: peer, at: frame.index, &peers, &context)
+        judgeConsistencyCheck(group, frame.digest, of: peer, at: frame.index, &peers, &context)
     }
 
-    private mutating func judgeAudit(
+    private mutating func judgeConsistencyCheck(
         _ group: GroupID, _ digest: UInt64, of node: NodeID, at index: LogIndex,
         _ peers: inout Peers, _ context: inout NodeContext
     ) {
@@ -101,7 +104,7 @@ extension Groups {
         let contradicted = replicas[group].judge(
             digest: digest, of: node, at: index, members: members)
         // A witness breaks ties in elections, but not here.
-        if members < all.count, replicas[group].isAuditTied(at: index, members: members) {
+        if members < all.count, replicas[group].isCheckTied(at: index, members: members) {
             context.log(.warning, "state-diverged group=\(group) index=\(index) node=unknown")
         }
         for node in contradicted {
@@ -118,13 +121,14 @@ extension Groups {
         }
     }
 
-    /// This replica's state differs from the majority's: gives it up and rebuilds it from a peer's.
+    /// Handles a replica that has diverged from the majority: discards its state and rebuilds it from a peer's. A
+    /// leader transfers leadership instead.
     mutating func diverged(
         _ group: GroupID, at index: LogIndex, _ peers: inout Peers, _ context: inout NodeContext
     ) {
         guard replicas[group].hasState else { return }
         if replicas[group].isLeader {
-            // The next leader will find the same difference, and then this replica is a follower.
+            // The next leader will find the same difference, and this replica will be a follower by then.
             replicas[group].transferLeadership(context.moment)
             return
         }

@@ -9,17 +9,19 @@ public import Replication
 
 /// Splits groups: see `Splitting.swift` in `Cluster` for the steps.
 ///
-/// Once the map shows a split, the upper slots are unavailable until the old group has no locks. A lock can last as long as
-/// another group's outage. So the leader first closes its group to new cross-group transactions, and asks the system group
-/// only when all locks are released. If either takes too long, it reopens the group.
+/// Once the map shows a split, the upper slots are unavailable until the old group has no locks. A lock can last as
+/// long as another group's outage. So the leader first closes its group to new cross-group transactions, and asks the
+/// system group only when all locks are released. If either takes too long, it reopens the group.
 ///
 ///     open --closing--> closed --no locks--> drained --map--> split entry --> open
 ///                         '------- timeout -----'--> reopening entry --> open
 ///
-/// A new group has no snapshot at first. If the node restarts, the old group's log makes the new one's state again. So that
-/// log must reach back to the split until the new group has a snapshot here, which it gets at once.
+/// A new group has no snapshot at first. If the node restarts, replaying the old group's log recreates the new group's
+/// state. That log must therefore reach back to the split until the new group has a local snapshot, which is requested
+/// immediately.
 extension Groups {
-    /// Voters may lag behind by so many entries when a group is split. Until they are there, the new group's commands wait.
+    /// The most entries by which a follower may lag when a split begins. The new group's commands wait until it catches
+    /// up.
     private static let lagMax: LogIndex = 1000
 
     /// A request to the system group may get lost, and is repeated no more often than this.
@@ -30,8 +32,8 @@ extension Groups {
 
     // MARK: The old group's leader
 
-    /// Somebody wants a group split. Its leader does that as soon as no replica lags, moves or writes a snapshot, and no
-    /// lock is stuck.
+    /// Requests a split at `slot`, forwarding the request if this node is not the leader. The split begins once no
+    /// replica is lagging, moving or writing a snapshot, and no lock is stuck.
     public mutating func requestSplit(
         _ group: GroupID, at slot: HashSlot, _ peers: inout Peers, _ context: inout NodeContext
     ) {
@@ -98,7 +100,8 @@ extension Groups {
         return isPending
     }
 
-    /// Forgets what concerns groups that this node no longer leads, and requests that the map has accepted or cannot accept.
+    /// Drops the split state of groups that this node no longer leads, and requests that the map has accepted or cannot
+    /// accept.
     private mutating func dropObsoleteRequests(
         _ map: ClusterMap, now: Instant, _ context: borrowing NodeContext
     ) {
@@ -133,8 +136,8 @@ extension Groups {
         replicas[group].proposeClosing(at: request.slot, context.moment)
     }
 
-    /// Asks for the split of a closed group, or reopens it. A new leader has no request, and only waits whether that of
-    /// its predecessor arrives.
+    /// Asks for the split of a closed group, or reopens it. A new leader has no request, and only waits in case its
+    /// predecessor's request reaches the map.
     private mutating func proceed(
         withClosed group: GroupID, _ map: ClusterMap, _ context: inout NodeContext
     ) {
@@ -152,7 +155,7 @@ extension Groups {
         }
         if let request = splits.requests[group], !splits.isBackingOff(group, now: context.now.boot)
         {
-            // The system group's leader may have other directives, and refuse automatic splits for good.
+            // The system group's leader may be configured differently, and always refuse automatic splits.
             let pause = drainTimeout(context) + drainTimeout(context)
             let longest = request.isAutomatic ? max(pause, Self.backoffMax) : pause
             splits.backOff(group, within: pause...longest, now: context.now.boot)
@@ -194,7 +197,7 @@ extension Groups {
         }
     }
 
-    /// Whether the group's members are those of the map, who will be the new group's first ones.
+    /// Whether the group's members are stable and match the map. They become the new group's initial members.
     private func hasFinalMembers(_ group: GroupID, _ map: ClusterMap) -> Bool {
         let members = replicas[group].core.members
         return !members.isChanging && members.learners.isEmpty
@@ -204,19 +207,19 @@ extension Groups {
 
     // MARK: Every replica
 
-    /// Makes a replica of a group that was split off, or drops its keys if it has a life of its own here: a replay of the old
-    /// group's log comes by the split again.
+    /// Creates the replica of a split child, or discards its keys if the child is not placed here or already has its
+    /// own state here. The latter happens when a replay of the parent's log reaches the split again.
     public mutating func settle(
-        _ offspring: Offspring, of parent: GroupID, _ peers: inout Peers,
+        _ splitChild: SplitChild, of parent: GroupID, _ peers: inout Peers,
         _ context: inout NodeContext
     ) {
         abandonSnapshot(of: parent, reason: "the group was split", &peers, &context)
-        // Its snapshot still has the keys that left, and every start and every new replica would load them. The next one
-        // is written when the new group no longer needs the log.
+        // The parent's snapshot still has the child's keys, and every start and every new replica would load them. The
+        // next one is written when the new group no longer needs the log.
         if snapshots.groups[parent].newestIndex > 0, !replicas[parent].isWitness {
             snapshots.want(parent)
         }
-        let (child, index) = (offspring.group, offspring.index)
+        let (child, index) = (splitChild.group, splitChild.index)
         guard let term = replicas[parent].core.log.term(at: index) else {
             invariantFailed("the entry that split \(parent) is gone")
         }
@@ -228,7 +231,7 @@ extension Groups {
             var restored = recovered.takeBirth(
                 of: child, after: index, term: term, isUnknown: &isUnknown)
         else {
-            replicas[parent].discard(offspring)
+            replicas[parent].discard(splitChild)
             splits.mustArrange = true
             return
         }
@@ -247,16 +250,16 @@ extension Groups {
             context.map?.placement(of: child.raw)?.founders.map { NodeID($0) }
             ?? replicas[parent].core.members(asOf: index)?.voters ?? context.cluster.founders
         let core = core(of: child, founders: founders, restored: restored, &context)
-        add(core, offspring.take(), &context)
+        add(core, splitChild.take(), &context)
         snapshots.add(child, [], isInherited: false)
         snapshots.want(child)
         splits.begin(child, from: parent)
         if replicas[parent].isLeader { replicas[child].campaignSoon(now: context.now.boot) }
-        context.log(.notice, "group-born group=\(child) from=\(parent) after=\(index)")
+        context.log(.notice, "group-created group=\(child) from=\(parent) after=\(index)")
     }
 
-    /// Whether a replica here will still split off the group, when it has applied its log that far. Until then there is none of
-    /// the new group, which could vote without knowing its data.
+    /// Whether a local replica will split off the group once it has applied enough of its log. Until then the new group
+    /// gets no replica, since one could vote without having its data.
     func awaitsSplit(_ group: ClusterMap.Group) -> Bool {
         guard !snapshots.hasListed(GroupID(group.id)) else { return false }
         return replicas.ids.data.contains {
@@ -265,8 +268,8 @@ extension Groups {
         }
     }
 
-    /// Lets a replica that is to be dropped first split off the groups that stay here: after a restart, its log may be their
-    /// only copy on this node. Returns whether it has entries left to apply for that.
+    /// Lets a replica that is to be dropped first split off the groups that stay here: after a restart, its log may be
+    /// their only copy on this node. Returns whether it has entries left to apply first.
     mutating func replaysSplits(
         of group: GroupID, _ map: ClusterMap, _ context: borrowing NodeContext
     ) -> Bool {
@@ -282,7 +285,7 @@ extension Groups {
         return replicas[group].state.applied < replicas[group].core.commit
     }
 
-    /// Whether a replica here has still to split off another one, which may have voted and acknowledged entries before a
+    /// Whether a replica here has yet to split off a child, which may have voted and acknowledged entries before a
     /// restart.
     public func awaitsSplits(_ context: borrowing NodeContext) -> Bool {
         guard let map = context.map, replicas.contains(.system),

@@ -1,41 +1,41 @@
 internal import Bytes
-public import NodeCore
-public import Raft
-public import WAL
+internal import NodeCore
+internal import Raft
+internal import WAL
 
 /// What a node keeps of a group that it has left: see `Groups.removeReplica`.
-public struct Departure: Equatable {
-    /// The highest term that its replica has seen, and its vote there.
-    public internal(set) var term: Term
+struct Departure: Equatable {
+    /// The highest term that its replica has seen, and its vote in that term.
+    var term: Term
     var vote: NodeID?
-    /// A committed entry as of which the node was no member, and its term.
-    public internal(set) var index: LogIndex
+    /// A committed entry as of which the node was not a member, and its term.
+    var index: LogIndex
     var indexTerm: Term
 }
 
-/// What the data directory held when this node started, for the groups that begin from it; and what is left of groups
-/// that the node has left since.
-public struct RecoveredDirectory {
+/// The per-group state recovered from the data directory at startup, and the state retained for groups that the node
+/// has left since.
+struct RecoveredDirectory {
     private var groups: [RecoveredGroup]
     private var departures: [GroupID: Departure] = [:]
-    /// Groups that this node has just got back.
+    /// Groups that this node has just rejoined.
     private var returns: [GroupID] = []
     /// Whether the directory was empty, so that this node cannot have promised anything before.
     private let wasEmpty: Bool
     /// The members of each group as of the beginning of its log.
     private let members: [(group: GroupID, encoded: [UInt8])]
-    /// The clusters that `skein recover` made this one from. Their snapshots are valid here.
+    /// The clusters from which `skein recover` rebuilt this one. Their snapshots are valid here.
     private let lineage: [Lineage]
 
-    public init(_ log: borrowing RecoveredLog, _ history: NodeHistory) {
+    init(_ log: borrowing RecoveredLog, _ history: NodeHistory) {
         groups = log.groups
         wasEmpty = log.isEmpty
         members = history.members
         lineage = history.lineage
     }
 
-    /// Takes out what the log holds of a group.
-    public mutating func take(_ group: GroupID) -> RestoredGroup {
+    /// Removes and returns a group's recovered log state.
+    mutating func take(_ group: GroupID) -> RestoredGroup {
         if let departure = departures.removeValue(forKey: group) {
             returns.append(group)
             var restored = RestoredGroup()
@@ -48,7 +48,7 @@ public struct RecoveredDirectory {
         return groups.remove(at: at).restored()
     }
 
-    /// Takes out what the log holds of a group that begins behind an entry of another one.
+    /// Removes and returns the log state of a split child, whose log begins after entry `index` of its parent.
     ///
     /// - Parameter isUnknown: set if the log does not hold the group.
     /// - Returns: nil if the group has a history of its own here, or has left this node.
@@ -67,11 +67,11 @@ public struct RecoveredDirectory {
         return groups.remove(at: at).restored()
     }
 
-    public mutating func leave(_ group: GroupID, _ departure: Departure) {
+    mutating func leave(_ group: GroupID, _ departure: Departure) {
         departures[group] = departure
     }
 
-    /// Whether the log holds entries of a group that nobody has taken out.
+    /// Whether the log holds entries of a group that no replica has claimed yet.
     func holdsEntries(of group: GroupID) -> Bool {
         groups.contains { $0.group == group && $0.lastIndex >= $0.firstIndex }
     }
@@ -83,18 +83,18 @@ public struct RecoveredDirectory {
         return true
     }
 
-    /// The beginning of a group that the log does not know.
+    /// The initial state of a group that is absent from the WAL.
     func blank() -> RestoredGroup { wasEmpty ? .fresh() : RestoredGroup() }
 
     /// The encoded members of a group as of the beginning of its log; nil if they had never changed.
-    public func members(of group: GroupID) -> [UInt8]? {
+    func members(of group: GroupID) -> [UInt8]? {
         members.last { $0.group == group }?.encoded
     }
 
-    /// Whether this cluster was made from another one.
+    /// Whether this cluster was recovered from `cluster`.
     func descends(from cluster: Lineage) -> Bool { lineage.contains(cluster) }
 
-    public func checkInvariants() {
+    func checkInvariants() {
         invariant(!wasEmpty || groups.isEmpty, "an empty directory held groups")
         for (at, group) in groups.enumerated() {
             invariant(

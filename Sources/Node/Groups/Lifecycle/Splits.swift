@@ -3,26 +3,27 @@ internal import Cluster
 internal import NodeCore
 internal import Raft
 
-/// What a node keeps in mind of groups that are being split.
+/// A node's in-memory state for splits in progress.
 struct Splits {
     /// A split that is not in the map yet.
     struct Request {
         let slot: HashSlot
-        /// It is dropped when it cannot begin, because the group's figures may have changed by the next attempt.
+        /// An automatic request is dropped if the split cannot begin, because the group's metrics may have changed by
+        /// the next attempt.
         let isAutomatic: Bool
         /// When the system group was last asked for it.
         var submittedAt = Instant(nanoseconds: .min)
     }
 
-    /// For groups that this node leads.
+    /// Pending requests for the groups that this node leads.
     var requests: [GroupID: Request] = [:]
-    /// Groups that this node leads and that are closed for a split, and since when it knows that.
+    /// Groups that this node leads and that are closed for a split, with the time at which it first saw them closed.
     var closedSince: [GroupID: Instant] = [:]
     /// Groups whose last attempts were cancelled: the pause after the newest one, and its end.
     private var backoffs: [GroupID: (pause: Interval, until: Instant)] = [:]
-    /// New groups without a durable snapshot here, and the group whose log makes their state again after a crash.
+    /// New groups without a durable snapshot here, and the parent whose log recreates their state after a crash.
     private(set) var unsaved: [GroupID: GroupID] = [:]
-    /// A replica may have made room for one of a new group.
+    /// Set when a replica was dropped, split or loaded, which may allow a new group's replica to be created.
     var mustArrange = false
 
     /// An attempt has timed out. The next one waits twice as long as the last one did, within `limits`.

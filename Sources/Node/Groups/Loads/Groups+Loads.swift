@@ -8,8 +8,8 @@ public import Peers
 internal import Raft
 internal import Replication
 
-/// Each leader measures its groups once a second. It tells all nodes when it begins to lead, and whenever a figure has
-/// changed notably, so an idle group causes no traffic. Only `KeyAffinity` is logged.
+/// Each leader measures its groups once a second. It reports to all nodes when it becomes leader, and whenever a metric
+/// changes significantly, so an idle group causes no traffic. Only `KeyAffinity` is logged.
 extension Groups {
     /// Whether it is time for `measureLoads`.
     public mutating func beginsMeasuring(_ context: borrowing NodeContext) -> Bool {
@@ -18,7 +18,8 @@ extension Groups {
         return replicas.contains(.system)
     }
 
-    /// Reads the meters of the groups that this node leads, and sends the peers the reports that are news. Returns these.
+    /// Reads the meters of the groups that this node leads, and sends the peers the reports that have changed. Returns
+    /// those reports.
     public mutating func measureLoads(_ peers: inout Peers, _ context: inout NodeContext)
         -> [LoadReport]
     {
@@ -33,7 +34,7 @@ extension Groups {
         return news
     }
 
-    /// Reads a group's meter. Returns a report if there is something to tell.
+    /// Reads a group's meter. Returns a report if it is the first or has changed significantly.
     private mutating func measure(_ group: GroupID, _ context: inout NodeContext) -> LoadReport? {
         let term = replicas[group].core.term
         // A leader that still applies old entries does not know the size yet.
@@ -83,7 +84,7 @@ extension Groups {
         replicas[group].propose(meter.affinity, moment)
     }
 
-    /// Tells a peer that was just linked the figures of all groups that this node leads.
+    /// Tells a peer that was just linked the metrics of all groups that this node leads.
     func tellLoads(to peer: NodeID, _ peers: inout Peers, _ context: borrowing NodeContext) {
         tell(meters.keys.sorted().compactMap { context.cluster.loads[$0.raw] }, to: peer, &peers)
     }
@@ -99,14 +100,14 @@ extension Groups {
     }
 }
 
-/// Splits that nobody has asked for (`SplitPolicy`). A group's leader suggests one, since it alone knows where the middle
-/// is. The system group's leader logs it unless there are enough groups, which it alone knows for sure.
+/// Automatic splits (`SplitPolicy`). A group's leader suggests a split, since only it knows the midpoint. The system
+/// group's leader logs the split unless the group limit is reached, which only it can check reliably.
 extension Groups {
     func maySplitAutomatically(_ map: ClusterMap, _ context: borrowing NodeContext) -> Bool {
         context.configuration.autoSplit && map.groups.count < context.configuration.splitMaxGroups
     }
 
-    /// Called once a second, when the meters have been read. A suggestion that comes to nothing is made again.
+    /// Called once a second, when the meters have been read. A suggestion that leads to no split is repeated.
     public mutating func suggestSplit(_ peers: borrowing Peers, _ context: inout NodeContext) {
         guard let map = context.map, maySplitAutomatically(map, context), !context.isShuttingDown,
             context.capacity.onDisk == .ample,
@@ -114,7 +115,7 @@ extension Groups {
             splits.unsaved.isEmpty
         else { return }
         let total = context.cluster.totalLoad
-        // The widest first, so that the groups are of like size when their number reaches its limit.
+        // The widest first, so that the groups are of similar size when their number reaches its limit.
         let meters = meters.sorted {
             ($1.value.slots.count, $0.key) < ($0.value.slots.count, $1.key)
         }
@@ -126,7 +127,7 @@ extension Groups {
             guard
                 map.refusal(ofSplitting: group.raw, at: slot) == nil, splits.requests[group] == nil,
                 !replicas[group].isClosedForSplit, isReadyToSplit(group, map, peers, context),
-                // A member that is away would have to catch up with a chain of splits.
+                // A disconnected member would have to catch up with a chain of splits.
                 replicas[group].core.members.voters.allSatisfy({
                     $0 == context.id || peers.isLinked($0)
                 })
@@ -181,7 +182,7 @@ extension Groups {
             let boundary = Int(decision.slot.raw) / HashSlot.perBlock
             return LoadReport.Notice(.keptTogether, keys: meter.affinity.example(at: boundary))
         }
-        // The figures from before a split fade with the group's later commands.
+        // The metrics from before a split fade with the group's later commands.
         let end = meter.slots.blocks.upperBound
         guard meter.affinity.protected.contains(end) else { return nil }
         return LoadReport.Notice(.splitApart, keys: meter.affinity.example(at: end))

@@ -1,34 +1,34 @@
-public import Bytes
-public import Cluster
+internal import Bytes
+internal import Cluster
 internal import PeerProtocol
-public import Raft
+internal import Raft
 internal import Replication
-public import Store
+internal import Store
 
 /// Measures a group for as long as this node leads it in one term, and with the same slots.
 public struct LoadMeter {
-    public let term: Term
-    public let slots: SlotRange
-    /// The figures of each block of the slots.
+    let term: Term
+    let slots: SlotRange
+    /// The metrics of each block of the slots.
     private(set) var blocks: [GroupLoad]
-    /// What the other nodes were told last.
+    /// The last report sent to the other nodes.
     var told: LoadReport?
     /// Starts from what the last leader has logged.
     var affinity: KeyAffinity
-    /// The log says already why the group is to be split.
+    /// The reason for the suggested split has already been logged.
     var isSplitSuggested = false
 
     private var counters: [UInt32]
     private var rates: [Double]
-    /// What is left of the rate that the last leader reported. Without it, a node that was just handed a hot group would
-    /// seem idle, and get the next one, too.
+    /// The decaying remainder of the rate that the previous leader reported. Without it, a node that was just handed a
+    /// hot group would look idle and be handed another.
     private var inherited: Double
     private var readAt: Instant
     private var usedAt: Instant
 
-    /// Rates are a moving average over about so many seconds, so that a burst moves nothing.
+    /// Rates are moving averages over about this many seconds, so that a burst does not trigger rebalancing.
     private static let windowSeconds = 16.0
-    /// After so long without an access the rate is 0, so that the reports end.
+    /// After this long without an access the rate drops to 0, so that reports stop.
     private static let idleTime = Interval.seconds(10)
 
     init(
@@ -46,8 +46,8 @@ public struct LoadMeter {
         for block in slots.blocks { counters.append(keyspace.accesses(inBlock: block)) }
     }
 
-    /// Takes in what has happened since the last call, and returns the figures of the whole group.
-    public mutating func read(_ keyspace: borrowing Keyspace, now: Instant) -> GroupLoad {
+    /// Updates the rates with the accesses since the last call, and returns the metrics of the whole group.
+    mutating func read(_ keyspace: borrowing Keyspace, now: Instant) -> GroupLoad {
         let seconds = Double(max(0, (now - readAt).milliseconds)) / 1000
         let window = max(seconds, Self.windowSeconds)
         let kept = now - usedAt > Self.idleTime ? 0 : 1 - seconds / window

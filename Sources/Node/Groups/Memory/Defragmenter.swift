@@ -4,12 +4,12 @@ internal import Raft
 internal import Replication
 internal import Store
 
-/// Decides when a node moves its keys together, and knows how far that has come.
+/// Schedules defragmentation of the keys' memory, and tracks its progress.
 ///
-/// It is due when an eighth of the keys' bytes has gone, and has stayed away for a while. So the work is in proportion to what
-/// was freed, and a queue that fills and drains causes none.
+/// A pass is due once the keys' memory usage has stayed an eighth below its peak for `timeout`. The work is therefore
+/// proportional to the memory freed, and a queue that fills and drains causes none.
 public struct Defragmenter {
-    /// A class, so that the node's state does not grow by it.
+    /// A class, so that the pass is not stored inline in `Groups`.
     private final class Pass {
         var blocks: Defragmentation
         /// The groups that are still to be visited; the last one is next.
@@ -21,15 +21,15 @@ public struct Defragmenter {
         }
     }
 
-    private static let patience = Interval.seconds(3)
+    private static let timeout = Interval.seconds(3)
 
-    /// The most bytes that keys took since the last pass began.
+    /// The keys' peak memory usage since the last pass began.
     private var peakBytes = 0
     /// When the next pass begins, unless the keys grow again.
     private var dueAt: Instant?
     private var pass: Pass?
-    /// Whether the pass can go on at once.
-    public private(set) var hasWork = false
+    /// Whether the pass can continue immediately.
+    private(set) var hasWork = false
 
     public var isRunning: Bool { pass != nil }
 
@@ -41,7 +41,7 @@ public struct Defragmenter {
             dueAt = nil
             return nil
         }
-        let due = dueAt ?? now + Self.patience
+        let due = dueAt ?? now + Self.timeout
         dueAt = due
         guard now >= due, !isRunning else { return nil }
         (peakBytes, dueAt) = (keyBytes, nil)
@@ -49,7 +49,7 @@ public struct Defragmenter {
     }
 }
 
-/// Gives the memory of keys that were removed, or have moved to other nodes, back to the system although other keys stay.
+/// Returns the memory of deleted or migrated keys to the OS, even where it is interleaved with live keys.
 extension Defragmenter {
     /// Does one turn's share of the work.
     mutating func defragment(

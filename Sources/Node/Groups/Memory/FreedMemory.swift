@@ -3,13 +3,13 @@ internal import NodeCore
 
 /// Decides when the host has the allocator return free memory to the system.
 ///
-/// That happens whenever much was freed, in steps, because each blocks the loop: 64 MiB of small
-/// keys take some 30 ms. One more step follows when the last garbage is freed: keys are freed in the
-/// order of their hashes, so most pages become free only then.
+/// Memory is returned in steps of `EngineLimits.releaseBytes`, because each step blocks the event loop: 64 MiB of small
+/// keys take about 30 ms. A final step follows once all garbage is freed: keys are freed in hash order, so most pages
+/// only become free at the end.
 struct FreedMemory {
     /// Dropped keys are waiting to be freed.
     private(set) var hasGarbage = false
-    /// The most bytes that keys and scripts took since memory was last returned.
+    /// The peak memory usage of keys and scripts since memory was last returned.
     private var usedBytesMark = 0
     /// Memory was returned while garbage was left, so it is returned again when all garbage is
     /// freed.
@@ -28,7 +28,7 @@ struct FreedMemory {
         returnsAtEnd = hasGarbage
     }
 
-    /// A client asks for it, or keys have moved together.
+    /// Forces a release, at a client's request or during defragmentation.
     mutating func purge() { isDue = true }
 
     /// Whether the host is to return memory now.

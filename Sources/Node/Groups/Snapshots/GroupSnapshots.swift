@@ -20,12 +20,11 @@ public struct GroupSnapshots {
     var unread: [SnapshotID] = []
     /// The last log index that the newest durable snapshot covers; 0 if there is none.
     public var newestIndex: LogIndex { durable.first?.id.index ?? 0 }
-    /// The newest durable snapshot is inherited from the cluster that `skein recover` made this one
-    /// from. It is not sent to peers: they never belonged to that cluster, and would take the file
-    /// for a foreign one at their next start.
+    /// The newest durable snapshot is inherited from the cluster from which `skein recover` rebuilt this one. It is not
+    /// sent to peers: they never belonged to the old cluster, and would treat the file as foreign at their next start.
     var isInherited = false
-    /// Where the log was cut, until the cut is handed to the disk. A durable snapshot covered the
-    /// log up to here when it was cut, though it may have been given up since.
+    /// The index after which the log was truncated, until the truncation is written to the WAL. A durable snapshot
+    /// covered the log up to here at the time, though it may have been discarded since.
     var cutIndex: LogIndex = 0
     /// A snapshot is wanted as soon as it is this replica's turn.
     public internal(set) var isWanted = false
@@ -33,7 +32,7 @@ public struct GroupSnapshots {
     var awaitedUntil = Instant(nanoseconds: .min)
     /// The state at a backup's mark, while it waits for its turn to be written.
     var frozen: SnapshotTaking?
-    /// The snapshot at that mark, and the size of its file once that is durable. Nil if there will be none.
+    /// The snapshot at the backup's mark, and its file size once it is durable. Nil if there will be none.
     public internal(set) var marked: (id: SnapshotID, fileBytes: Int?)?
     /// After a failure, no attempt is made before this moment.
     public internal(set) var retryAt = Instant(nanoseconds: .min)
@@ -49,12 +48,12 @@ public struct GroupSnapshots {
     var sending: [Sending] = []
     /// The snapshot that is becoming the replica's state.
     var loading: SnapshotLoad?
-    /// On a witness: it does not ask before this moment whether it may cut its log.
+    /// On a witness: the earliest time to ask the leader whether it may truncate its log.
     var askToCutAt = Instant(nanoseconds: .min)
     /// On a witness: the last term in which it led a node that needed a snapshot.
     var refusedIn: Term = 0
 
-    /// Whether a snapshot is wanted, or one is on its way.
+    /// Whether a snapshot is wanted, or is being written by a replica, transferred or loaded.
     var isInUse: Bool {
         isWanted || holder != nil || receiving != nil || !sending.isEmpty || loading != nil
     }
@@ -67,7 +66,7 @@ public struct GroupSnapshots {
         /// The bytes handed to the host so far, without gaps.
         var have = 0
         /// The number of pieces that the host has not reported on yet.
-        var underWay = 0
+        var inProgress = 0
     }
 
     struct Sending {
@@ -79,17 +78,17 @@ public struct GroupSnapshots {
         var asked = 0
         var acknowledged = 0
         /// The follower has said where to begin. Until then only the first piece is read.
-        var hasAnswered = false
+        var hasReplied = false
         /// When the follower last sent progress.
         var heardAt: Instant
-        /// For a witness: the file was made in memory, and is sent already.
+        /// For a witness: the file was built in memory, and has already been sent.
         var isOutline = false
     }
 
     public func holds(_ id: SnapshotID) -> Bool { durable.contains { $0.id == id } }
     func isSending(_ id: SnapshotID) -> Bool { sending.contains { $0.id == id } }
 
-    public func checkInvariants(of group: GroupID) {
+    func checkInvariants(of group: GroupID) {
         for at in durable.indices {
             let id = durable[at].id
             invariant(id.group == group, "\(group) has a snapshot of \(id.group)")
@@ -103,7 +102,7 @@ public struct GroupSnapshots {
         if let receiving {
             invariant(receiving.id.group == group, "\(group) receives another's state")
             invariant(
-                0...receiving.fileBytes ~= receiving.have && receiving.underWay >= 0,
+                0...receiving.fileBytes ~= receiving.have && receiving.inProgress >= 0,
                 "more of snapshot \(receiving.id) has arrived than there is")
         }
         for transfer in sending {
@@ -122,7 +121,7 @@ public struct GroupSnapshots {
 /// The snapshot being written. A class, because it lives for many turns and must not be copied.
 public final class SnapshotTaking {
     let header: SnapshotHeader
-    public let startedAt: Instant
+    let startedAt: Instant
     var image: StateImage
     /// Output of the image that is not part of a chunk yet.
     var stream = ByteBuffer()
@@ -140,11 +139,11 @@ public final class SnapshotTaking {
         startedAt = now
     }
 
-    public var id: SnapshotID { header.id }
-    public var group: GroupID { id.group }
+    var id: SnapshotID { header.id }
+    var group: GroupID { id.group }
 
     /// Whether the host can take more chunks.
-    var hasRoom: Bool { !isFinished && given - written < SnapshotLimits.chunksAheadMax }
+    var hasCapacity: Bool { !isFinished && given - written < SnapshotLimits.chunksAheadMax }
 
     /// How much the group has logged since the last slice.
     func growth(to loggedBytes: Int) -> Int {

@@ -1,10 +1,10 @@
-public import Bytes
+internal import Bytes
 internal import Cluster
-public import NodeCore
-public import Peers
-public import Raft
+internal import NodeCore
+internal import Peers
+internal import Raft
 internal import Replication
-public import Snapshot
+internal import Snapshot
 
 /// Loads snapshots into replicas: at the start, and when a leader has sent one.
 extension Groups {
@@ -20,7 +20,8 @@ extension Groups {
         context.log(.notice, "snapshot-load id=\(stored.id) file=\(stored.fileBytes)")
     }
 
-    public mutating func snapshotLoaded(
+    /// Decodes the next chunk of a snapshot that is being loaded. Ignores chunks of an abandoned load.
+    mutating func snapshotLoaded(
         _ id: SnapshotID, _ bytes: SharedBytes, isLast: Bool, _ peers: inout Peers,
         _ context: inout NodeContext
     ) {
@@ -44,7 +45,7 @@ extension Groups {
         }
         guard isLast else { return }
         replicas[group].endLoading(upTo: id.index)
-        // Groups may have been split off before that.
+        // Groups may have been split off by entries that the snapshot covers.
         splits.mustArrange = true
         snapshots.endLoad(of: group)
         events.append(.snapshotLoaded(group))
@@ -141,9 +142,8 @@ extension Groups {
             &peers, &context)
     }
 
-    /// Discards a replica's state, which a peer must then replace. Its snapshots are removed as
-    /// well, since nobody knows when the state went wrong. They go before anything received from
-    /// now on can become durable.
+    /// Discards a replica's state, which a peer must then replace. Its snapshots are removed as well, since nobody
+    /// knows when the state went wrong. They are removed before anything received from now on can become durable.
     mutating func rebuild(
         _ group: GroupID, _ reason: String, _ peers: inout Peers, _ context: inout NodeContext
     ) {
@@ -155,8 +155,7 @@ extension Groups {
         if let finished { snapshots.ask(.remove(finished)) }
         for stored in snapshots.groups[group].durable { snapshots.discard(stored.id) }
         snapshots.dropUnread(group)
-        // Pending reads of the log are useless now, and other entries may soon take the place of
-        // those.
+        // Pending reads of the log are useless now, and other entries may soon replace the ones being read.
         wal.forgetReads(of: group)
         replicas[group].forgetReads()
         replicas[group].forgetState()
@@ -176,7 +175,7 @@ extension Groups {
 
     /// Finds the group's snapshots in the data directory, newest first, and the one to load, if the
     /// log connects to it. Completes `restored` with the members and the snapshot's position.
-    public mutating func snapshot(
+    mutating func snapshot(
         for group: GroupID, _ restored: inout RestoredGroup, _ context: inout NodeContext
     ) -> (
         stored: [StoredSnapshot], usable: StoredSnapshot?, isInherited: Bool
@@ -216,7 +215,7 @@ extension Groups {
     }
 
     /// Nil if the members had never changed.
-    public func members(in header: SnapshotHeader, _ context: inout NodeContext) -> GroupMembers? {
+    func members(in header: SnapshotHeader, _ context: inout NodeContext) -> GroupMembers? {
         header.members.isEmpty ? nil : members(encoded: header.members, &context)
     }
 

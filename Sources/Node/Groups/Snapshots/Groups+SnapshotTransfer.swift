@@ -24,10 +24,10 @@ internal import Store
 /// Pieces have the link's lowest priority, so they delay neither consensus nor clients. If the link
 /// breaks, the transfer ends. When it starts again, the follower says how much it has.
 extension Groups {
-    /// How long to wait before a follower is sent a snapshot again that it had no room for.
+    /// How long to wait before resending a snapshot to a follower that had no space for it.
     static let snapshotRetryTime = Interval.seconds(10)
 
-    /// A transfer is given up when the follower has been silent for this long.
+    /// A transfer is abandoned when the follower has been silent for this long.
     private static let silenceTime = Interval.seconds(30)
 
     // MARK: At the leader
@@ -132,7 +132,7 @@ extension Groups {
         }
     }
 
-    /// Gives up transfers whose follower is silent, and those that an earlier leadership started.
+    /// Abandons transfers whose follower is silent, and transfers started in an earlier term of leadership.
     mutating func checkTransfers(
         _ group: GroupID, _ peers: borrowing Peers, _ context: borrowing NodeContext
     ) {
@@ -146,8 +146,8 @@ extension Groups {
         }
         for sending in snapshots.groups[group].sending {
             let isMine = leads && sending.leaderTerm == term
-            let patience = sending.isOutline ? Self.outlineSilenceTime : Self.silenceTime
-            guard !isMine || sending.heardAt + patience <= context.now.boot else { continue }
+            let timeout = sending.isOutline ? Self.outlineSilenceTime : Self.silenceTime
+            guard !isMine || sending.heardAt + timeout <= context.now.boot else { continue }
             snapshots.stopSending(group, to: sending.peer)
             if isMine { replicas[group].snapshotFailed(at: sending.peer) }
         }
@@ -166,8 +166,8 @@ extension Groups {
     ) throws(DecodeError) {
         let piece = try SnapshotPieceFrame(from: &reader)
         let group = GroupID(piece.header.group)
-        // While the replica asks for votes it knows no leader. The term is enough: only its leader sends
-        // snapshots, and it would take a refused piece for a slow one.
+        // While the replica asks for votes it knows no leader. The term is enough: only its leader sends snapshots, and
+        // the leader would mistake a dropped piece for a slow one.
         guard replicas.contains(group), let id = self.id(of: piece.header),
             replicas[group].core.leader ?? peer == peer,
             replicas[group].core.term == piece.header.leaderTerm
@@ -187,8 +187,8 @@ extension Groups {
         if isNew { context.log(.notice, "snapshot-receive id=\(id) bytes=\(piece.fileBytes)") }
         let have = snapshots.groups[group].receiving?.have ?? 0
         guard piece.offset == have else {
-            // Offset 0 means that the leader starts anew: tell it where to continue. Other pieces
-            // were sent before that, or after a piece that the host dropped.
+            // Offset 0 means that the leader has restarted the transfer: tell it where to continue. Other pieces were
+            // sent before the restart, or after a piece that the host dropped.
             guard piece.offset == 0 else { return }
             tell(
                 .wants, id, leaderTerm: piece.header.leaderTerm, group: group, to: peer,
@@ -297,9 +297,9 @@ extension Groups {
 
 /// Chooses between the log and a snapshot for a follower that is new or far behind.
 ///
-/// All groups share the log, so reading one group's old entries means reading those of all others, too. A node that gets
-/// forty groups would have the whole log read forty times. So a leader sends a snapshot if that is much smaller than the
-/// log that it saves, and writes a new one if necessary.
+/// All groups share the log, so reading one group's old entries means reading every other group's too. A node that gets
+/// forty groups would have the whole log read forty times. So a leader sends a snapshot if that is much smaller than
+/// the log that it saves, and writes a new one if necessary.
 extension Groups {
     /// Bytes of log that cost about as much to read as a byte of keys costs to write, send and load.
     private static let logBytesPerKeyByte = 8
@@ -318,8 +318,8 @@ extension Groups {
         return true
     }
 
-    /// Asks for a new snapshot if that pays for a follower that lacks the entries from `first` on. Returns whether to wait
-    /// for it.
+    /// Asks for a new snapshot if one would be cheaper than the log for a follower that lacks the entries from `first`
+    /// on. Returns whether to wait for it.
     mutating func awaitsSnapshot(
         of group: GroupID, for peer: NodeID, lacking first: LogIndex, _ peers: borrowing Peers,
         _ context: borrowing NodeContext
@@ -354,10 +354,10 @@ extension Groups {
     }
 }
 
-/// Snapshots to and from witnesses. One that has fallen behind the leader's log gets a file with only the outline of the
-/// state, made in memory and sent as a single piece. So it needs no room for the keys, not even for a moment.
+/// Snapshots to and from witnesses. A witness that has fallen behind the leader's log gets a file with only the outline
+/// of the state, made in memory and sent as a single piece. So it needs no space for the keys, not even for a moment.
 extension Groups {
-    /// The piece or its answer counts as lost after this time.
+    /// The piece or its reply counts as lost after this time.
     static let outlineSilenceTime = Interval.seconds(3)
 
     mutating func sendOutline(
@@ -384,7 +384,8 @@ extension Groups {
         }
     }
 
-    /// A node with keys needs more than this witness's log has. The group waits for another one.
+    /// Handles a data node that needs entries older than this witness's log. It must wait for another data node's
+    /// snapshot.
     mutating func refuseSnapshot(of group: GroupID, to peer: NodeID, _ context: inout NodeContext) {
         replicas[group].snapshotFailed(at: peer)
         guard snapshots.isFirstRefusal(group, in: replicas[group].core.term) else { return }

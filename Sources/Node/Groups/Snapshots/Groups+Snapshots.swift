@@ -11,7 +11,7 @@ public import Snapshot
 internal import Store
 internal import WAL
 
-/// Writes snapshots of this node's replicas, and cuts the log that the snapshots replace.
+/// Writes snapshots of this node's replicas, and truncates the log that the snapshots replace.
 ///
 /// A group's snapshot is due when its log has grown by a third of `wal-max-size` since the last
 /// one, or when the whole log is near its limit and the group holds its oldest part. A node writes
@@ -19,12 +19,12 @@ internal import WAL
 /// Otherwise two of three replicas might be busy at once, and commands would have to wait for one
 /// of them.
 ///
-/// The log is cut to the snapshot *before* the newest. If the newest turns out to be damaged, the
-/// older one and the log still restore the state. If the log has outgrown its limit, it is cut to
-/// the newest instead, and older snapshots that no longer connect to the log are removed. So disk
-/// use is bounded by the size of the data and the log of two snapshots' time.
+/// The log is truncated to the snapshot *before* the newest. If the newest turns out to be damaged, the older one and
+/// the log still restore the state. If the log has outgrown its limit, it is truncated to the newest instead, and older
+/// snapshots that no longer connect to the log are removed. So disk use is bounded by the size of the data and the log
+/// written during two snapshot intervals.
 extension Groups {
-    /// Takes the result of one of the outbox's snapshot commands.
+    /// Handles the result of one of the outbox's snapshot commands.
     public mutating func snapshotMoved(
         _ event: SnapshotEvent, _ peers: inout Peers, _ context: inout NodeContext
     ) {
@@ -41,7 +41,7 @@ extension Groups {
             snapshotUnreadable(id, reason, isLoad: isLoad, &peers, &context)
         case .read(let id, let offset, let bytes, _):
             snapshotRead(id, offset: offset, bytes, &peers, context)
-            events += snapshots.exports.answered(id, offset: offset, bytes).map { .exportRead($0) }
+            events += snapshots.exports.replied(id, offset: offset, bytes).map { .exportRead($0) }
         case .abandoned: break
         case .removed(let id, let error):
             if let error {
@@ -63,7 +63,7 @@ extension Groups {
     mutating func proceedSnapshots(_ peers: inout Peers, _ context: inout NodeContext) {
         if snapshots.beginCheck(now: context.now.boot) {
             wal.findOldestHolder()
-            for group in isLogPressed(context) ? replicas.ids : replicas.awake {
+            for group in isLogPressed(context) ? replicas.ids : replicas.active {
                 considerSnapshot(group, &peers, &context)
                 considerCompaction(group, peers, &context)
                 if replicas[group].isWitness { askToCut(group, &peers, context) }
@@ -75,13 +75,13 @@ extension Groups {
         writeSnapshot(context)
     }
 
-    /// Whether the log is near its limit or that of the disk. Then idle groups may have to make room, too.
+    /// Whether the WAL is near `wal-max-size` or the disk is nearly full. Idle groups may then have to free space too.
     func isLogPressed(_ context: borrowing NodeContext) -> Bool {
         wal.heldBytes > context.configuration.walMaxSize / 4 * 3
             || context.capacity.onDisk != .ample
     }
 
-    /// Whether `proceedSnapshots` must look at the group even while the log has room.
+    /// Whether `proceedSnapshots` must look at the group even while the log has space.
     func hasSnapshotWork(_ group: GroupID, _ context: borrowing NodeContext) -> Bool {
         let older = snapshots.groups[group].durable.dropFirst().first?.id.index ?? 0
         return snapshots.groups[group].isInUse || snapshots.taking?.group == group
@@ -107,8 +107,8 @@ extension Groups {
         if context.capacity.onDisk != .ample, wal.oldestHolder == group,
             newest == 0 || wal.firstIndex(of: group) > newest
         {
-            // The disk is nearly full, and the log cannot be cut further without a new snapshot.
-            // One is worth writing if it frees at least two segments.
+            // The disk is nearly full, and the log cannot be truncated further without a new snapshot. One is worth
+            // writing if it frees at least two segments.
             let segment = WALLimits.segmentBytes(forLogOf: context.configuration.walMaxSize)
             return wal.bytesHeld(by: group) >= 2 * segment
         }
@@ -141,7 +141,7 @@ extension Groups {
         _ group: GroupID, _ peers: inout Peers, _ context: borrowing NodeContext
     ) -> Bool {
         if peers.isEmpty || snapshots.groups[group].isGranted { return true }
-        // An outline keeps nobody busy.
+        // A witness writes only an outline, which is too cheap to need a turn.
         if replicas[group].isWitness { return true }
         guard let leader = replicas[group].core.leader else { return false }
         if leader == context.id {
@@ -182,7 +182,7 @@ extension Groups {
         return SnapshotTaking(header, image: replicas[group].beginImage(), now: context.now.boot)
     }
 
-    /// The replica has just applied a backup's mark. Its state of this moment becomes its next snapshot.
+    /// The replica has just applied a backup's mark. Its current state becomes its next snapshot.
     mutating func freeze(_ group: GroupID, _ peers: inout Peers, _ context: inout NodeContext) {
         abandonSnapshot(of: group, reason: "a backup needs a newer one", &peers, &context)
         if let next = beginImage(of: group, context) { snapshots.freeze(next) }
@@ -198,7 +198,7 @@ extension Groups {
         var budget = min(
             max(context.limits.snapshotBytesPerTurn, EngineLimits.snapshotBytesPerLogged * grown),
             EngineLimits.snapshotBytesPerTurnMax)
-        while budget > 0, taking.hasRoom {
+        while budget > 0, taking.hasCapacity {
             let before = taking.stream.count
             let slice = min(budget, SnapshotLimits.chunkBytes)
             let isOver = replicas[group].continueImage(
@@ -221,7 +221,7 @@ extension Groups {
 
     // MARK: Ending
 
-    /// Ends this replica's turn to write a snapshot, or its wish for one.
+    /// Ends this replica's turn to write a snapshot, or cancels its request for one.
     private mutating func endTurn(
         of group: GroupID, _ peers: inout Peers, _ context: borrowing NodeContext
     ) {
@@ -245,9 +245,9 @@ extension Groups {
         endTurn(of: group, &peers, context)
     }
 
-    /// Handles a snapshot that is now durable. It is this replica's own, or one from a leader, or
-    /// one that was given up when the host already had all of it. The last kind does not match any
-    /// state of this replica, so it is removed before the next start can find it.
+    /// Handles a snapshot that is now durable. It is this replica's own, or one from a leader, or one that was
+    /// abandoned when the host already had all of it. The last kind does not match any state of this replica, so it is
+    /// removed before the next start can find it.
     mutating func snapshotDurable(
         _ summary: SnapshotSummary, _ peers: inout Peers, _ context: inout NodeContext
     ) {
@@ -296,18 +296,17 @@ extension Groups {
 
     // MARK: The log
 
-    /// Cuts the group's log as far as snapshots cover it and no connected follower needs it.
+    /// Truncates the group's log as far as snapshots cover it and no connected follower needs it.
     mutating func considerCompaction(
         _ group: GroupID, _ peers: borrowing Peers, _ context: inout NodeContext
     ) {
-        // It must ask first: see `askToCut`.
+        // A witness must ask the leader first: see `askToCut`.
         if replicas[group].isWitness { return }
         let durable = snapshots.groups[group].durable
         guard let newest = durable.first?.id, replicas[group].hasState else { return }
         wal.findOldestHolder()
         var target = durable.count > 1 ? durable[1].id.index : 0
-        // A log beyond its limit is cut to the newest snapshot. If that is damaged, the peers have
-        // the state.
+        // A log beyond its limit is truncated to the newest snapshot. If that is damaged, the peers have the state.
         let isLong = wal.heldBytes > context.configuration.walMaxSize
         let isIdle =
             wal.heldBytes > context.configuration.walMaxSize / 4 * 3
@@ -365,8 +364,8 @@ extension Groups {
         snapshots.dropUnread(group)
     }
 
-    /// The follower that lags most in the group that holds the log's oldest part. Nil if none lags,
-    /// or if this node does not lead that group.
+    /// The slowest follower in the group that holds the log's oldest part. Nil if none lags, or if this node does not
+    /// lead that group.
     public var slowestFollower: NodeID? {
         guard let holder = wal.oldestHolder,
             let group = replicas.ids.first(where: { $0 == holder })
@@ -413,11 +412,14 @@ extension Groups {
         }
     }
 
-    /// Limits what snapshots in progress may keep, and abandons those that have kept more.
+    /// Caps the memory that snapshots in progress may retain, and abandons any snapshot that exceeds its share.
     mutating func limitImages(_ peers: inout Peers, _ context: inout NodeContext) {
-        let imaging = snapshots.groups.awake.count { replicas[$0].state.context.keyspace.isImaging }
+        let imaging = snapshots.groups.active.count {
+            replicas[$0].state.context.keyspace.isImaging
+        }
         guard imaging > 0 else { return }
-        for group in snapshots.groups.awake where replicas[group].state.context.keyspace.isImaging {
+        for group in snapshots.groups.active where replicas[group].state.context.keyspace.isImaging
+        {
             if replicas[group].limitImage(toBytes: context.capacity.memory.imageBytes / imaging) {
                 continue
             }
@@ -429,19 +431,20 @@ extension Groups {
     }
 }
 
-/// When a witness cuts its log. Its snapshots have no keys, so what it cuts it can give to nobody. It asks the leader first:
+/// Log truncation on a witness. Its snapshots have no keys, so they cannot replace truncated entries for another node.
+/// It therefore asks the leader first:
 ///
-/// 1. It cuts what every member with keys has on disk.
-/// 2. If one of them takes no entries, and the log has outgrown `wal-max-size` or the disk, it cuts what the leader has on
-///    disk, and warns. That member can then catch up only from another one with keys.
-/// 3. Without a leader that has keys it cuts nothing. Its log may be the last copy then, and does not grow.
+/// 1. It truncates what every member with keys has on disk.
+/// 2. If one of them takes no entries, and the log has outgrown `wal-max-size` or the disk, it truncates what the
+///    leader has on disk, and warns. That member can then catch up only from another one with keys.
+/// 3. Without a leader that has keys it truncates nothing. Its log may be the last copy then, and does not grow.
 extension Groups {
-    /// Long enough for a member that is only slow to take some entries between two answers.
+    /// Long enough for a member that is only slow to take some entries between two replies.
     private static let cutRequestInterval = Interval.milliseconds(500)
 
-    /// How far the witness would like to cut; nil if that frees nothing.
+    /// How far the witness would like to truncate; nil if that frees nothing.
     private func wantedCut(of group: GroupID, _ context: borrowing NodeContext) -> LogIndex? {
-        // As on other nodes, the older snapshot stays usable while there is room.
+        // As on other nodes, the older snapshot stays usable while there is space.
         guard
             let index = snapshots.groups[group].durable.dropFirst(isLogPressed(context) ? 0 : 1)
                 .first?.id
@@ -451,7 +454,7 @@ extension Groups {
         return index
     }
 
-    /// Whether another snapshot would be in vain, because this witness still waits to cut its log to the last one.
+    /// Whether another snapshot would be useless, because this witness still waits to truncate its log to the last one.
     func waitsToCut(_ group: GroupID) -> Bool {
         replicas[group].isWitness
             && snapshots.groups[group].newestIndex >= replicas[group].core.log.firstIndex
@@ -469,7 +472,7 @@ extension Groups {
     func tellHeldEntries(
         of group: GroupID, to peer: NodeID, _ peers: inout Peers, _ context: borrowing NodeContext
     ) {
-        // A new leader has not heard yet how far its followers are.
+        // A new leader has not heard yet how far its followers have replicated.
         guard replicas[group].isLeader, let since = replicas[group].core.leadsSince,
             context.now.boot - since > context.configuration.electionTimeout
         else { return }
@@ -477,6 +480,7 @@ extension Groups {
         peers.send(.heldEntries, of: group, to: peer) { held.encode(into: &$0) }
     }
 
+    /// On a witness, truncates the log as far as the leader's reply to `askToCut` allows.
     public mutating func receive(
         _ held: HeldEntriesFrame, of group: GroupID, from peer: NodeID, _ context: inout NodeContext
     ) {

@@ -29,11 +29,11 @@ public struct SnapshotBoard: ~Copyable {
 
     /// How often the groups are checked.
     private static let checkInterval = Interval.milliseconds(100)
-    /// How long followers wait for a snapshot that only saves work, and how long they do not afterwards.
+    /// How long followers wait for a snapshot that is only an optimization, and the cooldown before they wait again.
     private static let awaitTime = Interval.seconds(10)
     private static let awaitPause = Interval.seconds(30)
 
-    public init(listed: [SnapshotSummary], now: ClockReading) {
+    init(listed: [SnapshotSummary], now: ClockReading) {
         self.listed = listed
         // As in Redis, a start counts as a save.
         lastSaved = now.wall / 1000
@@ -43,7 +43,7 @@ public struct SnapshotBoard: ~Copyable {
     public var isBusy: Bool { taking != nil || groups.ids.contains { groups[$0].isWanted } }
 
     /// Whether the current snapshot needs another event loop turn.
-    public var hasWork: Bool { taking?.hasRoom ?? false }
+    var hasWork: Bool { taking?.hasCapacity ?? false }
 
     /// Whether replicas still load their snapshot after the start. Clients get -LOADING until then.
     public var isLoading: Bool { loadsAtStart > 0 }
@@ -51,7 +51,7 @@ public struct SnapshotBoard: ~Copyable {
     // MARK: Groups
 
     /// - Parameter stored: the group's snapshots in the directory, newest first.
-    public mutating func add(_ group: GroupID, _ stored: [StoredSnapshot], isInherited: Bool) {
+    mutating func add(_ group: GroupID, _ stored: [StoredSnapshot], isInherited: Bool) {
         var found = GroupSnapshots()
         found.durable = stored
         found.isInherited = isInherited
@@ -60,7 +60,7 @@ public struct SnapshotBoard: ~Copyable {
     }
 
     /// Removes a group with all its files.
-    public mutating func remove(_ group: GroupID) {
+    mutating func remove(_ group: GroupID) {
         invariant(taking?.group != group, "a group goes while its snapshot is written")
         invariant(groups[group].loading == nil, "a group goes while its state is loaded")
         for stored in groups[group].durable { ask(.remove(stored.id)) }
@@ -91,14 +91,15 @@ public struct SnapshotBoard: ~Copyable {
         return true
     }
 
-    public mutating func putToSleep(_ group: GroupID) { groups.putToSleep(group) }
+    mutating func quiesce(_ group: GroupID) { groups.quiesce(group) }
 
-    /// Something has changed that the groups' snapshots depend on.
+    /// Makes the next check due immediately.
     public mutating func checkSoon() { checkAt = Instant(nanoseconds: .min) }
 
     public mutating func want(_ group: GroupID) { groups[group].isWanted = true }
 
-    /// Wants a snapshot for a follower that could also do without. Returns false if it should not wait any longer.
+    /// Requests a snapshot for a follower that could also catch up from the log. Returns false if it should stop
+    /// waiting.
     mutating func wantSoon(_ group: GroupID, now: Instant) -> Bool {
         if now > groups[group].awaitedUntil + Self.awaitPause {
             groups[group].awaitedUntil = now + Self.awaitTime
@@ -108,7 +109,7 @@ public struct SnapshotBoard: ~Copyable {
         return true
     }
 
-    /// Wants a snapshot of every group, also of those that have just failed.
+    /// Requests a snapshot of every group, including groups whose last attempt has just failed.
     mutating func wantAll() {
         for group in groups.ids {
             groups[group].isWanted = true
@@ -117,7 +118,7 @@ public struct SnapshotBoard: ~Copyable {
         checkSoon()
     }
 
-    /// Whether it is time to ask the leader for the turn, again if it does not answer.
+    /// Whether it is time to ask the leader for the turn. The request is repeated every `interval`.
     mutating func mustAskForTurn(_ group: GroupID, every interval: Interval, now: Instant) -> Bool {
         if let askedAt = groups[group].askedAt, askedAt + interval > now { return false }
         groups[group].askedAt = now
@@ -144,7 +145,7 @@ public struct SnapshotBoard: ~Copyable {
 
     /// A snapshot was written, or is not wanted any more. Returns whether the leader had granted the
     /// turn for it.
-    public mutating func endTurn(of group: GroupID, at node: NodeID) -> Bool {
+    mutating func endTurn(of group: GroupID, at node: NodeID) -> Bool {
         invariant(taking?.group != group, "the turn ends before the snapshot")
         groups[group].isWanted = false
         groups[group].askedAt = nil
@@ -155,7 +156,7 @@ public struct SnapshotBoard: ~Copyable {
 
     // MARK: Writing
 
-    public mutating func begin(_ next: SnapshotTaking) {
+    mutating func begin(_ next: SnapshotTaking) {
         invariant(taking == nil, "two snapshots are written at a time")
         invariant(groups[next.group].isWanted, "an unwanted snapshot is begun")
         groups[next.group].frozen = nil
@@ -221,7 +222,7 @@ public struct SnapshotBoard: ~Copyable {
         exports.reserve(summary.id, now: now.boot)
     }
 
-    public mutating func written(_ id: SnapshotID, chunks: Int) {
+    mutating func written(_ id: SnapshotID, chunks: Int) {
         if let taking, taking.id == id { taking.wrote(chunks) }
     }
 
@@ -241,7 +242,7 @@ public struct SnapshotBoard: ~Copyable {
         }
     }
 
-    /// Drops the oldest snapshot. Its file goes now, or when its reader is done.
+    /// Drops the oldest snapshot. Its file is removed now, or when its reader is done.
     private mutating func dropOldest(of group: GroupID) {
         let old = groups[group].durable.removeLast()
         if let file = exports.letGo(old.id) { ask(.remove(file)) }
@@ -258,12 +259,12 @@ public struct SnapshotBoard: ~Copyable {
     }
 
     /// Forgets an unusable snapshot and removes its file.
-    public mutating func discard(_ id: SnapshotID) {
+    mutating func discard(_ id: SnapshotID) {
         groups[id.group].durable.removeAll { $0.id == id }
         ask(.remove(id))
     }
 
-    /// Removes the file of a snapshot that was given up before it became durable.
+    /// Removes the file of a snapshot that was abandoned before it became durable.
     mutating func discardGivenUp(_ id: SnapshotID) {
         groups[id.group].unread.removeAll { $0 == id }
         ask(.remove(id))
@@ -294,7 +295,7 @@ public struct SnapshotBoard: ~Copyable {
 
     // MARK: The log
 
-    /// The group's log was cut after an entry that a durable snapshot covers.
+    /// The group's log was truncated after an entry that a durable snapshot covers.
     mutating func logCut(_ group: GroupID, after index: LogIndex) {
         invariant(index <= groups[group].newestIndex, "the log is cut beyond the newest snapshot")
         groups[group].cutIndex = index
@@ -311,7 +312,7 @@ public struct SnapshotBoard: ~Copyable {
 
     // MARK: Loading
 
-    public mutating func load(_ stored: StoredSnapshot, isAtStart: Bool, now: Instant) {
+    mutating func load(_ stored: StoredSnapshot, isAtStart: Bool, now: Instant) {
         let group = stored.id.group
         invariant(groups[group].loading == nil, "\(group) loads two snapshots at a time")
         groups[group].loading = SnapshotLoad(stored, isAtStart: isAtStart, now: now)
@@ -330,8 +331,8 @@ public struct SnapshotBoard: ~Copyable {
 
     // MARK: Receiving
 
-    /// A leader sends a snapshot. Returns whether this is the first that is seen of it.
-    public mutating func receive(
+    /// Starts or resumes receiving a snapshot from a leader. Returns whether the transfer is new.
+    mutating func receive(
         _ id: SnapshotID, fileBytes: Int, from peer: NodeID, leaderTerm: Term
     ) -> Bool {
         let group = id.group
@@ -348,12 +349,12 @@ public struct SnapshotBoard: ~Copyable {
     }
 
     /// Hands the next piece to the host.
-    public mutating func take(_ piece: Span<UInt8>, of id: SnapshotID, at offset: Int) {
+    mutating func take(_ piece: Span<UInt8>, of id: SnapshotID, at offset: Int) {
         guard var receiving = groups[id.group].receiving, receiving.have == offset else {
             invariantFailed("a piece of snapshot \(id) after a gap")
         }
         receiving.have += piece.count
-        receiving.underWay += 1
+        receiving.inProgress += 1
         invariant(receiving.have <= receiving.fileBytes, "a piece beyond the end of snapshot \(id)")
         groups[id.group].receiving = receiving
         ask(
@@ -362,29 +363,29 @@ public struct SnapshotBoard: ~Copyable {
                 isLast: receiving.have == receiving.fileBytes))
     }
 
-    /// The host has the file up to an offset. Returns whether it has dropped a piece, so that the
-    /// leader must go back there.
+    /// The host has the file up to an offset. Returns whether it has dropped a piece, so that the leader must rewind to
+    /// that offset.
     mutating func received(_ id: SnapshotID, upTo offset: Int) -> Bool {
         guard var receiving = groups[id.group].receiving else {
             invariantFailed("snapshot \(id) is not being received")
         }
-        receiving.underWay = max(0, receiving.underWay - 1)
+        receiving.inProgress = max(0, receiving.inProgress - 1)
         // The host has dropped a piece if it has less than it was given.
-        let isBehind = receiving.underWay == 0 && offset < receiving.have
+        let isBehind = receiving.inProgress == 0 && offset < receiving.have
         if isBehind { receiving.have = offset }
         groups[id.group].receiving = receiving
         return isBehind
     }
 
-    /// The snapshot has arrived, or cannot.
-    public mutating func endReceiving(_ group: GroupID) { groups[group].receiving = nil }
+    /// Ends the incoming transfer, whether it succeeded or failed.
+    mutating func endReceiving(_ group: GroupID) { groups[group].receiving = nil }
 
-    /// What arrives is no longer wanted.
+    /// Abandons the incoming snapshot, which is no longer wanted.
     mutating func abandonReceiving(_ group: GroupID) {
         guard let receiving = groups[group].receiving else { return }
         groups[group].receiving = nil
         ask(.abandon(receiving.id))
-        // It may have become durable before that.
+        // It may have become durable before it was abandoned.
         if receiving.have == receiving.fileBytes { ask(.remove(receiving.id)) }
     }
 
@@ -393,8 +394,8 @@ public struct SnapshotBoard: ~Copyable {
 
     // MARK: Sending
 
-    /// Begins to send a snapshot. Only the first piece is read until the follower has answered.
-    public mutating func send(
+    /// Begins to send a snapshot. Only the first piece is read until the follower has replied.
+    mutating func send(
         _ stored: StoredSnapshot, to peer: NodeID, leaderTerm: Term, pieceBytes: Int, now: Instant
     ) {
         var sending = GroupSnapshots.Sending(
@@ -405,7 +406,7 @@ public struct SnapshotBoard: ~Copyable {
         groups[stored.id.group].sending.append(sending)
     }
 
-    /// A follower is still there.
+    /// Records that the follower of transfer `at` has responded.
     mutating func heard(_ group: GroupID, _ at: Int, now: Instant) {
         groups[group].sending[at].heardAt = now
     }
@@ -417,8 +418,8 @@ public struct SnapshotBoard: ~Copyable {
     ) {
         var sending = groups[group].sending[at]
         invariant(0...sending.fileBytes ~= offset, "a follower has more than the whole snapshot")
-        if !sending.hasAnswered || isRewind || offset > sending.asked { sending.asked = offset }
-        sending.hasAnswered = true
+        if !sending.hasReplied || isRewind || offset > sending.asked { sending.asked = offset }
+        sending.hasReplied = true
         sending.acknowledged = offset
         let end = min(sending.fileBytes, offset + limits.snapshotWindowBytes)
         while sending.asked < end {
@@ -430,7 +431,7 @@ public struct SnapshotBoard: ~Copyable {
     }
 
     /// A follower has installed a snapshot.
-    public mutating func sent(_ group: GroupID, to peer: NodeID) {
+    mutating func sent(_ group: GroupID, to peer: NodeID) {
         stopSending(group, to: peer)
         sentCount += 1
     }
@@ -446,7 +447,7 @@ public struct SnapshotBoard: ~Copyable {
 
     // MARK: Witnesses
 
-    /// Waits for the answer to an outline.
+    /// Records an outline transfer that is awaiting its reply.
     mutating func sendOutline(
         _ stored: StoredSnapshot, to peer: NodeID, leaderTerm: Term, now: Instant
     ) {
@@ -467,7 +468,7 @@ public struct SnapshotBoard: ~Copyable {
         return groups[group].refusedIn != term
     }
 
-    public func checkInvariants() {
+    func checkInvariants() {
         for group in groups.ids { groups[group].checkInvariants(of: group) }
         invariant(
             loadsAtStart == groups.ids.count { groups[$0].loading?.isAtStart == true },

@@ -4,11 +4,11 @@ public import Snapshot
 
 /// Snapshots that a client copies from this node piece by piece: `skein backup`, by SKEIN.SNAPSHOT.
 ///
-/// A copy may take longer than the node keeps a snapshot. So a snapshot that is being copied is
-/// *pinned*: when newer ones replace it the node drops it as usual, but its file stays until nobody
-/// has read it for `idleTime`. A pin does not keep the log from being cut, and a full disk ends it.
+/// A copy may take longer than the node keeps a snapshot. So a snapshot that is being copied is *pinned*: when newer
+/// ones replace it the node drops it as usual, but its file stays until nobody has read it for `idleTime`. A pin does
+/// not keep the log from being truncated, and a full disk ends it.
 public struct SnapshotExports {
-    /// A reader that is silent for this long is taken to be gone.
+    /// A reader that is silent for this long is presumed gone.
     static let idleTime = Interval.seconds(60)
     /// The most pieces that may be read at a time; further requests are refused.
     static let readsMax = 16
@@ -42,7 +42,7 @@ public struct SnapshotExports {
     public func isReading(_ session: SessionID) -> Bool { reads.contains { $0.session == session } }
     public var isFull: Bool { reads.count >= Self.readsMax }
 
-    /// A session waits for a piece of a file.
+    /// Registers a session's read of a piece, and pins the file. Requires `!isFull` and `!isReading(session)`.
     public mutating func read(_ id: SnapshotID, offset: Int, by session: SessionID, now: Instant) {
         invariant(!isFull, "too many clients read snapshots")
         invariant(!isReading(session), "a session reads two pieces at a time")
@@ -52,7 +52,7 @@ public struct SnapshotExports {
 
     /// Takes a piece that the host has read; nil if it failed. Returns the sessions that can
     /// continue.
-    mutating func answered(
+    mutating func replied(
         _ id: SnapshotID, offset: Int, _ bytes: SharedBytes?
     ) -> [SessionID] {
         var ready: [SessionID] = []
@@ -64,7 +64,7 @@ public struct SnapshotExports {
         return ready
     }
 
-    /// Ends a session's read and returns what it brought; nil while the host is reading.
+    /// Ends a session's read and returns its outcome; nil while the host is reading.
     public mutating func takeOutcome(for session: SessionID) -> Outcome? {
         guard let at = reads.firstIndex(where: { $0.session == session }),
             let outcome = reads[at].outcome
@@ -114,7 +114,7 @@ public struct SnapshotExports {
         return over.filter(\.isLetGo).map(\.id)
     }
 
-    public func checkInvariants() {
+    func checkInvariants() {
         invariant(reads.count <= Self.readsMax, "too many clients read snapshots")
         for read in reads {
             invariant(

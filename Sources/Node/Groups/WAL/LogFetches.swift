@@ -1,15 +1,15 @@
 internal import Bytes
-public import NodeCore
-public import Raft
-public import WAL
+internal import NodeCore
+internal import Raft
+internal import WAL
 
 /// Older entries that are being read from the log's files.
-public struct LogFetches {
-    public struct Entry {
-        public internal(set) var id: LogReadID
-        public internal(set) var group: GroupID
+struct LogFetches {
+    struct Entry {
+        var id: LogReadID
+        var group: GroupID
         var fetch: LogFetch
-        public fileprivate(set) var disk: WALFetch
+        fileprivate(set) var disk: WALFetch
         fileprivate var records: RecordBox
 
         /// The entries that were read.
@@ -22,7 +22,7 @@ public struct LogFetches {
     }
 
     /// The result of a completed read.
-    public enum Progress {
+    enum Progress {
         /// Nobody needs the entries any more.
         case unknown
         case more(LogReadRequest)
@@ -32,9 +32,9 @@ public struct LogFetches {
     var entries: [Entry] = []
     private var next: UInt64 = 1
 
-    public func position(of id: LogReadID) -> Int? { entries.firstIndex { $0.id == id } }
+    func position(of id: LogReadID) -> Int? { entries.firstIndex { $0.id == id } }
 
-    public mutating func add(group: GroupID, fetch: LogFetch, disk: WALFetch) -> LogReadRequest {
+    mutating func add(group: GroupID, fetch: LogFetch, disk: WALFetch) -> LogReadRequest {
         let id = LogReadID(next)
         next += 1
         entries.append(
@@ -42,7 +42,7 @@ public struct LogFetches {
         return LogReadRequest(id: id, position: disk.read.position, count: disk.read.count)
     }
 
-    public mutating func take(_ bytes: Span<UInt8>, at position: Int) throws(WALError) -> Progress {
+    mutating func take(_ bytes: Span<UInt8>, at position: Int) throws(WALError) -> Progress {
         switch try entries[position].disk.take(bytes, into: &entries[position].records.bytes) {
         case .more:
             let read = entries[position].disk.read
@@ -54,7 +54,7 @@ public struct LogFetches {
         }
     }
 
-    public func checkInvariants() {
+    func checkInvariants() {
         var last: UInt64 = 0
         for entry in entries {
             invariant(entry.id.raw > last, "reads of the log are not in order of their numbers")

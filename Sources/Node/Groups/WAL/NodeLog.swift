@@ -1,8 +1,8 @@
 public import Bytes
-public import NodeCore
+internal import NodeCore
 public import Raft
 public import Replication
-public import WAL
+internal import WAL
 
 /// The node's write-ahead log, shared by all its groups. It tracks what was written, how much of
 /// that is durable, and which older entries are being read.
@@ -26,24 +26,24 @@ public struct NodeLog: ~Copyable {
     private var sealedAt = Instant(nanoseconds: 0)
     private let addressOnly = AddressOnly()
 
-    public init(_ writer: consuming WALWriter) { self.writer = writer }
+    init(_ writer: consuming WALWriter) { self.writer = writer }
 
     // MARK: Writing
 
     /// The batch that collects new records.
-    public var openBatch: UInt64 { writer.lastBatch + 1 }
+    var openBatch: UInt64 { writer.lastBatch + 1 }
     /// The last sealed batch.
     public var lastBatch: UInt64 { writer.lastBatch }
     /// The last batch that is certainly on disk.
     public var durableBatch: UInt64 { writer.durableBatch }
 
-    public mutating func write(_ record: NodeRecord) { record.write(to: &writer) }
+    mutating func write(_ record: NodeRecord) { record.write(to: &writer) }
 
-    /// Has the open batch synced, whatever `appendfsync` says.
-    public mutating func requireSync() { writer.requireSync() }
+    /// Forces an fsync of the open batch, regardless of `appendfsync`.
+    mutating func requireSync() { writer.requireSync() }
 
     /// Writes a record for a group's consensus core.
-    public mutating func write(
+    mutating func write(
         _ operation: RaftIO, of replica: borrowing Replica, scratch: inout ByteBuffer
     ) {
         let group = replica.group
@@ -82,7 +82,7 @@ public struct NodeLog: ~Copyable {
     }
 
     /// Registers a group's ticket, which is due when the open batch is durable.
-    public mutating func add(_ ticket: IOTicket, of group: GroupID) {
+    mutating func add(_ ticket: IOTicket, of group: GroupID) {
         tickets.add(batch: openBatch, group: group, ticket: ticket)
     }
 
@@ -99,8 +99,8 @@ public struct NodeLog: ~Copyable {
 
     /// The host has written everything up to `batch`, and synced everything up to `synced`.
     ///
-    /// - Returns: the highest ticket of each group that is now due, ordered by group.
-    public mutating func written(upTo batch: UInt64, synced: UInt64) -> [(
+    /// - Returns: the highest ticket of each group that is now due.
+    mutating func written(upTo batch: UInt64, synced: UInt64) -> [(
         group: GroupID, ticket: IOTicket
     )] {
         invariant(batch >= writtenBatch, "batches that were written are not any more")
@@ -138,7 +138,7 @@ public struct NodeLog: ~Copyable {
     /// Takes the bytes of a read; nil means that the read failed.
     ///
     /// - Throws: `WALError` if the bytes differ from what was written.
-    public mutating func read(_ id: LogReadID, _ bytes: Span<UInt8>?) throws(WALError)
+    mutating func read(_ id: LogReadID, _ bytes: Span<UInt8>?) throws(WALError)
         -> LogFetches.Progress
     {
         guard let at = fetches.position(of: id) else { return .unknown }
@@ -149,12 +149,12 @@ public struct NodeLog: ~Copyable {
     }
 
     /// Cancels all reads of a group.
-    public mutating func forgetReads(of group: GroupID) {
+    mutating func forgetReads(of group: GroupID) {
         fetches.entries.removeAll { $0.group == group }
     }
 
-    /// A new group's log begins behind the entry that split it off.
-    public mutating func begin(_ group: GroupID, after index: LogIndex, term: Term) {
+    /// A new group's log begins after the entry that split it off.
+    mutating func begin(_ group: GroupID, after index: LogIndex, term: Term) {
         begin(group, after: index, of: term, hardState: term, vote: nil)
     }
 
@@ -166,7 +166,7 @@ public struct NodeLog: ~Copyable {
         writer.start(group: group, after: index, term: indexTerm, keepingRest: false)
     }
 
-    /// The node no longer takes part in a group: the group's entries hold no segment any more.
+    /// The node no longer takes part in a group: its entries no longer pin any segment.
     mutating func release(_ group: GroupID, _ departure: Departure) {
         forgetReads(of: group)
         tickets.forget(group)
@@ -188,21 +188,22 @@ public struct NodeLog: ~Copyable {
 
     public var liveBytes: Int { writer.liveBytes }
 
-    /// Looks at all groups, unless nothing was written since the last call.
+    /// Updates `oldestHolder` by scanning all groups, unless no batch was sealed since the last call.
     mutating func findOldestHolder() {
         if oldest?.asOf != lastBatch { oldest = (writer.oldestHolder, lastBatch) }
     }
 
-    /// The group that needed the oldest entry at the last `findOldestHolder`, and the bytes that it holds now.
+    /// The group that needed the oldest entry at the last `findOldestHolder`.
     public var oldestHolder: GroupID? { oldest?.holder }
+    /// Bytes of the WAL that `oldestHolder` currently pins.
     public var heldBytes: Int { oldestHolder.map { writer.bytesHeld(by: $0) } ?? 0 }
     func bytesHeld(by group: GroupID) -> Int { writer.bytesHeld(by: group) }
     func distance(from first: LogIndex, to last: LogIndex, of group: GroupID) -> Int {
         writer.distance(from: first, to: last, of: group)
     }
-    public func firstIndex(of group: GroupID) -> LogIndex { writer.firstIndex(of: group) }
+    func firstIndex(of group: GroupID) -> LogIndex { writer.firstIndex(of: group) }
 
-    public func checkInvariants() {
+    func checkInvariants() {
         invariant(writtenBatch <= lastBatch, "a batch was written before it was sealed")
         invariant(durableBatch <= lastBatch, "a batch is durable before it was sealed")
         invariant(requests.isEmpty, "a read of the log that the host is not told of")
@@ -212,8 +213,8 @@ public struct NodeLog: ~Copyable {
 }
 
 extension Replica {
-    /// Writes what the core wants written. It is mutating only because Swift takes a borrow of one replica for a borrow of
-    /// all of `Groups`, including the WAL.
+    /// Writes an operation of the Raft core to the WAL. It is mutating only because Swift treats a borrow of one
+    /// replica as a borrow of all of `Groups`, including the WAL.
     public mutating func write(
         _ operation: RaftIO, to log: inout NodeLog, scratch: inout ByteBuffer
     ) {
@@ -236,8 +237,8 @@ struct BatchTickets {
         entries.append(Entry(batch: batch, group: group, ticket: ticket))
     }
 
-    /// Removes the tickets that are durable now. Returns the highest ticket of each group, ordered
-    /// by group.
+    /// Removes the tickets that are durable now. Returns the highest ticket of each group, in the order in which the
+    /// groups first appear.
     mutating func takeDurable(upTo batch: UInt64) -> [(group: GroupID, ticket: IOTicket)] {
         var durable: [(group: GroupID, ticket: IOTicket)] = []
         var taken = 0
@@ -254,7 +255,7 @@ struct BatchTickets {
         return durable
     }
 
-    /// A replica that comes after this one counts from the beginning.
+    /// Drops a group's tickets, because a later replica of the group numbers its tickets from the beginning.
     mutating func forget(_ group: GroupID) { entries.removeAll { $0.group == group } }
 
     /// - Parameters:

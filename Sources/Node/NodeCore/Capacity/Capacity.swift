@@ -1,13 +1,13 @@
 public import Bytes
 public import Replication
 
-/// How much room the log's disk has, according to the host.
+/// Free space on the WAL's disk, as reported by the host.
 public enum LogSpace: UInt8, Comparable, Sendable {
     case ample = 0
     /// No further segment can be prepared, or the host's reserve is in use. The open segment can
     /// still be written.
     case low = 1
-    /// The log cannot continue until there is room.
+    /// The WAL cannot be written until space is freed.
     case full = 2
 
     public static func < (left: LogSpace, right: LogSpace) -> Bool {
@@ -17,24 +17,24 @@ public enum LogSpace: UInt8, Comparable, Sendable {
 
 /// How much new data this node can take, in memory and on disk.
 public struct Capacity {
-    /// A leader that is short of room accepts growth for this long before it refuses it, so that
+    /// A leader that is short of space keeps accepting commands that add data for this long, so that
     /// another member can take over in the meantime.
     private static let transferTime = Interval.seconds(5)
     private static let transferInterval = Interval.seconds(1)
 
-    /// How much room the log's disk has.
+    /// Free space on the WAL's disk.
     public private(set) var onDisk = LogSpace.ample
     /// Why this node currently refuses, as leader, commands that add data; nil if it accepts them.
     public private(set) var refusal: GrowthRefusal?
     public var memory = MemoryLimits()
-    /// The memory of this process, as the peers were last told.
+    /// The bytes of memory available to this process, as last announced to the peers.
     public var announcedBytes = 0
-    /// Since when the log's disk is short of room.
+    /// When the WAL's disk became short of space.
     private var shortSince: Instant?
-    /// When to try again to transfer leaderships because of that.
+    /// When to retry transferring leadership away because of low disk space.
     private var transferAt = Instant(nanoseconds: .min)
 
-    /// The host reports the disk's room. Returns whether that is news.
+    /// Records the disk space that the host reports. Returns whether it changed.
     public mutating func changed(to space: LogSpace, now: Instant) -> Bool {
         guard space != onDisk else { return false }
         onDisk = space
@@ -43,23 +43,23 @@ public struct Capacity {
         return true
     }
 
-    /// Whether leaderships should go to members with more room now.
+    /// Whether to transfer leadership to members with more space now. Rate-limited to once per `transferInterval`.
     public mutating func mustTransfer(now: Instant) -> Bool {
         guard onDisk != .ample, now >= transferAt else { return false }
         transferAt = now + Self.transferInterval
         return true
     }
 
-    /// Whether the disk is short of room although others had time to take over.
+    /// Whether the disk has been short of space for `transferTime`, long enough for another member to take over.
     public func hasBeenShort(now: Instant) -> Bool {
         shortSince.map { now >= $0 + Self.transferTime } ?? false
     }
 
-    /// From now on this node refuses growth for a reason, or accepts it.
+    /// Sets the reason for refusing commands that add data; nil accepts them again.
     public mutating func refuseGrowth(_ reason: GrowthRefusal?) { refusal = reason }
 
     public func checkInvariants() {
         invariant(
-            (shortSince == nil) == (onDisk == .ample), "the disk is short of room since no time")
+            (shortSince == nil) == (onDisk == .ample), "the disk is short of space since no time")
     }
 }

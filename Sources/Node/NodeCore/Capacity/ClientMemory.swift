@@ -6,37 +6,37 @@ public struct ClientMemory {
     /// Bytes that all clients hold. Invariant: the sum of the sessions' `countedBytes`.
     public private(set) var bytes = 0
     public private(set) var bytesMax = Int.max
-    /// Bytes of long answers on their way to and from peers.
-    private var peerAnswerBytes = 0
+    /// Bytes of large replies in flight to and from peers.
+    private var peerReplyBytes = 0
     public var isOverLimit: Bool { bytes > bytesMax }
 
-    /// Bytes that the next answer may take.
-    public var answerRoom: Int {
-        max(ReplicationLimits.answerRoomMin, bytesMax - bytes - peerAnswerBytes)
+    /// The size limit of the next reply, in bytes.
+    public var replyLimit: Int {
+        max(ReplicationLimits.replyLimitMin, bytesMax - bytes - peerReplyBytes)
     }
 
-    /// Whether reads from peers must wait because the answers to earlier ones use too much memory.
-    /// An answer may be far larger than its read.
-    public var isFullOfPeerAnswers: Bool {
-        peerAnswerBytes >= min(EngineLimits.forwardedReplyBytesMax, bytesMax / 8)
+    /// Whether reads from peers must wait because the replies to earlier ones use too much memory.
+    /// A reply may be far larger than its read.
+    public var isFullOfPeerReplies: Bool {
+        peerReplyBytes >= min(EngineLimits.forwardedReplyBytesMax, bytesMax / 8)
     }
 
-    /// A client that held `before` bytes holds `after` now.
+    /// Updates the total when a client's usage changes from `before` to `after` bytes.
     public mutating func update(from before: Int, to after: Int) {
         bytes += after - before
         invariant(bytes >= after, "a client holds more than all together")
     }
 
-    /// Begins a turn's account of the answers to and from peers.
-    public mutating func renew(bytesMax: Int, peerAnswerBytes: Int) {
-        invariant(bytesMax >= 0 && peerAnswerBytes >= 0, "clients may hold less than nothing")
+    /// Sets the client memory limit and the bytes of in-flight peer replies for a new turn.
+    public mutating func renew(bytesMax: Int, peerReplyBytes: Int) {
+        invariant(bytesMax >= 0 && peerReplyBytes >= 0, "clients may hold less than nothing")
         self.bytesMax = bytesMax
-        self.peerAnswerBytes = peerAnswerBytes
+        self.peerReplyBytes = peerReplyBytes
     }
 
-    /// An answer to a peer was written, or a part of one.
-    public mutating func addPeerAnswer(_ count: Int) {
-        invariant(count >= 0, "an answer shrinks while it is written")
-        peerAnswerBytes += count
+    /// Accounts for `count` more bytes of a reply to a peer.
+    public mutating func addPeerReply(_ count: Int) {
+        invariant(count >= 0, "a reply shrinks while it is written")
+        peerReplyBytes += count
     }
 }

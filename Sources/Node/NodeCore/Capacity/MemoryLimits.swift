@@ -2,13 +2,13 @@ public import Replication
 
 /// How a node divides its memory, as of one turn.
 ///
-/// Keys come first: they may fill `capacity`, and the leader of a group lets them grow only as far as the fullest node has
-/// memory. What they and their next growth leave is *spare*. Snapshots, scripts and clients get shares of that, so they shrink
-/// as the keys grow, and all together fit the process.
+/// Keys come first: they may fill `capacity`, and the leader of a group lets them grow only as far as the fullest node
+/// has memory. The memory left after the keys and their growth allowance is *spare*. Snapshots, scripts and clients
+/// share the spare memory, so their budgets shrink as the keys grow and the total fits in the process.
 public struct MemoryLimits {
     /// The memory of one node.
     public struct Node {
-        /// What the process can have; 0 if it is not known, or if the node holds no keys.
+        /// Bytes available to the process; 0 if it is not known, or if the node holds no keys.
         public internal(set) var processBytes: Int
         /// `maxmemory`; 0 for no limit.
         public internal(set) var maxMemory: Int
@@ -20,7 +20,7 @@ public struct MemoryLimits {
 
     /// Whether commands that add data must be refused.
     public private(set) var isExceeded = false
-    /// For each group; nil if nothing limits memory.
+    /// Each group's memory budget; nil if nothing limits memory.
     public private(set) var share: MemoryShare?
 
     /// The bytes that are free on the fullest node so far; nil if none has a known size.
@@ -41,15 +41,15 @@ public struct MemoryLimits {
     public init() {}
 
     /// - Parameters:
-    ///   - keyBytes: of this node's keys, without garbage.
-    ///   - pendingBytes: of logged commands that its replicas have not executed yet.
+    ///   - keyBytes: the size of this node's keys, without garbage.
+    ///   - pendingBytes: the size of logged commands that its replicas have not executed yet.
     public init(keyBytes: Int, pendingBytes: Int = 0, on node: Node) {
         (self.keyBytes, self.pendingBytes, own) = (keyBytes, pendingBytes, node)
         add(Node(processBytes: node.processBytes, maxMemory: 0))
     }
 
-    /// Considers a peer. Placement gives all nodes about the same bytes, but none more than its `maxmemory`. So this
-    /// node's own keys tell how full the peer is, or will be once it has caught up.
+    /// Accounts for a peer's memory. Placement gives all nodes about the same bytes, but none more than its
+    /// `maxmemory`. So this node's own keys tell how full the peer is, or will be once it has caught up.
     public mutating func add(_ node: Node) {
         guard node.processBytes > 0 else { return }
         smallestProcessBytes = min(smallestProcessBytes, node.processBytes)
@@ -64,20 +64,22 @@ public struct MemoryLimits {
         isExceeded = belowMaxMemory ?? 0 < 0 || freeBytes ?? 0 < 0
         guard freeBytes != nil || belowMaxMemory != nil else { return }
         let groups = max(1, groups)
-        // Half of it, because a value may exist twice for a moment: as a result and in its key, or in a script's trial.
+        // The hard limit is half of the free memory, because a value may briefly exist twice: as a result and in its
+        // key, or during a script's speculative execution.
         share = MemoryShare(
             soft: belowMaxMemory.map { $0 / groups } ?? MemoryShare.unlimited,
             hard: freeBytes.map { $0 / 2 / groups } ?? MemoryShare.unlimited)
     }
 
-    /// Bytes of large commands that this node may have in flight, and of one reply to its coordinator. A sixth of the free
-    /// memory: other nodes send theirs at the same time, and each exists at its origin, in reassembly, and in its key.
+    /// Bytes of large commands that this node may have in flight, and of one reply to its coordinator. A sixth of the
+    /// free memory: other nodes send theirs at the same time, and each exists at its origin, in reassembly, and in its
+    /// key.
     public var largeCommandBytes: Int {
         guard let freeBytes else { return .max }
         return max(freeBytes / 6, smallestProcessBytes / 64, 4 << 20)
     }
 
-    /// The most that `raft-log-cache` may take.
+    /// The upper bound for `raft-log-cache`, in bytes.
     public var logCacheBytes: Int { own.processBytes > 0 ? own.processBytes / 16 : .max }
 
     /// Nil if the size of the process is not known.
@@ -88,19 +90,20 @@ public struct MemoryLimits {
         return max(0, own.processBytes - Self.baseBytes - logCacheBytes - used - growth)
     }
 
-    /// Old values that snapshots in progress may keep. Beyond that they are abandoned.
+    /// Bytes of old values that snapshots in progress may retain. Beyond this, the snapshots are abandoned.
     public var imageBytes: Int { spareBytes.map { max($0 / 4 * 3, 4 << 20) } ?? .max }
 
-    /// For all interpreters: a quarter of the process, at most 1 GiB, and less when keys need it. Nil if that is not known.
+    /// The memory limit of all script interpreters together: a quarter of the process, at most 1 GiB, and less when the
+    /// keys need the memory. Nil if the size of the process is unknown.
     ///
-    /// - Parameter taken: what snapshots hold now.
+    /// - Parameter taken: the bytes that snapshots hold now.
     public func scriptBytes(besides taken: Int) -> Int? {
         spareBytes.map { min(max(0, $0 - taken) / 2, own.processBytes / 4, 1 << 30) }
     }
 
-    /// The most that clients may hold, whatever `maxmemory-clients` says.
+    /// The upper bound on client memory in bytes, regardless of `maxmemory-clients`.
     ///
-    /// - Parameter taken: what snapshots and scripts hold now.
+    /// - Parameter taken: the bytes that snapshots and scripts hold now.
     public func clientBytes(besides taken: Int) -> Int {
         spareBytes.map { max(($0 - taken) / 3 * 2, 16 << 20) } ?? .max
     }

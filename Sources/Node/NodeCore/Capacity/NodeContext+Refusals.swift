@@ -2,49 +2,52 @@ internal import Cluster
 public import Raft
 public import Replication
 
-/// Refusals of commands that add data: when the keys take more than `maxmemory` or than the smallest node has, and on a disk that
-/// is nearly full. As in Redis they apply to commands with the flag `denyoom`; reads and deletions continue.
+/// Refusals of commands that add data: when the keys take more than `maxmemory` or than the smallest node has, and on a
+/// disk that is nearly full. As in Redis they apply to commands with the flag `denyoom`; reads and deletions continue.
 ///
-/// For memory, the leader decides before it proposes, and the refusal takes the command's place in the log. So the order within
-/// a session, exactly-once execution and equal replicas need nothing else. Only the arguments stay out of the log.
+/// For memory, the leader decides before it proposes, and the refusal takes the command's place in the log. So the
+/// order within a session, exactly-once execution and replica consistency need no special handling. Only the arguments
+/// stay out of the log.
 ///
-/// Every member reports its disk space in its hello, and a leader that is short of it transfers leadership. While the members
-/// with space are a majority of each group, clients notice nothing. Otherwise commands that add data are refused on arrival,
-/// because the log has no space even for their refusals. Deletions continue until a majority cannot write at all.
+/// Every member reports its disk space in its hello, and a leader that is short of it transfers leadership. While the
+/// members with space are a majority of each group, clients notice nothing. Otherwise commands that add data are
+/// refused on arrival, because the log has no space even for their refusals. Deletions continue until a majority cannot
+/// write at all.
 extension NodeContext {
     /// Why this node refuses, as the group's leader, commands that add data; nil if it accepts them.
     public func growthRefusal(in group: GroupID) -> GrowthRefusal? {
-        isAnyoneShortOfRoom && lacksRoom(group, from: .low) ? .disk : capacity.refusal
+        isAnyoneShortOfCapacity && lacksCapacity(group, from: .low) ? .disk : capacity.refusal
     }
 
     /// Why a command must not be queued at all; nil if it may be.
     ///
-    /// - Parameter group: nil for a command over several. Unless all lack room, each of them refuses its own part.
+    /// - Parameter group: nil for a cross-group command. Unless all groups lack space, each group refuses its own part.
     public func diskRefusal(adds: Bool, in group: GroupID?) -> GrowthRefusal? {
-        // The usual case: nobody is short of room.
-        guard isAnyoneShortOfRoom else { return nil }
+        // The usual case: nobody is short of space.
+        guard isAnyoneShortOfCapacity else { return nil }
         let groups = group.map { [$0] } ?? map?.groups.map { GroupID($0.id) } ?? []
         let isShort =
-            !groups.isEmpty && groups.allSatisfy { lacksRoom($0, from: adds ? .low : .full) }
+            !groups.isEmpty && groups.allSatisfy { lacksCapacity($0, from: adds ? .low : .full) }
         return isShort ? .disk : nil
     }
 
-    private var isAnyoneShortOfRoom: Bool {
+    private var isAnyoneShortOfCapacity: Bool {
         capacity.onDisk != .ample || cluster.isAnyPeerShortOfSpace
     }
 
-    /// Whether some of the group's voters have so little room or less, and the connected ones with more are no majority.
-    private func lacksRoom(_ group: GroupID, from short: LogSpace) -> Bool {
+    /// Whether some voter of the group is at level `short` or worse, and the connected voters with more space are not a
+    /// majority.
+    private func lacksCapacity(_ group: GroupID, from short: LogSpace) -> Bool {
         guard let map = map else { return false }
         let voters = map.placement(of: group.raw)?.voters ?? map.staying.map(\.id)
-        var (isAnyShort, withRoom) = (false, 0)
+        var (isAnyShort, withCapacity) = (false, 0)
         for voter in voters {
             guard let space = voter == id.raw ? capacity.onDisk : cluster.space(of: NodeID(voter))
             else {
                 continue
             }
-            if space >= short { isAnyShort = true } else { withRoom += 1 }
+            if space >= short { isAnyShort = true } else { withCapacity += 1 }
         }
-        return isAnyShort && withRoom <= voters.count / 2
+        return isAnyShort && withCapacity <= voters.count / 2
     }
 }

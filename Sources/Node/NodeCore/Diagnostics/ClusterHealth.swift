@@ -2,7 +2,7 @@ public import Cluster
 public import Raft
 internal import Replication
 
-/// Whether a cluster serves all of its keys, and whether all replicas are there. Worse is greater.
+/// Whether a cluster serves all of its keys, and whether all replicas are up. A worse verdict compares greater.
 public enum HealthVerdict: String, Comparable, Sendable {
     case healthy
     /// Every group serves, but some have less redundancy than they should.
@@ -22,8 +22,8 @@ public enum HealthVerdict: String, Comparable, Sendable {
     public static func < (left: Self, right: Self) -> Bool { left.code < right.code }
 }
 
-/// The health of the groups as one node sees it now, from heartbeats and without asking anybody. It knows nothing of lag;
-/// `ClusterStatus` does, because it has every node's own report.
+/// The health of the groups as one node sees it now, from heartbeats and without asking anybody. It knows nothing of
+/// lag; `ClusterStatus` does, because it has every node's own report.
 public struct ClusterHealth {
     public enum GroupState: String {
         case ok, degraded

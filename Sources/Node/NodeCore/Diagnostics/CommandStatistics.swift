@@ -7,27 +7,26 @@ public import Commands
 /// reply arrives. The leader that executes it for another node does not count it. So the sum over
 /// all nodes is the cluster's total, whoever leads.
 ///
-/// **What counts.** As in Redis: `calls` are commands that were executed (or may have been),
-/// `failed_calls` are those of them that returned an error, and `rejected_calls` were not executed.
-/// A transaction counts as EXEC and as each of its commands, and a script likewise. Error replies count by their code,
-/// even those that belong to no command.
+/// **What counts.** As in Redis: `calls` are commands that were executed (or may have been), `failed_calls` are those
+/// of them that returned an error, and `rejected_calls` were not executed. A transaction counts as EXEC and as each of
+/// its commands, and so does a script. Error replies count by their code, even those that belong to no command.
 ///
 /// **Time.** The engine has no clock. The host passes a clock reading with every event and one at
 /// the end of the turn; the statistics take no further ones. The time between two readings is a
-/// *slice*: one client's pipeline, one frame of a peer, or one completed write of the log. A
+/// *slice*: one client's pipeline, one frame of a peer, or one completed WAL write. A
 /// command takes a *step* when it is parsed, and executed or queued. A queued command takes another
 /// step when its reply arrives. The time of a slice is divided evenly among its steps, and a
 /// command's `usec` is the sum over its steps. It is time of this node's loop. It excludes waiting
 /// for disks and peers, work of a remote leader, and everything that a turn does after its last
-/// reading (log batch, frames, sockets). Steps for other nodes' commands take their share of a
+/// reading (WAL batch, frames, sockets). Steps for other nodes' commands take their share of a
 /// slice, but are not reported. One slow command also makes the other commands of its slice look
 /// slower.
 ///
 /// **Latency** is how long the client waits for this node. (In Redis it is the execution alone.) It
 /// runs from the reading at which the command was parsed to the one at which its reply arrived,
-/// including log and replication. For a command that is answered at once, it runs to the end of the
-/// turn. Commands in a transaction have no latency of their own, only EXEC has. Replies after the
-/// last reading of a turn have none either.
+/// including log and replication. For a command that is served immediately, it runs to the end of
+/// the turn. Commands in a transaction have no latency of their own, only EXEC has. Replies after
+/// the last reading of a turn have none either.
 ///
 /// **Reads under the lease** are provisional until the end of the turn, when the lease is
 /// confirmed. If it is not, they are executed again. So they count only once they are confirmed.
@@ -44,15 +43,15 @@ public struct CommandStatistics: ~Copyable {
         public internal(set) var nanoseconds: Int64 = 0
         // In the current slice:
         public internal(set) var steps: Int32 = 0
-        /// Answered at once, with a final reply.
-        public internal(set) var answered: Int32 = 0
-        /// Answered at once, valid if the lease still holds at the end of the turn.
+        /// Served immediately, with a final reply.
+        public internal(set) var replied: Int32 = 0
+        /// Served immediately; valid only if the lease still holds at the end of the turn.
         var provisional: Int32 = 0
         var provisionalFailures: Int32 = 0
     }
 
-    /// Calls of one command that were answered at once in the same slice. Their latency is known at
-    /// the end of the turn.
+    /// Calls of one command that were served immediately in the same slice. Their latency is known
+    /// at the end of the turn.
     private struct Sample {
         var command: UInt16
         var isProvisional: Bool
@@ -107,8 +106,8 @@ public struct CommandStatistics: ~Copyable {
     /// Counts steps for other nodes' commands.
     public mutating func stepForOthers(_ count: Int = 1) { steps += count }
 
-    /// Counts a command that was answered at once.
-    public mutating func answeredInPlace(
+    /// Counts a command that was served immediately.
+    public mutating func servedInPlace(
         _ command: Int, _ kind: ReplyKind, isProvisional: Bool = false
     ) {
         step(command)
@@ -117,7 +116,7 @@ public struct CommandStatistics: ~Copyable {
             if kind != .success { rows[command].provisionalFailures += 1 }
             return
         }
-        if kind != .rejection { rows[command].answered += 1 }
+        if kind != .rejection { rows[command].replied += 1 }
         count(command, kind)
     }
 
@@ -132,7 +131,7 @@ public struct CommandStatistics: ~Copyable {
     private static let tryAgain = Array("-TRYAGAIN \r\n".utf8)
 
     /// Counts a queued command, parsed at `since`, that has its reply now.
-    public mutating func answered(
+    public mutating func replied(
         _ command: UInt16, _ kind: ReplyKind, since: Instant, now: Instant
     ) {
         guard command != Self.none else { return }
@@ -142,12 +141,12 @@ public struct CommandStatistics: ~Copyable {
     }
 
     /// Counts a command of a transaction.
-    public mutating func answeredWithin(_ command: UInt16, _ kind: ReplyKind) {
+    public mutating func repliedWithin(_ command: UInt16, _ kind: ReplyKind) {
         step(Int(command))
         count(Int(command), kind)
     }
 
-    /// Counts what a client's scripts have called. Their time is part of the script's.
+    /// Counts the commands that a client's scripts called. Their time is part of the script's.
     public mutating func add(_ count: CallReport.Count) {
         rows[count.command].calls &+= Int64(count.calls)
         rows[count.command].failed &+= Int64(count.failed)
@@ -176,7 +175,7 @@ public struct CommandStatistics: ~Copyable {
         return ReplyKind(ofError: reply)
     }
 
-    /// The same for the text of an error without the `-`.
+    /// Classifies and counts an error, given its text without the leading `-`.
     public mutating func judge(error: String) -> ReplyKind {
         judge(Array("-\(error)\r\n".utf8).span)
     }
@@ -226,10 +225,10 @@ public struct CommandStatistics: ~Copyable {
     private mutating func closeSlice(of command: UInt16, share: Double) {
         var row = rows[Int(command)]
         row.nanoseconds += Int64(share * Double(row.steps))
-        if row.answered > 0 {
+        if row.replied > 0 {
             samples.append(
                 Sample(
-                    command: command, isProvisional: false, count: row.answered, failures: 0,
+                    command: command, isProvisional: false, count: row.replied, failures: 0,
                     since: sliceStart))
         }
         if row.provisional > 0 {
@@ -239,7 +238,7 @@ public struct CommandStatistics: ~Copyable {
                     failures: row.provisionalFailures, since: sliceStart))
         }
         row.steps = 0
-        row.answered = 0
+        row.replied = 0
         row.provisional = 0
         row.provisionalFailures = 0
         rows[Int(command)] = row
@@ -261,7 +260,7 @@ public struct CommandStatistics: ~Copyable {
             invariant(row.steps > 0, "a command without steps shares a slice's time")
             invariant(row.failed <= row.calls, "more calls of a command failed than were made")
             invariant(
-                row.answered + row.provisional <= row.steps,
+                row.replied + row.provisional <= row.steps,
                 "a command was answered more often than it took steps")
             invariant(
                 row.provisionalFailures <= row.provisional, "more reads failed than were answered")

@@ -1,10 +1,10 @@
 public import Bytes
 
-/// What a node reports about itself: figures for INFO, lines for its log, and why it must stop.
+/// What a node reports about itself: metrics for INFO, lines for its log, and why it must stop.
 /// Nothing here changes what the node does, except for `fatal`.
 public struct Diagnostics: ~Copyable {
     public let startedAt: Instant
-    /// Figures by command; they have rules of their own.
+    /// Per-command metrics. `CommandStatistics` describes what is counted.
     public var commands = CommandStatistics()
     public private(set) var counts = EventCounts()
     public private(set) var turns = TurnTimes()
@@ -12,7 +12,7 @@ public struct Diagnostics: ~Copyable {
     public private(set) var host = HostFacts()
     /// The replicas' counters at the last CONFIG RESETSTAT.
     public private(set) var replicasBefore = ReplicaCounts()
-    /// Why the node must stop: the first reason, as further ones follow from it.
+    /// Why the node must stop. Only the first reason is kept, since later ones are its consequences.
     public private(set) var fatal: String?
     private var lines: [LogLine] = []
     var scriptLog = ScriptLog()
@@ -38,14 +38,14 @@ public struct Diagnostics: ~Copyable {
         lines.removeAll(keepingCapacity: true)
     }
 
-    // MARK: Figures
+    // MARK: Metrics
 
     public mutating func count(_ event: EventCounts.Event, _ amount: Int = 1) {
         invariant(amount >= 0, "a counter goes back")
         counts.add(amount, to: event)
     }
 
-    /// A new event, which may be the first of its turn.
+    /// Notes the time of a new event, which may be the first of its turn.
     public mutating func begin(at now: Instant) {
         turns.begin(at: now)
         commands.advance(to: now)

@@ -1,8 +1,8 @@
-/// How often things happened, for INFO: since the start of the process, or since CONFIG RESETSTAT.
+/// Event counters for INFO, since the start of the process, or since CONFIG RESETSTAT.
 public struct EventCounts {
     public enum Event: Int, CaseIterable {
         case connectionsReceived, connectionsRejected
-        /// Clients that were closed because all together used too much memory.
+        /// Clients that were closed because clients as a whole used too much memory.
         case clientsEvicted
         /// Clients that were closed because of their output, or because a reply was too long.
         case outputLimitDisconnections
@@ -16,15 +16,15 @@ public struct EventCounts {
         case timedOutCommands
         /// Commands that were refused because too many were waiting.
         case overloadRefusals
-        /// How often a route sent all its unanswered commands again.
+        /// How often a route resent all its in-flight commands.
         case routesRestarted
-        /// Commands that came to a group after it had given their keys to another one.
+        /// Commands that reached a group after their keys had moved to another group.
         case movedCommands
         /// Turns whose reads were discarded because the lease had ended.
         case leaseReadsTakenBack
-        /// Reads that this node was to answer itself as a follower.
+        /// Reads that this node was to serve locally as a follower.
         case followerReads
-        /// Batches written to the log, and their bytes.
+        /// Batches written to the WAL, and their bytes.
         case logBatches, logBytes
         case elections
     }

@@ -10,7 +10,7 @@ public struct HostFacts: Sendable {
     public var isModified = false
     /// System, release and machine, as reported by uname.
     public var system = ""
-    /// Clients that the process's limit of open files allows; 0 when unknown.
+    /// The most clients that the process's open-file limit allows; 0 when unknown.
     public var clientsMax = 0
     public var configurationFile = ""
     /// Resident memory of the process in bytes, now and at its peak.
@@ -29,7 +29,7 @@ public struct HostFacts: Sendable {
     public var diskReserveBytes = 0
     /// The names of the peers that this node reaches only through another member.
     public var relayedPeers: [String] = []
-    /// How long the syncs of the log took.
+    /// WAL sync latencies.
     public var syncTimes = LatencyHistogram()
     /// Processor time in microseconds.
     public var userTime: Int64 = 0

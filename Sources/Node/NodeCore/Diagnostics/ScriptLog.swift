@@ -3,7 +3,7 @@ public import Commands
 internal import Configuration
 public import Raft
 
-/// Limits how much scripts write into this node's log: what operators look for must not drown.
+/// Rate-limits script output to the diagnostic log, so that it cannot drown out the lines that operators need.
 struct ScriptLog {
     static let linesPerSecond = 100
 
@@ -21,12 +21,12 @@ struct ScriptLog {
 }
 
 extension NodeContext {
-    /// `loglevel`. What it hides must not use up the limit.
+    /// The configured `loglevel`. Lines below it must not count against the rate limit.
     private var leastLevel: Int {
         LogLevel.allCases.firstIndex(of: configuration.loglevel) ?? 0
     }
 
-    /// Logs what scripts gave to redis.log, with their levels.
+    /// Logs the lines that scripts passed to `redis.log`, each at its own level.
     public mutating func log(_ lines: [ScriptLogLine], ofScriptsIn group: GroupID) {
         for line in lines {
             guard let level = LogLine.Level(rawValue: line.level), line.level >= leastLevel else {

@@ -77,7 +77,7 @@ public struct NodeHistory {
 }
 
 extension Configuration {
-    /// `appendfsync` as encoded for peers and in the node's own log.
+    /// `appendfsync` as encoded for peers and in the WAL.
     public var syncMode: UInt8 {
         switch appendfsync {
         case .always: 0

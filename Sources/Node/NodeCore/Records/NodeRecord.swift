@@ -2,12 +2,12 @@ public import Bytes
 public import PeerProtocol
 public import WAL
 
-/// Records that a node writes about itself into its own log, outside of any group.
+/// Records that a node writes about itself into the WAL, outside of any group.
 ///
 /// - `identity`: the first record of a directory. It names the node that owns the directory, and
 ///   holds the store id: the random number that tells a lost directory from its replacement. It
-///   also holds `Hello.floatBits`: another kind of processor might not compute from the log what
-///   clients were told.
+///   also holds `Hello.floatBits`: another kind of processor might replay the log to results that
+///   differ from the replies clients received.
 /// - `boot`: one per start of the process; it names the origin of commands. It holds `appendfsync`
 ///   and the machine's boot id, so that a later start knows whether unsynced entries may be lost,
 ///   and whether some already were before this start. It is written again once the node has caught
@@ -18,12 +18,12 @@ public import WAL
 /// - `promised`: the longest promise, in milliseconds, that this node may have given and that may
 ///   still be in force. The previous start may have had a longer `election-timeout` than the next
 ///   one.
-/// - `bootstrap`: the node takes part in the first election, together with exactly these
+/// - `bootstrap`: the node takes part in the bootstrap, together with exactly these
 ///   directories.
 /// - `bound`: genesis is applied. Holds the cluster map.
-/// - `distrusted`: the log was cut at damage. In these groups the node may lack entries that it has
-///   acknowledged. It is written again whenever a group has recovered them, and is empty in the
-///   end.
+/// - `distrusted`: the WAL was truncated at a corrupt record. In these groups the node may lack
+///   entries that it has acknowledged. It is written again whenever a group has recovered them, and
+///   is empty in the end.
 /// - `members`: a group's members at the start of its log, if they have ever changed. A replica
 ///   without a snapshot starts with them.
 /// - `expelled`: this directory's node is no longer a member of its cluster, and why.
@@ -66,7 +66,7 @@ public enum NodeRecord: Equatable, Sendable {
         }
     }
 
-    /// Adds the record to the log.
+    /// Appends the record to the WAL.
     public func write(to wal: inout WALWriter) {
         let bytes = encode()
         wal.identity(bytes.readable, replacing: replacing)

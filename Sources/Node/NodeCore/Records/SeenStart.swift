@@ -5,18 +5,19 @@ public import PeerProtocol
 /// The starts of a directory are numbered consecutively, and each process has a random number.
 /// Before a node tells anybody of a start, its own directory holds both numbers on disk, together
 /// with the processes of the starts before it (`NodeRecord.boot`). A hello contains all of them. So
-/// a directory that continued from the start known here names its process under its number. A
-/// directory that was rolled back to an older copy does not, however often it was started unseen
-/// since then: either it has not reached that number again, or it has given the number to another
-/// process (S21).
+/// a directory that continued from the start known here reports the same process for that boot
+/// number. A directory that was rolled back to an older copy does not, however often it was started
+/// unseen since then: either it has not reached that number again, or it has given the number to
+/// another process (S21).
 ///
 /// These copies are not detected:
 ///
 /// - one that was made while that very process ran, and is started after the process has ended: it
 ///   knows the start;
 /// - one that first meets a member that has never seen the start which the copy lacks;
-/// - one that was started unseen more than `Hello.earlierStartsMax` times: nobody remembers that
-///   far back. A node that was itself away for so long looks the same, and has forgotten nothing.
+/// - one that was started unseen more than `Hello.earlierStartsMax` times: a hello does not reach
+///   that far back. A node that was itself away for so long looks the same, and has forgotten
+///   nothing.
 public struct SeenStart: Equatable, Sendable {
     public internal(set) var node: UInt16
     public internal(set) var boot: UInt64

@@ -4,17 +4,17 @@ public enum StartError: Error, Equatable, Sendable, CustomStringConvertible {
     case foreignDirectory(node: String, configured: String)
     /// The directory was made on another kind of processor, which computes INCRBYFLOAT differently.
     case otherProcessor
-    /// `witness` has changed since the directory was made, with this role.
+    /// The `witness` setting has changed since the directory was created. `isWitness` is the directory's role.
     case otherRole(isWitness: Bool)
-    /// A record is unreadable: a newer program wrote it, or no checksum noticed its damage.
+    /// A record is unreadable: a newer program wrote it, or it is corrupt in a way that no checksum detected.
     case unreadable(String)
     /// The members in the directory differ from those in the configuration.
     case members(String)
     /// On an empty directory, this configuration would found a new cluster instead of rejoining the
     /// node's.
     case wouldFoundAnother(members: Int)
-    /// The node took part in the first vote of a cluster and has not seen its end.
-    case foundingUnderWay
+    /// The node took part in a bootstrap and has not seen it complete.
+    case foundingInProgress
     /// The cluster has moved to a version that this program does not speak.
     case version(cluster: UInt32, spoken: ClosedRange<UInt32>)
 
@@ -30,7 +30,7 @@ public enum StartError: Error, Equatable, Sendable, CustomStringConvertible {
             "the data directory cannot be used: \(what)"
         case .wouldFoundAnother(let members):
             "the node's cluster has \(members) members, but this configuration would found another one if the data directory were lost: add 'join yes', or the --join that it was started with"
-        case .foundingUnderWay:
+        case .foundingInProgress:
             "the founding of the node's cluster is not over: start it with 'join no' and the initial-cluster that it had"
         case .members(let what):
             "initial-cluster does not fit the data directory: \(what)"

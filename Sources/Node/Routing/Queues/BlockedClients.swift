@@ -1,29 +1,29 @@
 public import Bytes
 internal import DequeModule
 public import NodeCore
-public import RESP
-public import Replication
+internal import RESP
+internal import Replication
 
 /// This node's clients that wait in blocking commands for keys of one group.
 ///
-/// The group's leader is told who begins and ends to wait (`WaiterNews`), and everything again when another
-/// node leads or the link is new. The answer comes from this node's replica or from the leader. A wait that
-/// ends early stays here until the leader confirms that no element is on its way to the client.
+/// The group's leader is told which clients start and stop waiting (`WaiterNews`). Everything is retransmitted when the
+/// leader or the link changes. The reply comes from this node's replica or from the leader. A wait that ends early
+/// stays here until the leader confirms that no element is in flight to the client.
 ///
-/// The leader confirms each beginning and each end. What it has not confirmed for long is told again.
+/// The leader confirms the start and the end of each wait. Unconfirmed news is retransmitted after a timeout.
 public struct BlockedClients: ~Copyable {
     public enum End { case timeout, unblocked }
 
     public struct Client {
         public let session: SessionID
         public let ticket: UInt32
-        /// Its place in the command table.
+        /// The index in the command table.
         public let command: UInt16
-        public let since: Instant
+        let since: Instant
         public let deadline: Instant
         let isRESP3: Bool
-        /// The command as in a run.
-        public fileprivate(set) var bytes: [UInt8]
+        /// The command, encoded as in a run.
+        fileprivate(set) var bytes: [UInt8]
         public fileprivate(set) var end: End?
         /// The leader has found nothing for the client.
         public fileprivate(set) var hasWaited = false
@@ -35,24 +35,24 @@ public struct BlockedClients: ~Copyable {
     private var clients: [UInt64: Client] = [:]
     public private(set) var byteCount = 0
     private var last: UInt64 = 0
-    /// The numbers that need no answer any more.
-    private var answered = NumberSet()
+    /// The numbers that need no reply any more.
+    private var replied = NumberSet()
     private var nextRange = 0
     /// What the leader has not been told yet.
     private var news = Deque<(kind: WaiterNews, number: UInt64)>()
-    /// Increased when everything is told again.
+    /// Incremented whenever everything is retransmitted.
     private var epoch: UInt64 = 1
-    /// What the leader was told, in order of time, with some that it has confirmed since.
+    /// News awaiting confirmation, oldest first. Some entries may have been confirmed since.
     private var unconfirmed = Deque<(since: Instant, number: UInt64)>()
-    /// In order of time. Most clients of a program have one timeout, so new ones come last.
+    /// Sorted by time. An application's clients mostly use the same timeout, so new deadlines usually go last.
     private var deadlines = Deque<(at: Instant, number: UInt64)>()
-    /// The waits that end, in order of time.
+    /// Waits whose end the leader has yet to confirm, oldest first.
     private var ending = Deque<(since: Instant, number: UInt64)>()
 
-    public var count: Int { clients.count }
-    public var hasNews: Bool { !news.isEmpty }
+    var count: Int { clients.count }
+    var hasNews: Bool { !news.isEmpty }
     public subscript(number: UInt64) -> Client? { clients[number] }
-    public func awaits(_ number: UInt64) -> Bool { clients[number] != nil }
+    func awaits(_ number: UInt64) -> Bool { clients[number] != nil }
 
     /// Whether the number was given to a client.
     func isKnown(_ number: UInt64) -> Bool { number > 0 && number <= last }
@@ -60,7 +60,7 @@ public struct BlockedClients: ~Copyable {
     // MARK: Waiting
 
     /// Begins a wait and returns its number.
-    public mutating func add(
+    mutating func add(
         _ request: Request, flags: LoggedCommand.Flags, database: Int, session: SessionID,
         ticket: UInt32, command: UInt16, timeout: Interval?, now: Instant
     ) -> UInt64 {
@@ -76,8 +76,8 @@ public struct BlockedClients: ~Copyable {
                 isRESP3: flags.contains(.resp3), bytes: bytes.copyBytes()), now: now)
     }
 
-    /// Begins a wait, or goes on with one for keys that have come from another group.
-    public mutating func add(_ client: Client, now: Instant) -> UInt64 {
+    /// Begins a wait, or resumes one whose keys have moved here from another group. Returns its number.
+    mutating func add(_ client: Client, now: Instant) -> UInt64 {
         last += 1
         clients[last] = client
         clients[last]?.end = nil
@@ -87,7 +87,7 @@ public struct BlockedClients: ~Copyable {
         if client.deadline != .distantFuture {
             deadlines.insert((client.deadline, last), at: position(of: client.deadline, last))
         }
-        // The wait ended on its way here. This group's leader must confirm that there is nothing.
+        // The wait ended during the move. This group's leader must confirm that it has no element for the client.
         if let reason = client.end { _ = end(last, reason, now: now) }
         return last
     }
@@ -105,11 +105,11 @@ public struct BlockedClients: ~Copyable {
         return low
     }
 
-    /// Takes note of an answer; nil if it came before.
-    public mutating func answer(_ number: UInt64) -> Client? {
+    /// Removes and returns the client that a reply is for; nil if the reply is a duplicate.
+    mutating func respond(_ number: UInt64) -> Client? {
         guard let client = clients.removeValue(forKey: number) else { return nil }
         byteCount -= client.bytes.count
-        answered.insert(number..<number + 1)
+        replied.insert(number..<number + 1)
         forgetDeadline(of: client, number)
         return client
     }
@@ -119,11 +119,11 @@ public struct BlockedClients: ~Copyable {
         if at < deadlines.count, deadlines[at].number == number { deadlines.remove(at: at) }
     }
 
-    /// The leader has nothing for a client, who waits from now on.
+    /// The leader has no element for the client, which is now blocked.
     ///
-    /// - Parameter command: what the client waits with; empty if that is the command it has sent. `$` in an
-    ///   XREAD has become an id, which the next leader must know, too.
-    public mutating func noteWaiting(_ number: UInt64, _ command: Span<UInt8>) {
+    /// - Parameter command: the rewritten command; empty if unchanged. For example, `$` in an XREAD is resolved to an
+    ///   id, which the next leader must know too.
+    mutating func noteWaiting(_ number: UInt64, _ command: Span<UInt8>) {
         guard let client = clients[number] else { return }
         if !command.isEmpty {
             byteCount += command.count - client.bytes.count
@@ -135,8 +135,8 @@ public struct BlockedClients: ~Copyable {
 
     // MARK: Ends
 
-    /// Ends a wait. False if it ends already.
-    public mutating func end(_ number: UInt64, _ end: End, now: Instant) -> Bool {
+    /// Ends a wait. Returns false if the wait is unknown or already ending.
+    mutating func end(_ number: UInt64, _ end: End, now: Instant) -> Bool {
         guard let client = clients[number], client.end == nil else { return false }
         clients[number]?.end = end
         forgetDeadline(of: client, number)
@@ -146,19 +146,19 @@ public struct BlockedClients: ~Copyable {
         return true
     }
 
-    /// The client is gone, and nobody waits for the answer.
-    public mutating func abandon(_ number: UInt64) {
-        if answer(number) != nil { news.append((.isGone, number)) }
+    /// The client is gone, and nobody waits for the reply.
+    mutating func abandon(_ number: UInt64) {
+        if respond(number) != nil { news.append((.isGone, number)) }
     }
 
-    /// Whether a leader's word that a wait has ended is current. An older one may come late, when another
-    /// leader already serves the client.
+    /// Whether a leader's confirmation that a wait has ended is current. A stale one may arrive when another leader is
+    /// already serving the client.
     func isCurrent(_ end: Span<UInt8>) throws(DecodeError) -> Bool {
         var reader = ByteReader(end)
         return try reader.readVarint() == epoch
     }
 
-    /// Ends the waits whose time is over.
+    /// Ends the waits that have timed out.
     mutating func expire(now: Instant) {
         while let first = deadlines.first, first.at <= now {
             _ = end(first.number, .timeout, now: now)
@@ -170,21 +170,21 @@ public struct BlockedClients: ~Copyable {
         for number in clients.keys.sorted() { _ = end(number, .timeout, now: now) }
     }
 
-    /// Gives up a wait that was to end at `limit` or earlier, and that no leader has confirmed.
+    /// Gives up on a wait that was ended at `limit` or earlier, if no leader has confirmed its end.
     mutating func giveUp(since limit: Instant) -> Client? {
         while let first = ending.first {
             if clients[first.number] != nil {
                 guard first.since <= limit else { return nil }
                 ending.removeFirst()
                 news.append((.isGone, first.number))
-                return answer(first.number)
+                return respond(first.number)
             }
             ending.removeFirst()
         }
         return nil
     }
 
-    /// Tells the leader again what it has not confirmed since `limit` or longer.
+    /// Retransmits news from `limit` or earlier that the leader has not confirmed.
     mutating func repeatUnconfirmed(since limit: Instant, now: Instant) {
         while let first = unconfirmed.first, first.since <= limit {
             unconfirmed.removeFirst()
@@ -192,30 +192,30 @@ public struct BlockedClients: ~Copyable {
                 continue
             }
             unconfirmed.append((now, first.number))
-            // Nobody was there to be told.
+            // The earlier news has not even been sent yet.
             if news.count > clients.count { continue }
             news.append((.begins, first.number))
             if client.end != nil { news.append((.ends, first.number)) }
         }
     }
 
-    /// When a wait is over, its end is given up, or something must be told again.
+    /// The next time a wait times out, an unconfirmed end is given up on, or news must be retransmitted.
     ///
     /// - Parameters:
-    ///   - patience: with a leader's confirmation.
-    ///   - longest: until an end is given up.
-    public func nextDeadline(patience: Interval, longest: Interval) -> Instant {
+    ///   - timeout: how long to wait for the leader's confirmation before retransmitting.
+    ///   - longest: how long to wait for the confirmation of an end before giving up.
+    func nextDeadline(timeout: Interval, longest: Interval) -> Instant {
         // `first` would allocate in debug builds.
         var next = deadlines.isEmpty ? Instant.distantFuture : deadlines[0].at
         if !ending.isEmpty { next = min(next, ending[0].since + longest) }
-        if !unconfirmed.isEmpty { next = min(next, unconfirmed[0].since + patience) }
+        if !unconfirmed.isEmpty { next = min(next, unconfirmed[0].since + timeout) }
         return next
     }
 
     // MARK: News
 
-    /// The leader is another one, or may have missed something: it will be told everything again.
-    public mutating func restart() {
+    /// Queues all news for retransmission, because the leader has changed or may have missed some.
+    mutating func restart() {
         epoch += 1
         news.removeAll()
         for number in clients.keys.sorted() {
@@ -224,12 +224,12 @@ public struct BlockedClients: ~Copyable {
         }
     }
 
-    /// Moves news into `output`, about `limit` bytes. False if there are none.
+    /// Moves about `limit` bytes of news into `output`. Returns false if there is none.
     mutating func takeNews(limit: Int, now: Instant, into output: inout ByteBuffer) -> Bool {
         guard !news.isEmpty else { return false }
         output.append(varint: epoch)
-        if nextRange >= answered.ranges.count { nextRange = 0 }
-        answered.part(from: nextRange, atMost: RunHeader.rangesMax).encode(into: &output)
+        if nextRange >= replied.ranges.count { nextRange = 0 }
+        replied.part(from: nextRange, atMost: RunHeader.rangesMax).encode(into: &output)
         nextRange += RunHeader.rangesMax
         let start = output.count
         while output.count - start < limit, let (kind, number) = news.popFirst() {
@@ -237,7 +237,7 @@ public struct BlockedClients: ~Copyable {
                 kind.encode(number, into: &output)
                 continue
             }
-            // Answered before anybody was told.
+            // The wait was over before the leader was told of it.
             guard let client = clients[number] else { continue }
             WaiterNews.encodeBeginning(
                 of: number, waited: now - client.since, client.bytes.span, into: &output)
@@ -251,7 +251,7 @@ public struct BlockedClients: ~Copyable {
         for client in clients.values { counts[client.session, default: 0] += 1 }
     }
 
-    public func checkInvariants() {
+    func checkInvariants() {
         invariant(
             byteCount == clients.values.reduce(0) { $0 + $1.bytes.count },
             "blocked clients miscount their bytes")
@@ -263,7 +263,7 @@ public struct BlockedClients: ~Copyable {
             invariant(deadlines[at - 1] < deadlines[at], "deadlines out of order")
         }
         for number in clients.keys {
-            invariant(!answered.contains(number), "a client waits for an answer that it has")
+            invariant(!replied.contains(number), "a client waits for a reply that it has")
         }
     }
 }

@@ -2,10 +2,10 @@ internal import Bytes
 internal import NodeCore
 internal import Replication
 
-/// Commands that left their queue because later ones were answered long before them. In the queue
-/// they would keep the bytes of everything behind them. There are few.
+/// Pending commands that were moved out of their queue because later ones completed long before them. In the queue they
+/// would pin the bytes of every command behind them. There are few.
 ///
-/// Each stays until its answer arrives, and is sent again under its own number.
+/// Each stays until its reply arrives, and is retransmitted under its original sequence number.
 struct HeldCommands {
     private struct Command {
         var number: UInt64
@@ -34,7 +34,7 @@ struct HeldCommands {
         if !isSent { unsent += 1 }
     }
 
-    /// Removes a command that was answered.
+    /// Removes a command whose reply has arrived.
     mutating func remove(_ number: UInt64) -> CommandQueue.Item {
         guard let at = commands.firstIndex(where: { $0.number == number }) else {
             invariantFailed("command \(number) is not held")
@@ -45,8 +45,7 @@ struct HeldCommands {
         return command.item
     }
 
-    /// Gives up the oldest command that somebody still waits for. It stays as a command without
-    /// effect, because it may have been executed.
+    /// Times out the oldest awaited command. It stays, flagged as abandoned, because it may have been executed.
     mutating func giveUp() -> (number: UInt64, item: CommandQueue.Item)? {
         guard let at = commands.firstIndex(where: { $0.item.session != .none }) else { return nil }
         let item = commands[at].item
@@ -55,7 +54,7 @@ struct HeldCommands {
         return (commands[at].number, item)
     }
 
-    /// Marks all commands as unsent, because everything is sent again.
+    /// Marks all commands as unsent, for retransmission.
     mutating func restart() {
         for at in commands.indices { commands[at].isSent = false }
         unsent = commands.count

@@ -6,7 +6,8 @@ public import Replication
 struct LargeCommands {
     /// In ascending order of number.
     private var commands: [LargeCommand] = []
-    /// Those whose references are queued, by the numbers of these. Another group may have their keys by now.
+    /// Commands whose references are queued, with each reference's sequence number. They are kept because their keys
+    /// may have moved to another group.
     private var queued: [(write: UInt64, command: LargeCommand)] = []
     private var lastNumber: UInt64 = 0
 
@@ -22,8 +23,8 @@ struct LargeCommands {
 
     var hasUnsentPieces: Bool { commands.contains { $0.isComplete || $0.nextPiece() != nil } }
 
-    /// When the one that waits longest was queued, or last made progress. A large command may take
-    /// long, as long as it makes progress.
+    /// The earliest time at which a command was queued or last made progress. A large command does not time out while
+    /// it makes progress.
     var oldestProgress: Instant? {
         var oldest: Instant?
         for command in commands {
@@ -33,12 +34,12 @@ struct LargeCommands {
         return oldest
     }
 
-    /// Sends the fragments in flight of each command again that has made no progress for `patience`
-    /// or longer. False if there is none.
-    mutating func restartStuck(patience: Interval, atMost longest: Interval, now: Instant) -> Bool {
+    /// Retransmits the in-flight fragments of each command that has made no progress for `timeout` or longer. Returns
+    /// false if no command is stuck.
+    mutating func restartStuck(timeout: Interval, atMost longest: Interval, now: Instant) -> Bool {
         var isStuck = false
         for position in commands.indices
-        where commands[position].restartIfStuck(patience: patience, atMost: longest, now: now) {
+        where commands[position].restartIfStuck(timeout: timeout, atMost: longest, now: now) {
             isStuck = true
         }
         return isStuck
@@ -59,7 +60,7 @@ struct LargeCommands {
         commands[commands.count - 1].slotsEnd = slotsEnd
     }
 
-    /// Sends again what is not applied.
+    /// Retransmits the fragments that are not applied yet.
     mutating func restart() {
         for position in commands.indices { commands[position].restart() }
     }
@@ -85,14 +86,14 @@ struct LargeCommands {
         queued.append((write, command))
     }
 
-    /// Takes out the command behind a reference.
+    /// Removes and returns the command that `write` refers to.
     mutating func take(_ write: UInt64) -> LargeCommand? {
         guard let at = queued.firstIndex(where: { $0.write == write }) else { return nil }
         return queued.remove(at: at).command
     }
 
-    /// A write was answered, and so was everything before `floor`.
-    mutating func answered(_ write: UInt64, floor: UInt64) {
+    /// `write` has its reply, and so has every write before `floor`.
+    mutating func replied(_ write: UInt64, floor: UInt64) {
         if !queued.isEmpty { queued.removeAll { $0.write == write || $0.write < floor } }
     }
 
@@ -112,7 +113,7 @@ struct LargeCommands {
             last = command.number
             invariant(
                 commands.count { $0.session == command.session } == 1,
-                "a session has two large commands under way")
+                "a session has two large commands in progress")
             command.checkInvariants()
         }
         invariant(last <= lastNumber, "a large command's number will be given twice")
@@ -124,7 +125,7 @@ struct LargeCommands {
 ///
 /// Invariant: `applied <= sent <= command.count`.
 public struct LargeCommand {
-    public let number: UInt64
+    let number: UInt64
     public let command: SharedBytes
     public let kind: CommandKind
     public let session: SessionID
@@ -132,30 +133,29 @@ public struct LargeCommand {
     public let flags: LoggedCommand.Flags
     public let database: Int
     /// See `CommandPayload`; 0 unless it goes to all groups.
-    public fileprivate(set) var slotsEnd: UInt16 = 0
-    /// Its place in the command table.
+    fileprivate(set) var slotsEnd: UInt16 = 0
+    /// The index in the command table.
     public let tableID: UInt16
     /// Bytes of one fragment, and of all fragments in flight (`NodeLimits`).
     private let pieceBytes: Int
     private let windowBytes: Int
     /// Bytes sent to the leader in this stream.
-    public private(set) var sent = 0
-    /// Bytes that are applied. They are sent again only if the group drops them.
-    public private(set) var applied = 0
+    private(set) var sent = 0
+    /// Bytes that are applied. They are retransmitted only if the group drops them.
+    private(set) var applied = 0
     /// When bytes were last confirmed; before that, when the command was queued.
     private(set) var progressAt: Instant
     /// When the first of the bytes in flight were sent.
     private var sentAt: Instant
-    /// When the command was queued, or last begun again.
+    /// When the command was queued or last restarted.
     private var begunAt: Instant
-    /// The group dropped the fragments, however often the command was begun again.
+    /// The group dropped the fragments in each of `attemptsMax` attempts.
     public private(set) var isGivenUp = false
     private var attempts = 1
-    /// How often the bytes in flight were sent again since some were last confirmed.
+    /// Retransmissions since the last confirmation.
     private var resends = 0
 
-    /// Reports about fragments that were dropped may still arrive for this long after the command
-    /// was begun again. They are ignored.
+    /// For this long after a restart, reports of dropped fragments may refer to the previous attempt and are ignored.
     private static let settlingTime = Interval.seconds(1)
     private static let attemptsMax = 3
 
@@ -191,20 +191,19 @@ public struct LargeCommand {
         return SharedBytes(bytes)
     }
 
-    /// Sends the bytes in flight again if none was confirmed for `patience`. Each time in vain it waits
-    /// twice as long, but not longer than `longest`: a leader that can take none now drops them without
-    /// a word.
-    mutating func restartIfStuck(patience: Interval, atMost longest: Interval, now: Instant) -> Bool
+    /// Retransmits the bytes in flight if none were confirmed for `timeout`. The timeout doubles each time, up to
+    /// `longest`, because a leader that cannot accept fragments drops them silently.
+    mutating func restartIfStuck(timeout: Interval, atMost longest: Interval, now: Instant) -> Bool
     {
-        let wait = min(longest, Interval(nanoseconds: patience.nanoseconds << min(resends, 16)))
+        let wait = min(longest, Interval(nanoseconds: timeout.nanoseconds << min(resends, 16)))
         guard sent > applied, max(progressAt, sentAt) + wait < now else { return false }
         resends += 1
         restart()
         return true
     }
 
-    /// Whether nobody should wait for it any longer.
-    public func isLate(since limit: Instant) -> Bool { isGivenUp || progressAt <= limit }
+    /// Whether the command has run out of attempts or has made no progress since `limit`.
+    func isLate(since limit: Instant) -> Bool { isGivenUp || progressAt <= limit }
 
     var isComplete: Bool { applied == command.count }
 
@@ -216,9 +215,9 @@ public struct LargeCommand {
         return sent..<min(command.count, sent + pieceBytes)
     }
 
-    public mutating func restart() { sent = applied }
+    mutating func restart() { sent = applied }
 
-    public mutating func advance(past piece: Range<Int>, now: Instant) {
+    mutating func advance(past piece: Range<Int>, now: Instant) {
         invariant(piece.lowerBound == sent, "a fragment that does not continue the last one")
         invariant(piece.upperBound <= command.count, "a fragment beyond the command's end")
         if sent == applied { sentAt = now }
@@ -227,7 +226,7 @@ public struct LargeCommand {
 
     /// Fragments up to `offset` are applied. 0 means that the group has dropped what it had
     /// (`Reassembly`).
-    public mutating func confirm(upTo offset: Int, now: Instant) {
+    mutating func confirm(upTo offset: Int, now: Instant) {
         if offset == 0, applied > 0, begunAt + Self.settlingTime <= now { beginAgain(now: now) }
         guard offset > applied, offset <= command.count else { return }
         applied = offset
@@ -247,7 +246,7 @@ public struct LargeCommand {
         begunAt = now
     }
 
-    public func checkInvariants() {
+    func checkInvariants() {
         invariant(
             0 <= applied && applied <= sent && sent <= command.count,
             "\(applied) bytes applied of \(sent) sent of \(command.count)")

@@ -2,12 +2,11 @@ internal import Bytes
 internal import NodeCore
 internal import PeerProtocol
 
-/// The pieces received so far of the answer to the oldest command of a queue.
+/// The pieces received so far of the reply to the oldest command of a queue.
 ///
-/// Pieces form one answer only if they came over one link. There they arrive in order, and a
-/// repeated answer begins with its first piece. Two links may bring the answers of two leaders,
-/// which are cut at the same places, although one may have read before a write and the other after
-/// it.
+/// Pieces form one reply only if they came over the same link, where they arrive in order and a retransmitted reply
+/// starts from its first piece. Two links may carry replies from two leaders that are split at the same offsets,
+/// although one leader may have read before a write and the other after it.
 struct PartialReply: ~Copyable {
     private var link: LinkID?
     private var sequence: UInt64 = 0
@@ -15,7 +14,7 @@ struct PartialReply: ~Copyable {
 
     var byteCount: Int { bytes.count }
 
-    /// Adds a piece if it continues the answer, or begins a new one. False when it does neither.
+    /// Adds a piece if it continues the reply, or begins a new one. False when it does neither.
     mutating func add(_ piece: borrowing ReplyRecord, from link: LinkID) -> Bool {
         if piece.offset == 0 {
             removeAll()
@@ -29,9 +28,9 @@ struct PartialReply: ~Copyable {
         return true
     }
 
-    /// Takes the whole answer, after its last piece.
+    /// Takes the whole reply, after its last piece.
     mutating func take() -> ByteBuffer {
-        invariant(link != nil, "an answer without a piece")
+        invariant(link != nil, "a reply without a piece")
         link = nil
         return bytes.take()
     }
@@ -42,6 +41,6 @@ struct PartialReply: ~Copyable {
     }
 
     func checkInvariants() {
-        invariant(link != nil || bytes.isEmpty, "pieces of an answer that came over no link")
+        invariant(link != nil || bytes.isEmpty, "pieces of a reply that came over no link")
     }
 }

@@ -1,30 +1,31 @@
-public import Bytes
+internal import Bytes
 public import Coordination
 public import NodeCore
 internal import Raft
 
-/// The node's side of its `Coordinator`: who waits for which job, and what waits at the groups' leaders for it.
+/// The router's bookkeeping for its `Coordinator`: which client waits for which job, and which peeks are registered at
+/// the groups' leaders.
 public struct CoordinatedCommands {
     public struct Client {
-        public let item: CommandQueue.Item
+        let item: CommandQueue.Item
         /// A blocking command's wait does not count as its duration.
         let isBlocking: Bool
     }
 
-    /// Made with the first command over several groups.
+    /// Created for the first cross-group transaction.
     public internal(set) var coordinator: Coordinator?
-    /// By job.
-    public internal(set) var clients: [UInt64: Client] = [:]
-    /// By round, the numbers of the peeks among their groups' waiters.
+    /// Keyed by job number.
+    var clients: [UInt64: Client] = [:]
+    /// For each round, the waiter number of each peek in its group.
     var peeks: [UInt32: [(group: GroupID, number: UInt64)]] = [:]
-    /// When the groups that this node leads are searched for orphans next.
+    /// When to next check the groups that this node leads for orphaned transactions.
     var orphanCheckAt = Instant.distantFuture
-    /// The groups without a majority, and when that is computed again.
+    /// The groups without a majority, and when to recompute the list.
     var unavailableGroups: [GroupID] = []
     var availabilityCheckAt = Instant(nanoseconds: .min)
 
-    public var hasWork: Bool { coordinator?.hasWork ?? false }
-    public var deadline: Instant { min(orphanCheckAt, coordinator?.deadline ?? .distantFuture) }
+    var hasWork: Bool { coordinator?.hasWork ?? false }
+    var deadline: Instant { min(orphanCheckAt, coordinator?.deadline ?? .distantFuture) }
 
     /// What to add to the waiters of all routes to get the number of blocked clients.
     var blockedSurplus: Int {
@@ -35,12 +36,12 @@ public struct CoordinatedCommands {
         for client in clients.values { counts[client.item.session, default: 0] += 1 }
     }
 
-    public func checkInvariants() { coordinator?.checkInvariants(awaited: clients.count) }
+    func checkInvariants() { coordinator?.checkInvariants(awaited: clients.count) }
 }
 
 extension SessionID {
     /// Stands for a round of the coordinator in the routes' queues; never assigned to a connection.
-    public init(round: UInt32) { self.init(index: .max - 1, generation: round) }
+    init(round: UInt32) { self.init(index: .max - 1, generation: round) }
 
     public var round: UInt32? { index == .max - 1 ? generation : nil }
 }

@@ -9,12 +9,12 @@ public import RESP
 public import Raft
 public import Replication
 
-/// Commands whose keys are in several groups go to the `Coordinator`, whose steps take the routes like any command.
+/// Cross-group transactions go to the `Coordinator`, whose two-phase commit steps are routed like any other command.
 extension Router {
     /// Returns the coordinator, updated with the current time and cluster map.
     private mutating func coordinator(_ context: inout NodeContext) -> Coordinator {
         guard let map = context.map else { invariantFailed("a transaction before genesis") }
-        var surroundings = Coordinator.Surroundings(
+        var environment = Coordinator.Environment(
             origin: context.origin, map: map, slotsEnds: context.cluster.slotsEnds,
             now: context.now.boot,
             date: context.clusterTime.map { $0 - context.cluster.ahead } ?? context.now.wall,
@@ -23,12 +23,12 @@ extension Router {
             coordinated.availabilityCheckAt = context.now.boot + .milliseconds(100)
             coordinated.unavailableGroups = groupsWithoutMajority(in: map, context)
         }
-        surroundings.unavailableGroups = coordinated.unavailableGroups
+        environment.unavailableGroups = coordinated.unavailableGroups
         let coordinator =
             coordinated.coordinator
             ?? Coordinator(
-                surroundings, seed: context.random.next(), scriptMemory: context.scriptMemory)
-        coordinator.surroundings = surroundings
+                environment, seed: context.random.next(), scriptMemory: context.scriptMemory)
+        coordinator.environment = environment
         coordinated.coordinator = coordinator
         return coordinator
     }
@@ -44,15 +44,16 @@ extension Router {
         }.map { GroupID($0.id) }
     }
 
-    /// Whether a write of the session has timed out, and may still take effect. The coordinator's steps would overtake it.
+    /// Whether a write of the session has timed out, and may still take effect. The coordinator's steps would overtake
+    /// it.
     public func hasUncertainWrites(_ session: SessionID) -> Bool {
-        for group in routes.awake where routes[group].writes.unanswered(0, of: session) != 0 {
+        for group in routes.active where routes[group].writes.outstanding(0, of: session) != 0 {
             return true
         }
         return false
     }
 
-    /// Gives a command to the coordinator. Returns the number of its job.
+    /// Hands a command to the coordinator. Returns its job number.
     ///
     /// - Parameters:
     ///   - waitsUntil: the deadline of a blocking command.
@@ -87,7 +88,7 @@ extension Router {
         coordinated.coordinator?.receive(.unknown, of: group, round: round)
     }
 
-    /// Runs the coordinator's timers, and gives up the jobs that began at `limit` or earlier.
+    /// Runs the coordinator's timers, and times out the jobs that began at `limit` or earlier.
     public mutating func tickCoordinator(givingUpSince limit: Instant, _ context: inout NodeContext)
     {
         guard let deadline = coordinated.coordinator?.deadline, deadline <= context.now.boot else {
@@ -98,7 +99,7 @@ extension Router {
 
     public var hasCoordinatorWork: Bool { coordinated.hasWork }
 
-    /// Lets the coordinator go on, and queues its steps. Returns the replies of the jobs that have ended.
+    /// Advances the coordinator and queues its steps. Returns the replies of the jobs that have finished.
     ///
     /// - Parameter countReceivers: for PUBLISH in scripts.
     public mutating func runCoordinator(
@@ -131,7 +132,7 @@ extension Router {
                 where routes.contains(group) {
                     routes[group].abandonWait(number)
                 }
-            case .reply(let answer, let job): replies.append((endJob(job, context), answer))
+            case .reply(let reply, let job): replies.append((endJob(job, context), reply))
             case .log(let lines, let group): context.log(lines, ofScriptsIn: group)
             }
         }
@@ -141,7 +142,7 @@ extension Router {
     private func refusal(
         ofStep bytes: [UInt8], to group: GroupID, locks: Bool, _ replicas: borrowing LocalReplicas,
         _ context: borrowing NodeContext
-    ) -> StepAnswer? {
+    ) -> StepReply? {
         // An orphan may name a group that this node's map does not have yet.
         guard routes.contains(group) else { return .unknown }
         if Self.largeCommandBytes(of: bytes.count, arguments: 1) > context.limits.largeCommandBytes
@@ -163,7 +164,7 @@ extension Router {
         return .verdict(.unavailable)
     }
 
-    private static var outOfMemory: StepAnswer {
+    private static var outOfMemory: StepReply {
         .error(Array("-\(AllocationBudget.error)\r\n".utf8))
     }
 
@@ -191,19 +192,19 @@ extension Router {
             tableID: CommandStatistics.none, limits: context.limits, now: context.now.boot)
     }
 
-    /// Passes a group's answer on to the coordinator.
-    public mutating func answer(
+    /// Passes a group's reply on to the coordinator.
+    public mutating func respond(
         round: UInt32, of group: GroupID, _ status: ReplyStatus, _ reply: Span<UInt8>,
         _ context: borrowing NodeContext
     ) {
-        var answer = StepAnswer.unknown
+        var response = StepReply.unknown
         if status == .complete {
-            answer =
+            response =
                 reply.count > context.capacity.memory.largeCommandBytes
-                ? Self.outOfMemory : StepAnswer(reply)
+                ? Self.outOfMemory : StepReply(reply)
         }
-        if status == .tooLong { answer = .tooLong }
-        coordinated.coordinator?.receive(answer, of: group, round: round)
+        if status == .tooLong { response = .tooLong }
+        coordinated.coordinator?.receive(response, of: group, round: round)
     }
 
     private mutating func endJob(_ job: UInt64, _ context: borrowing NodeContext)
@@ -219,13 +220,14 @@ extension Router {
 
     // MARK: Orphans
 
-    /// A group that this node leads has open transactions.
+    /// Schedules a check for orphans, because a group that this node leads has open transactions.
     public mutating func watchTransactions(_ context: borrowing NodeContext) {
         let interval = Interval(nanoseconds: context.configuration.electionTimeout.nanoseconds / 4)
         coordinated.orphanCheckAt = min(coordinated.orphanCheckAt, context.now.boot + interval)
     }
 
-    /// Ends the transactions whose node is gone, and those that no client waits for any more.
+    /// Resolves open transactions whose coordinator is unreachable or has restarted, or that are older than the request
+    /// timeout.
     public mutating func endOrphans(
         _ replicas: borrowing LocalReplicas, _ context: inout NodeContext
     ) {
@@ -237,7 +239,7 @@ extension Router {
         for peer in context.cluster.peers where context.reaches(peer.id) {
             if let hello = peer.hello { alive.append(Origin(node: hello.node, boot: hello.boot)) }
         }
-        for group in replicas.awake
+        for group in replicas.active
         where replicas[group].isLeader && replicas[group].hasTransactions {
             let orphans = replicas[group].openTransactions { id, since in
                 since < limit || !alive.contains(id.origin)

@@ -2,7 +2,7 @@ import Foundation
 import TestSupport
 import Testing
 
-/// The server under test and the tests' patience, both from the environment.
+/// The server under test and the tests' timeout, both from the environment.
 enum Binary {
     /// `SKEIN_SERVER`, or the release build of this checkout.
     static let path: String =
@@ -15,8 +15,8 @@ enum Binary {
             || environment["SKEIN_REQUIRE_ALL"] == "1"
     }
 
-    /// SKEIN_PATIENCE multiplies every time limit, for machines that are busy with other work.
-    static let patience = environment["SKEIN_PATIENCE"].flatMap(Double.init) ?? 1
+    /// SKEIN_SLOWDOWN multiplies every time limit, for machines that are busy with other work.
+    static let slowdown = environment["SKEIN_SLOWDOWN"].flatMap(Double.init) ?? 1
 
     /// The `skein` tool next to the server.
     static let tool = URL(filePath: path).deletingLastPathComponent().appending(path: "skein").path
@@ -49,7 +49,7 @@ func eventually(
     within limit: Duration, every pause: Duration = .milliseconds(20),
     _ condition: () throws -> Bool
 ) -> Bool {
-    let end = ContinuousClock.now + limit * Binary.patience
+    let end = ContinuousClock.now + limit * Binary.slowdown
     while true {
         if (try? condition()) == true { return true }
         if ContinuousClock.now >= end { return false }

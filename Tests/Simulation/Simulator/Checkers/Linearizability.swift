@@ -1,13 +1,13 @@
 /// Checks whether a history of calls on one object is linearizable: whether each call could have
-/// taken effect at one instant between its invocation and its answer.
+/// taken effect at one instant between its invocation and its reply.
 ///
 /// This is the search of Wing and Gong (1993) with the cache of Lowe (2017). It walks the calls and
 /// answers in time order. A call that may come next and fits the model is removed from the list.
-/// Reaching an answer whose call was not removed means that an earlier choice was wrong.
+/// Reaching a reply whose call was not removed means that an earlier choice was wrong.
 /// Configurations (the set of calls taken, and the state) are never tried twice.
 ///
 /// Beyond the papers:
-/// - A call of unknown outcome has no answer in the list:
+/// - A call of unknown outcome has no reply in the list:
 ///   it may take effect at any later time or never.
 /// - Calls of one session with known outcomes take effect in order, even though a pipeline has all
 ///   of them in flight at once.
@@ -36,7 +36,7 @@ public struct Linearizability<Model: SequentialModel> {
     }
 }
 
-/// The invocation or the answer of a call.
+/// The invocation or the reply of a call.
 private struct Edge {
     var time: Moment
     var isCall: Bool
@@ -61,7 +61,7 @@ private struct LinearizabilitySearch<Model: SequentialModel> {
     private let stepsMax: Int
     /// Doubly linked by index: node 0 is the head, and -1 marks the end.
     private var nodes: [Node] = []
-    private var answerNode: [Int]
+    private var respondAsNode: [Int]
     /// The call that must be taken before this one; -1 for none.
     private var predecessor: [Int]
     private var taken: [UInt64]
@@ -70,7 +70,7 @@ private struct LinearizabilitySearch<Model: SequentialModel> {
     init(_ history: [HistoryEntry<Model.Call, Model.Result>], stepsMax: Int) {
         self.history = history
         self.stepsMax = stepsMax
-        answerNode = Array(repeating: -1, count: history.count)
+        respondAsNode = Array(repeating: -1, count: history.count)
         predecessor = Array(repeating: -1, count: history.count)
         taken = Array(repeating: 0, count: (history.count + 63) / 64)
         linkByTime()
@@ -98,7 +98,7 @@ private struct LinearizabilitySearch<Model: SequentialModel> {
             nodes[index - 1].next = index
             nodes.append(
                 Node(operation: edge.operation, isCall: edge.isCall, previous: index - 1, next: -1))
-            if !edge.isCall { answerNode[edge.operation] = index }
+            if !edge.isCall { respondAsNode[edge.operation] = index }
         }
     }
 
@@ -172,15 +172,15 @@ private struct LinearizabilitySearch<Model: SequentialModel> {
 
     private mutating func lift(_ call: Int) {
         unlink(call)
-        let answer = answerNode[nodes[call].operation]
-        if answer >= 0 { unlink(answer) }
+        let reply = respondAsNode[nodes[call].operation]
+        if reply >= 0 { unlink(reply) }
     }
 
     private mutating func unlift(_ call: Int) {
         let operation = nodes[call].operation
         taken[operation / 64] &= ~(1 << UInt64(operation % 64))
-        let answer = answerNode[operation]
-        if answer >= 0 { relink(answer) }
+        let reply = respondAsNode[operation]
+        if reply >= 0 { relink(reply) }
         relink(call)
     }
 

@@ -2,7 +2,7 @@
 /// Each step is exact: it neither hides nor invents a violation.
 ///
 /// Written values are unique, so a read that returns a value proves that its write took effect
-/// before the read's answer; the write gets the time of that answer. A write whose value was never
+/// before the read's reply; the write gets the time of that reply. A write whose value was never
 /// seen, although the object was read after everything else had ended, is left out: it never took
 /// effect, or so late that it changes nothing.
 public enum Preparation {

@@ -7,8 +7,8 @@ public protocol SequentialModel {
     /// The object's state before the first call.
     static var initial: State { get }
 
-    /// The state after `call`, or nil if `result` cannot be its answer in `state`. A nil `result`
-    /// means that the client never received the answer.
+    /// The state after `call`, or nil if `result` cannot be its reply in `state`. A nil `result`
+    /// means that the client never received the reply.
     static func step(_ state: State, _ call: Call, _ result: Result?) -> State?
 
     /// Calls of unknown outcome in the same class are interchangeable, so the search tries only the
@@ -26,7 +26,7 @@ public struct HistoryEntry<Call, Result> {
     /// Nil when the outcome is unknown.
     public var result: Result?
     public var invoked: Moment
-    /// When the answer came; `.never` when the outcome is unknown.
+    /// When the reply came; `.never` when the outcome is unknown.
     public var returned: Moment
     /// The client session. Its calls take effect in the order of the history. If negative, no
     /// program order applies.

@@ -1,7 +1,3 @@
-public import RESP
-
-public typealias Reply = ParsedReply
-
 /// A command as a client sends it.
 public struct ClientCommand: Equatable, Sendable {
     public var arguments: [[UInt8]]

@@ -1,5 +1,6 @@
 public import Bytes
 internal import DequeModule
+internal import RESP
 
 /// How clients behave in a run.
 public struct ClientOptions: Equatable, Sendable {
@@ -8,7 +9,7 @@ public struct ClientOptions: Equatable, Sendable {
     /// Pause between a pipeline's last reply and the next pipeline.
     public var think: ClosedRange<Interval> = .milliseconds(0) ... .milliseconds(20)
     /// How long a client waits for replies before it closes the connection.
-    public var patience = Interval.seconds(15)
+    public var timeout = Interval.seconds(15)
     /// Chance per pipeline that a client closes the connection before all replies have arrived.
     public var hangUpChance = 0.0
     /// Chance per pipeline that the client then moves to another node.
@@ -53,7 +54,7 @@ struct SimulatedClient {
     /// A scenario controls this client call by call.
     var isManual = false
     /// The replies to a manual client, and whether it has lost its connection.
-    var collected: [Reply] = []
+    var collected: [ParsedReply] = []
     var isLost = false
 
     init(number: Int, random: SeededGenerator) {

@@ -1,4 +1,5 @@
 internal import Bytes
+internal import RESP
 
 /// Clients that subscribe to the channels of `MessageWorkload`, one at a time.
 extension Simulation {

@@ -9,8 +9,8 @@ public struct CrashSuite: Sendable {
     /// Runs one trial.
     public mutating func run(
         seed: UInt64, trace: ((String) -> Void)? = nil
-    ) -> CrashTrial.Result {
-        let result = CrashTrial.run(seed: seed, trace: trace)
+    ) -> CrashCase.Result {
+        let result = CrashCase.run(seed: seed, trace: trace)
         for moment in CrashMoment.allCases { hits[moment, default: 0] += result.hits[moment] ?? 0 }
         if !result.report.isClean { failures.append(result.report) }
         faults.add(result.report.faults)

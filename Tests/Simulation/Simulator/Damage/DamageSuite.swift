@@ -5,10 +5,10 @@ public struct DamageSuite: Sendable {
         public var place: DamagePlace
         public var nodes: Int
         public var flips = 0
-        public var endings: [DamageTrial.Ending: Int] = [:]
+        public var endings: [DamageCase.Ending: Int] = [:]
         public var failures: [Report] = []
 
-        public func count(_ ending: DamageTrial.Ending) -> Int { endings[ending] ?? 0 }
+        public func count(_ ending: DamageCase.Ending) -> Int { endings[ending] ?? 0 }
     }
 
     public private(set) var rows: [Row] = []
@@ -32,12 +32,12 @@ public struct DamageSuite: Sendable {
     public mutating func run(
         _ place: DamagePlace, nodes: Int = 3, count: Int, from seed: UInt64,
         trace: ((String) -> Void)? = nil,
-        report: (UInt64, DamageTrial.Result) -> Void = { _, _ in }
+        report: (UInt64, DamageCase.Result) -> Void = { _, _ in }
     ) {
         var row = Row(place: place, nodes: nodes)
         for number in 0..<count {
             let seed = seed &+ UInt64(number)
-            let result = DamageTrial.run(at: place, nodes: nodes, seed: seed, trace: trace)
+            let result = DamageCase.run(at: place, nodes: nodes, seed: seed, trace: trace)
             row.flips += result.report.flips[place] ?? 0
             if let ending = result.ending { row.endings[ending, default: 0] += 1 }
             if !result.report.isClean { row.failures.append(result.report) }
@@ -64,14 +64,14 @@ public struct DamageSuite: Sendable {
     public static var heading: String {
         line(
             "place", "nodes",
-            ["flips"] + DamageTrial.Ending.allCases.map(\.rawValue) + ["failed"])
+            ["flips"] + DamageCase.Ending.allCases.map(\.rawValue) + ["failed"])
     }
 
     /// The table's line for the last place.
     public var lastLine: String {
         guard let row = rows.last else { return "" }
         let counts =
-            [row.flips] + DamageTrial.Ending.allCases.map { row.count($0) }
+            [row.flips] + DamageCase.Ending.allCases.map { row.count($0) }
             + [row.failures.count]
         return Self.line("\(row.place)", "\(row.nodes)", counts.map { "\($0)" })
     }

@@ -98,9 +98,9 @@ final class VirtualSnapshots: SnapshotFiles {
         throws(SnapshotFileError)
     {
         try change()
-        let room = max(0, capacity - usedBytes)
-        held(file).bytes += bytes.copyBytes().prefix(room)
-        guard bytes.count <= room else { throw SnapshotFileError("no space left on device") }
+        let headroom = max(0, capacity - usedBytes)
+        held(file).bytes += bytes.copyBytes().prefix(headroom)
+        guard bytes.count <= headroom else { throw SnapshotFileError("no space left on device") }
     }
 
     func read(
@@ -188,7 +188,7 @@ struct SnapshotThread: ~Copyable {
     /// `isReceived`: it was part of a peer's snapshot.
     mutating func finish() -> (events: [SnapshotEvent], isReceived: Bool) {
         isWorking = false
-        guard let command = queue.popFirst() else { invariantFailed("no command was under way") }
+        guard let command = queue.popFirst() else { invariantFailed("no command was in progress") }
         var events: [SnapshotEvent] = []
         executor.execute(command) { events.append($0) }
         if case .receive = command { return (events, true) }

@@ -173,7 +173,7 @@ extension ModelSituation {
     }
 
     /// No leases. Node 1 started a read round, and before it was answered node 3 was elected and
-    /// wrote. The answers, and the next read at node 1, come after that.
+    /// wrote. The replies, and the next read at node 1, come after that.
     private static var reads: ModelSituation {
         var situation = ModelSituation(
             name: "reads", summary: "a deposed leader is read, with answers of an earlier round")

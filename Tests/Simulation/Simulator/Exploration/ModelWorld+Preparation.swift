@@ -22,7 +22,7 @@ extension ModelWorld {
         invariantFailed("a small model does not come to rest")
     }
 
-    /// Pings, and delivers the answer.
+    /// Pings, and delivers the reply.
     func exchange(_ from: Int, _ to: Int) {
         perform(.ping(from, to))
         deliverAll(from: to, to: from)

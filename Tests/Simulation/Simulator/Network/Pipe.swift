@@ -32,7 +32,7 @@ struct Pipe {
     /// Marks the end of the stream with an empty chunk after all data.
     mutating func finish() { unsent.append([]) }
 
-    /// Sends unsent bytes while the window has room. `delay` is drawn once per chunk.
+    /// Sends unsent bytes while the window has space. `delay` is drawn once per chunk.
     /// - Returns: the arrival times of the chunks sent.
     mutating func pump(now: Moment, delay: () -> Interval) -> [Moment] {
         var arrivals: [Moment] = []

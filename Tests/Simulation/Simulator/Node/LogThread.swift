@@ -18,7 +18,7 @@ struct LogProgress: Equatable {
 struct LogThread {
     enum Begun: Equatable {
         case nothing
-        /// The next batch needs a new segment, and the disk has no room for it.
+        /// The next batch needs a new segment, and the disk has no space for it.
         case full
         /// Batches being written, and whether a sync follows. With zero batches the work is only a
         /// sync, or a copy of the small state.
@@ -94,7 +94,7 @@ struct LogThread {
     ///   - mayWrite: whether allocated space can be written;
     ///     false on a full disk that copies on write.
     mutating func begin(
-        on disk: VirtualDisk, batchesMax: Int, mode: SyncMode, hasRoom: Bool = true,
+        on disk: VirtualDisk, batchesMax: Int, mode: SyncMode, hasCapacity: Bool = true,
         mayWrite: Bool = true
     ) -> Begun {
         guard !isWorking else { return .nothing }
@@ -113,7 +113,7 @@ struct LogThread {
                 work = Work(last: written, syncs: true)
                 return .work(taken: 0, syncs: true)
             }
-            guard hasRoom else { return .full }
+            guard hasCapacity else { return .full }
         }
         guard mayWrite else { return .full }
         var taken = 0
@@ -164,9 +164,9 @@ struct LogThread {
     }
 
     /// The process stops cleanly: it writes and syncs everything, unless the disk is full.
-    mutating func stop(on disk: VirtualDisk, hasRoom: Bool) {
+    mutating func stop(on disk: VirtualDisk, hasCapacity: Bool) {
         if isWorking { _ = finish(on: disk) }
-        while hasRoom, case .work = begin(on: disk, batchesMax: .max, mode: .always) {
+        while hasCapacity, case .work = begin(on: disk, batchesMax: .max, mode: .always) {
             _ = finish(on: disk)
         }
     }

@@ -50,14 +50,14 @@ final class SimulatedNode {
     var diskStalledUntil = Moment.zero
     /// Disk latencies are multiplied by this.
     var diskSlowness: Int64 = 1
-    /// Until then the disk has no room for a new segment and, if it copies on write, for any write.
+    /// Until then the disk has no space for a new segment and, if it copies on write, for any write.
     var diskFullUntil = Moment.zero
     var diskCopiesOnWrite = false
     /// Segments that still fit on a full disk: the preallocated one and the reserve.
     var segmentsLeft = SimulatedNode.segmentsAhead
     static let segmentsAhead = 2
     /// The log thread is waiting for disk space.
-    var waitsForRoom = false
+    var waitsForCapacity = false
     /// The free space last reported to the process.
     var toldSpace = LogSpace.ample
     /// The next sync fails, and the process exits.

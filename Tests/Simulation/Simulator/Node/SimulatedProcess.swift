@@ -314,7 +314,7 @@ final class SimulatedProcess {
         return encode(.ping(ping))
     }
 
-    /// Handles a liveness message and returns the answer to send, if any.
+    /// Handles a liveness message and returns the reply to send, if any.
     func receiveLiveness(_ bytes: [UInt8], now: ClockReading) -> [UInt8]? {
         guard let message = try? LivenessMessage.decode(bytes.span) else {
             invariantFailed("a liveness message that cannot be read")
@@ -364,7 +364,7 @@ final class SimulatedProcess {
 
     var placements: [String] { engine.placements }
     var mapEpochs: (nodes: UInt64, rest: UInt64) { engine.mapEpochs }
-    var awakeGroups: Int { engine.awakeGroups }
+    var activeGroups: Int { engine.activeGroups }
 
     /// Whether no replica is to move.
     var isPlacementSettled: Bool { engine.isPlacementSettled }

@@ -1,4 +1,5 @@
 internal import Bytes
+internal import RESP
 
 /// Automatic splits do not separate keys that are used together.
 extension Scenario {

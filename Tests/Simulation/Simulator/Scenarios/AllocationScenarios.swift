@@ -1,6 +1,7 @@
 internal import Bytes
 internal import Engine
 internal import NodeCore
+internal import RESP
 
 /// Short commands that allocate much (`AllocationBudget`).
 extension Scenario {
@@ -27,7 +28,7 @@ extension Scenario {
         return options
     }
 
-    private static func isOutOfMemory(_ reply: Reply) -> Bool {
+    private static func isOutOfMemory(_ reply: ParsedReply) -> Bool {
         guard case .error(let text) = reply else { return false }
         return text.split(separator: " ").contains("OOM")
     }

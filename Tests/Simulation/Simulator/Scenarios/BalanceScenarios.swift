@@ -2,6 +2,7 @@ internal import Bytes
 internal import Engine
 internal import NodeCore
 internal import PeerProtocol
+internal import RESP
 
 /// Replicas and leaders follow bytes and load, and then stay.
 extension Scenario {

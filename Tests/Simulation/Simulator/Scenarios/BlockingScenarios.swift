@@ -1,4 +1,5 @@
 internal import Bytes
+internal import RESP
 
 /// Blocking commands: every element finds the client that waits for it, and only one.
 extension Scenario {
@@ -21,7 +22,7 @@ extension Scenario {
             play: waitersSilentNode),
     ]
 
-    private static func element(_ reply: Reply?) -> Int64? {
+    private static func element(_ reply: ParsedReply?) -> Int64? {
         guard case .array(let items)? = reply, items.count == 2 else { return nil }
         return items[1].number
     }
@@ -36,12 +37,12 @@ extension Scenario {
             stage.send(1, ClientCommand("RPUSH", "k", "\(round)"))
             stage.pass(.microseconds(Int64(100 * round)))
             stage.send(2, ClientCommand("BLPOP", "k", "0"))
-            let isUnderWay = stage.simulation.clients[1].state == .waiting
+            let isInProgress = stage.simulation.clients[1].state == .waiting
             let reply = try stage.awaitReplies(2, within: .seconds(2)).first
             try stage.expect(
                 element(reply) == Int64(round), "round \(round): \(reply?.summary ?? "-")")
             _ = try stage.awaitReplies(1)
-            if isUnderWay { stage.met("waits that began while a push was under way") }
+            if isInProgress { stage.met("waits that began while a push was under way") }
         }
     }
 

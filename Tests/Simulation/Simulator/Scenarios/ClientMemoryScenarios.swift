@@ -1,16 +1,17 @@
 internal import Bytes
+internal import RESP
 
-/// Answers that are longer than replicas keep, and longer than client memory allows.
+/// Replies that are longer than replicas keep, and longer than client memory allows.
 extension Scenario {
     static let clientMemoryScenarios: [Scenario] = [
         Scenario(
             "long-logged-answers",
             "transactions with answers too long to store run exactly once while leaders die",
-            options: smallClientMemory, play: longLoggedAnswers),
+            options: smallClientMemory, play: longLoggedReplies),
         Scenario(
             "endless-answers",
             "transactions read more than maxmemory-clients allows: clients are disconnected",
-            options: smallClientMemory, play: endlessAnswers),
+            options: smallClientMemory, play: endlessReplies),
     ]
 
     private static func smallClientMemory() -> SwarmOptions {
@@ -32,7 +33,7 @@ extension Scenario {
         try stage.call(2, to: 1, ClientCommand("SADD", "blob", member))
     }
 
-    private static func longLoggedAnswers(_ stage: Stage) throws(ScenarioError) {
+    private static func longLoggedReplies(_ stage: Stage) throws(ScenarioError) {
         try makeBlob(stage)
         var (least, most) = (Int64(0), Int64(0))
         for round in 1...12 {
@@ -65,7 +66,7 @@ extension Scenario {
             (least...most).contains(count), "\(count) of \(least) to \(most) took effect")
     }
 
-    private static func endlessAnswers(_ stage: Stage) throws(ScenarioError) {
+    private static func endlessReplies(_ stage: Stage) throws(ScenarioError) {
         try makeBlob(stage)
         for node in stage.nodes {
             try stage.connect(1, to: node)

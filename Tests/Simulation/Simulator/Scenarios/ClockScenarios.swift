@@ -1,4 +1,5 @@
 internal import Bytes
+internal import RESP
 
 /// Clocks whose rate is off by more than leases allow: S4 g of the list.
 extension Scenario {

@@ -1,4 +1,5 @@
 internal import Bytes
+internal import RESP
 
 /// Wall clocks that are wrong or are changed: keys must
 /// still live exactly as long as they were told to.

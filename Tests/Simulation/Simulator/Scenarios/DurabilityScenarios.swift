@@ -1,6 +1,7 @@
 internal import Bytes
 internal import Engine
 internal import NodeCore
+internal import RESP
 internal import WAL
 
 /// Acknowledged writes survive any loss of power, and damaged data is never trusted.
@@ -208,10 +209,10 @@ extension Scenario {
         for number in 0..<count {
             let value = String(repeating: "f", count: 2000)
             stage.send(1, ClientCommand("SET", "f\(number)", value))
-            let isAnswered = stage.simulation.advance(within: .seconds(2)) {
+            let hasReply = stage.simulation.advance(within: .seconds(2)) {
                 stage.simulation.clients[1].state != .waiting
             }
-            if !isAnswered || stage.replies(1) != [.simple("OK")] { return number }
+            if !hasReply || stage.replies(1) != [.simple("OK")] { return number }
         }
         return count
     }
@@ -240,7 +241,7 @@ extension Scenario {
             try stage.expect(stage.leader() == leader, "a disk without room cost an election")
         }
         if copiesOnWrite {
-            try stage.require(simulation.counts[.waitedForRoom] > 0, "no log waited for room")
+            try stage.require(simulation.counts[.waitedForCapacity] > 0, "no log waited for room")
         } else {
             // New writes are refused before the log has to
             // wait, but commands that free memory still work.
@@ -277,10 +278,10 @@ extension Scenario {
             guard case .unknown = Outcome(of: reply) else { continue }
             throw .broken("write \(number): \(reply.summary)")
         }
-        stage.met("logs that waited for room", times: stage.simulation.counts[.waitedForRoom])
+        stage.met("logs that waited for room", times: stage.simulation.counts[.waitedForCapacity])
         stage.pass(.seconds(10))
         try stage.wait("the leader's log to go on", within: .seconds(5)) {
-            !stage.simulation.nodes[leader].waitsForRoom
+            !stage.simulation.nodes[leader].waitsForCapacity
         }
     }
 

@@ -1,4 +1,5 @@
 internal import Bytes
+internal import RESP
 
 /// Elections during power cuts, partial partitions and
 /// idle periods: S8, S12, S13 and S16 of the list.

@@ -1,5 +1,6 @@
 internal import Bytes
 internal import PeerProtocol
+internal import RESP
 
 /// Forwarded commands run exactly once: INCR and RPUSH of unique elements through followers, while
 /// frames are lost, delayed or duplicated and the nodes at either end die.
@@ -281,7 +282,8 @@ extension Scenario {
 extension Stage {
     /// Connects a client and sends one command.
     @discardableResult
-    func call(_ client: Int, to node: Int, _ command: ClientCommand) throws(ScenarioError) -> Reply
+    func call(_ client: Int, to node: Int, _ command: ClientCommand) throws(ScenarioError)
+        -> ParsedReply
     {
         try connect(client, to: node)
         return try call(client, command)

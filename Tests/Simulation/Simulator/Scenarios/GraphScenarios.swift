@@ -1,4 +1,5 @@
 internal import Bytes
+internal import RESP
 
 /// Partial partitions of clusters that are too large to try every graph: S13 of the list.
 extension Scenario {

@@ -1,5 +1,6 @@
 internal import Bytes
 internal import PeerProtocol
+internal import RESP
 
 /// Leaders that do not know that they were deposed: S1, S4 and S5 of the list.
 extension Scenario {
@@ -100,7 +101,7 @@ extension Scenario {
         try stage.wait("the answers to the first round") {
             others.allSatisfy { network().stashed(from: $0, to: old) > 0 }
         }
-        let answers = others.map { network().stashed(from: $0, to: old) }
+        let replies = others.map { network().stashed(from: $0, to: old) }
         let new = try succeed(old, stage)
         try write("x", "2", at: new, stage)
         // This read began after the write, and no node has answered its own round.
@@ -108,11 +109,11 @@ extension Scenario {
         stage.pass(.milliseconds(10))
         try stage.require(
             stage.reading(old)?.isLeader == true, "the old leader knows that it is deposed")
-        for (other, count) in zip(others, answers) {
+        for (other, count) in zip(others, replies) {
             stage.simulation.network.releaseStash(
                 from: other, to: old, first: count, now: stage.simulation.now)
         }
-        stage.met("answers to the round before", times: answers.reduce(0, +))
+        stage.met("answers to the round before", times: replies.reduce(0, +))
         stage.pass(.milliseconds(50))
         try stage.expect(
             stage.replies(3) != [.bulk([UInt8(ascii: "1")])],
@@ -148,7 +149,7 @@ extension Scenario {
     /// reads where it still believes that it leads.
     private static func followerCutOff(_ stage: Stage) throws(ScenarioError) {
         let simulation = stage.simulation
-        var answered = 0
+        var replied = 0
         let before = try followerReads(stage)
         for round in 1...32 {
             let old = try stage.waitForLeader()
@@ -164,7 +165,7 @@ extension Scenario {
             let read = try stage.call(3, ClientCommand("GET", "y"))
             try stage.expect(
                 read == .bulk(Array("old\(round)".utf8)), "round \(round): \(read.summary)")
-            answered += 1
+            replied += 1
             for one in [old, follower] {
                 for other in majority {
                     stage.block(from: one, to: other)
@@ -175,7 +176,7 @@ extension Scenario {
             var new: Int?
             while new == nil {
                 if simulation.clients[1].state == .ready {
-                    answered += stage.replies(1) == [.bulk(Array("old\(round)".utf8))] ? 1 : 0
+                    replied += stage.replies(1) == [.bulk(Array("old\(round)".utf8))] ? 1 : 0
                     stage.send(1, ClientCommand("GET", "y"))
                 }
                 stage.pass(.milliseconds(1))
@@ -208,7 +209,7 @@ extension Scenario {
         }
         let near = try followerReads(stage) - before
         try stage.expect(
-            near >= answered, "followers say that they read \(near) times, and answered \(answered)"
+            near >= replied, "followers say that they read \(near) times, and answered \(replied)"
         )
     }
 
@@ -260,7 +261,7 @@ extension Scenario {
         try stage.connect(1, to: leader)
         try stage.connect(2, to: follower)
         // What the leader sends to the follower is delayed;
-        // the follower's questions and their answers are not.
+        // the follower's questions and their replies are not.
         var behind = 0
         for round in 1...30 {
             stage.simulation.network.stash(.kinds([.raft]), from: leader, to: follower)

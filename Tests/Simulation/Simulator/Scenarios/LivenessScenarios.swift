@@ -1,4 +1,5 @@
 internal import Bytes
+internal import RESP
 
 /// Progress: S12, S13 and S17 of `docs/testing.md`.
 extension Scenario {

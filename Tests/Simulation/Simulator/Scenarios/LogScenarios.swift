@@ -1,4 +1,5 @@
 internal import Bytes
+internal import RESP
 
 /// Diverging logs, failing disks, and groups with very
 /// different write rates: S6, S15, S17 and S19 of the list.

@@ -1,4 +1,5 @@
 internal import Bytes
+internal import RESP
 
 /// Genesis, membership changes, and the identity of data directories.
 extension Scenario {

@@ -1,4 +1,5 @@
 internal import Bytes
+internal import RESP
 
 /// The node that is to get a replica fails. At first the nodes 1 to 3 hold the only group.
 extension Scenario {
@@ -54,7 +55,7 @@ extension Scenario {
     }
 
     private static func undoMove(_ stage: Stage) throws(ScenarioError) {
-        // The first report names the group's last entry, once the audits are over. The second one has no newer to name.
+        // The first report names the group's last entry, once the consistency checks are over. The second one has no newer to name.
         stage.pass(.seconds(40))
         for _ in 0..<2 {
             try loseReceiver(stage, of: 3, 4)

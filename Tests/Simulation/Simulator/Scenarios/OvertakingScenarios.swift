@@ -1,5 +1,6 @@
 internal import Bytes
 internal import PeerProtocol
+internal import RESP
 
 /// `appendfsync everysec|no`: a node still has entries
 /// that the others lost, and must adopt their history.

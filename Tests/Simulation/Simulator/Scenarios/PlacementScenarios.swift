@@ -1,4 +1,5 @@
 internal import Bytes
+internal import RESP
 
 /// Which nodes hold a group: zones, the number of replicas, and nodes that are gone for long.
 extension Scenario {

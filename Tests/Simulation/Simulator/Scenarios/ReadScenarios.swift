@@ -2,6 +2,7 @@ internal import Bytes
 internal import Engine
 internal import NodeCore
 internal import PeerProtocol
+internal import RESP
 
 /// Linearizable reads: S1 to S4 of `docs/testing.md`.
 extension Scenario {
@@ -154,7 +155,7 @@ extension Scenario {
                     1, ClientCommand("GET", "y"), ClientCommand("SET", "y", "\(round)"),
                     ClientCommand("GET", "y"))
                 let replies = try stage.awaitReplies(1)
-                let expected: [Reply] = [
+                let expected: [ParsedReply] = [
                     .bulk(Array("\(round - 1)".utf8)), .simple("OK"), .bulk(Array("\(round)".utf8)),
                 ]
                 try stage.expect(

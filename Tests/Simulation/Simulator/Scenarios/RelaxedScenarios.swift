@@ -1,4 +1,5 @@
 internal import Bytes
+internal import RESP
 
 /// `appendfsync everysec|no`: what may be lost when a machine loses power, and what may not.
 extension Scenario {

@@ -1,4 +1,5 @@
 internal import Bytes
+internal import RESP
 
 /// Data directories that were restored from an older copy,
 /// and so lack votes and acknowledgements given since.

@@ -22,14 +22,14 @@ public struct Scenario: Sendable {
 
     /// All scenarios, in the order in which they are listed and run.
     public static let all: [Scenario] =
-        readScenarios + leaseScenarios + forwardingScenarios + largeAnswerScenarios
+        readScenarios + leaseScenarios + forwardingScenarios + largeReplyScenarios
         + clientMemoryScenarios + allocationScenarios
         + durabilityScenarios + snapshotScenarios + membershipScenarios + rolledBackScenarios
         + livenessScenarios + electionScenarios + logScenarios + relaxedScenarios
         + overtakingScenarios + turnScenarios + clockScenarios + dateScenarios + graphScenarios
         + blockingScenarios + messageScenarios + splitScenarios + balanceScenarios
         + moveScenarios + placementScenarios + automaticSplitScenarios + witnessScenarios
-        + transactionScenarios + sleepScenarios + splitOutageScenarios + affinityScenarios
+        + transactionScenarios + quiescenceScenarios + splitOutageScenarios + affinityScenarios
 
     /// Runs the scenario. A failed check, or a precondition
     /// that never occurred, is a violation in the report.
@@ -58,7 +58,7 @@ public struct Scenario: Sendable {
         options.workloads = [.register, .list, .counter]
         options.faults = FaultOptions()
         options.interposes = true
-        options.client.patience = .seconds(60)
+        options.client.timeout = .seconds(60)
         // Recovery reads a segment to its end, so small segments keep the many restarts fast.
         options.segmentBytes = 64 << 10
         return options

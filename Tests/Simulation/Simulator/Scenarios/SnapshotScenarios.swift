@@ -1,5 +1,6 @@
 internal import Bytes
 internal import PeerProtocol
+internal import RESP
 
 /// Snapshots, and the log entries that they replace: S14 and S10 of the list.
 extension Scenario {

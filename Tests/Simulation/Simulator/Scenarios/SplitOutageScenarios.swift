@@ -1,4 +1,5 @@
 internal import Bytes
+internal import RESP
 internal import Raft
 internal import Snapshot
 

@@ -1,5 +1,6 @@
 internal import Bytes
 internal import Cluster
+internal import RESP
 
 /// Makes groups large or busy, and watches what the cluster does about it. Client 1 must be connected.
 extension Stage {

@@ -1,4 +1,5 @@
 internal import Bytes
+internal import RESP
 
 /// The tools with which scenarios control a simulation: wait, cut, freeze, send, expect.
 ///
@@ -195,12 +196,12 @@ struct Stage {
         simulation.send(calls.map { (workload: workload, call: $0) }, client: client)
     }
 
-    func replies(_ client: Int) -> [Reply] { simulation.clients[client].collected }
+    func replies(_ client: Int) -> [ParsedReply] { simulation.clients[client].collected }
 
     /// Waits until a client has all its replies.
     func awaitReplies(
         _ client: Int, within bound: Interval = .seconds(10)
-    ) throws(ScenarioError) -> [Reply] {
+    ) throws(ScenarioError) -> [ParsedReply] {
         try wait("the replies to client \(client)", within: bound) {
             simulation.clients[client].state != .waiting
         }
@@ -211,7 +212,7 @@ struct Stage {
     @discardableResult
     func call(
         _ client: Int, _ command: ClientCommand, within bound: Interval = .seconds(10)
-    ) throws(ScenarioError) -> Reply {
+    ) throws(ScenarioError) -> ParsedReply {
         send(client, command)
         guard let reply = try awaitReplies(client, within: bound).first else {
             throw .broken("client \(client) lost its connection instead of a reply")

@@ -1,4 +1,5 @@
 internal import Bytes
+internal import RESP
 
 /// Commands whose keys are in several groups.
 extension Scenario {
@@ -10,7 +11,7 @@ extension Scenario {
         Scenario(
             "cross-coordinator-sleeps",
             "the client's node is taken for dead at every moment of a transfer, and comes back",
-            options: fourGroups, play: coordinatorSleeps),
+            options: fourGroups, play: coordinatorQuiesces),
         Scenario(
             "cross-contention",
             "clients lock the same keys in opposite orders: no deadlock, and nobody starves",
@@ -53,7 +54,7 @@ extension Scenario {
     /// One in each of the four groups.
     private static let keys = (0..<4).map { key("k", in: 2 * $0) }
 
-    private static func text(_ text: String) -> Reply { .bulk(Array(text.utf8)) }
+    private static func text(_ text: String) -> ParsedReply { .bulk(Array(text.utf8)) }
 
     private static func multi(_ commands: ClientCommand...) -> [ClientCommand] {
         [ClientCommand("MULTI")] + commands + [ClientCommand("EXEC")]
@@ -71,7 +72,7 @@ extension Scenario {
     }
 
     /// The number that all keys have in the reply to MGET.
-    private static func common(_ reply: Reply?) throws(ScenarioError) -> Int64 {
+    private static func common(_ reply: ParsedReply?) throws(ScenarioError) -> Int64 {
         guard case .array(let values) = reply, values.allSatisfy({ $0 == values[0] }) else {
             throw .broken("a part of a transaction is visible: \(reply?.summary ?? "no reply")")
         }
@@ -117,8 +118,8 @@ extension Scenario {
         }
     }
 
-    private static func coordinatorSleeps(_ stage: Stage) throws(ScenarioError) {
-        let audit =
+    private static func coordinatorQuiesces(_ stage: Stage) throws(ScenarioError) {
+        let consistencyCheck =
             "local all = {} for at, key in ipairs(ARGV) do all[at] = redis.call('GET', key) end return all"
         for (round, moment) in try moments(stage, of: increment(keys)).enumerated() {
             let (node, other) = (round % 3 + 1, (round + 1) % 3 + 1)
@@ -126,7 +127,10 @@ extension Scenario {
                 let before = try readAll(stage, at: other)
                 try stage.connect(1, to: node)
                 stage.send(
-                    1, reads ? ClientCommand(["EVAL_RO", audit, "0"] + keys) : increment(keys))
+                    1,
+                    reads
+                        ? ClientCommand(["EVAL_RO", consistencyCheck, "0"] + keys) : increment(keys)
+                )
                 stage.pass(moment)
                 stage.freeze(node)
                 stage.pass(.seconds(1))
@@ -151,7 +155,7 @@ extension Scenario {
             stage.pass(.milliseconds(20))
             stage.goOn(1)
         }
-        func expect(_ client: Int, _ reply: Reply) throws(ScenarioError) {
+        func expect(_ client: Int, _ reply: ParsedReply) throws(ScenarioError) {
             let replies = try stage.awaitReplies(client, within: .seconds(1))
             try stage.expect(replies == [reply], "client \(client) got \(replies.map(\.summary))")
         }
@@ -162,7 +166,7 @@ extension Scenario {
             ["MSET", others[0], "2", others[1], "3"], ["DEL", keys[2], keys[3]],
             ["MGET", keys[0], keys[1]], ["EXISTS", keys[0], others[2]])
         for (at, reply) in [
-            .simple("OK"), .integer(2), Reply.array([text("1"), text("1")]), .integer(1),
+            .simple("OK"), .integer(2), ParsedReply.array([text("1"), text("1")]), .integer(1),
         ].enumerated() { try expect(at + 1, reply) }
         stage.met("commands in batches", times: Int(try stage.info("cross_group_batched", of: 1)))
 
@@ -325,7 +329,7 @@ extension Scenario {
         stage.send(
             5,
             multi(ClientCommand("RPUSH", keys[1], "a", "b"), ClientCommand("RPUSH", keys[2], "c")))
-        let expected: [Reply] = [
+        let expected: [ParsedReply] = [
             .array([text(keys[1]), text("a")]), .array([text(keys[1]), text("b")]), text("c"),
             .array([text(keys[3]), text("c")]),
         ]
@@ -341,7 +345,7 @@ extension Scenario {
         stage.send(1, ClientCommand("XREAD", "BLOCK", "0", "STREAMS", keys[0], keys[1], "$", "$"))
         stage.pass(.milliseconds(200))
         try stage.call(2, ClientCommand("XADD", keys[1], "2-1", "f", "new"))
-        let entry = Reply.array([text("2-1"), .array([text("f"), text("new")])])
+        let entry = ParsedReply.array([text("2-1"), .array([text("f"), text("new")])])
         try stage.expect(
             try stage.awaitReplies(1) == [.array([.array([text(keys[1]), .array([entry])])])],
             "XREAD got other entries")
@@ -367,7 +371,7 @@ extension Scenario {
                 }
                 for client in 1...3 {
                     let replies = try stage.awaitReplies(client)
-                    let expected: [Reply] = [
+                    let expected: [ParsedReply] = [
                         .simple("OK"), .integer(Int64(base + 1)), .integer(Int64(base + 2)),
                     ]
                     try stage.expect(

@@ -1,6 +1,7 @@
 internal import Bytes
 internal import DequeModule
 internal import PeerProtocol
+internal import RESP
 
 /// Events that reach a leader in the same turn: S2 of the list.
 extension Scenario {
@@ -48,19 +49,19 @@ extension Scenario {
         try stage.wait("node 3 to be linked with both peers") { process.peerVersions.count == 2 }
     }
 
-    /// The followers answer a read round, but the answers are stashed. Then the leader's loop is
+    /// The followers answer a read round, but the replies are stashed. Then the leader's loop is
     /// blocked. It does not notice that it is isolated, that another node is elected and writes,
     /// and that the links are restored. When it continues, one turn delivers everything: reads that
-    /// began after the write, the answers to the round, and the new leader's entries.
+    /// began after the write, the replies to the round, and the new leader's entries.
     private static func inOneTurn(
         _ stage: Stage, confirmedFirst: Bool
     ) throws(ScenarioError) {
         let simulation = stage.simulation
-        try oneAnswerConfirms(stage)
+        try oneReplyConfirms(stage)
         for round in 1...8 {
             let old = try stage.waitForLeader()
             for client in [1, 3, 4] { try stage.connect(client, to: old) }
-            let answers = try readInVain(stage, "\(round)", at: old)
+            let responses = try readInVain(stage, "\(round)", at: old)
             guard let before = stage.reading(old) else { throw .broken("no reading") }
             try stage.holdLoop(old)
             stage.isolate(old)
@@ -72,16 +73,16 @@ extension Scenario {
             // Pings are answered again, so the quorum check is not what deposes the leader.
             stage.pass(.milliseconds(200))
             try stage.require(
-                simulation.network.stashed(from: new, to: old) > answers[new, default: 0],
+                simulation.network.stashed(from: new, to: old) > responses[new, default: 0],
                 "the new leader has sent nothing")
 
             stage.send(3, ClientCommand("GET", "x"))
             stage.pass(.milliseconds(2))
-            simulation.network.dropStash(from: new, to: old, first: answers[new, default: 0])
+            simulation.network.dropStash(from: new, to: old, first: responses[new, default: 0])
             for from in confirmedFirst ? [other, new] : [new, other] {
                 let arrived = bytesInInbox(stage, of: old, from: from)
                 simulation.network.releaseStash(
-                    from: from, to: old, first: from == other ? answers[other] : nil,
+                    from: from, to: old, first: from == other ? responses[other] : nil,
                     now: simulation.now)
                 stage.pass(.milliseconds(5))
                 try stage.require(
@@ -98,8 +99,8 @@ extension Scenario {
             stage.met("reads confirmed and deposed in one turn")
 
             // The first read began before the write, the others after it.
-            let stale: Reply = .bulk(Array("old\(round)".utf8))
-            let fresh: Reply = .bulk(Array("new\(round)".utf8))
+            let stale: ParsedReply = .bulk(Array("old\(round)".utf8))
+            let fresh: ParsedReply = .bulk(Array("new\(round)".utf8))
             for client in [1, 3, 4] {
                 let replies = try stage.awaitReplies(client)
                 try stage.expect(
@@ -113,7 +114,7 @@ extension Scenario {
         }
     }
 
-    /// Writes a value and starts to read it; the followers' answers to the read round are stashed.
+    /// Writes a value and starts to read it; the followers' replies to the read round are stashed.
     /// - Returns: the number of stashed answers from each follower.
     private static func readInVain(
         _ stage: Stage, _ value: String, at leader: Int
@@ -130,21 +131,21 @@ extension Scenario {
         try stage.wait("the answers to the round") {
             others.allSatisfy { network().stashed(from: $0, to: leader) > 0 }
         }
-        var answers: [Int: Int] = [:]
-        for other in others { answers[other] = network().stashed(from: other, to: leader) }
-        return answers
+        var replies: [Int: Int] = [:]
+        for other in others { replies[other] = network().stashed(from: other, to: leader) }
+        return replies
     }
 
-    /// A control experiment without a new leader: one follower's answer, delivered in one turn,
-    /// confirms the read. So the answer would confirm it in the real rounds, too.
-    private static func oneAnswerConfirms(_ stage: Stage) throws(ScenarioError) {
+    /// A control experiment without a new leader: one follower's reply, delivered in one turn,
+    /// confirms the read. So the reply would confirm it in the real rounds, too.
+    private static func oneReplyConfirms(_ stage: Stage) throws(ScenarioError) {
         let leader = try stage.waitForLeader()
         let others = stage.others(than: leader)
         try stage.connect(1, to: leader)
-        let answers = try readInVain(stage, "0", at: leader)
+        let replies = try readInVain(stage, "0", at: leader)
         try stage.holdLoop(leader)
         stage.simulation.network.releaseStash(
-            from: others[0], to: leader, first: answers[others[0]], now: stage.simulation.now)
+            from: others[0], to: leader, first: replies[others[0]], now: stage.simulation.now)
         stage.pass(.milliseconds(5))
         try stage.require(stage.replies(1).isEmpty, "it was answered without an answer")
         try playTurn(stage, of: leader)

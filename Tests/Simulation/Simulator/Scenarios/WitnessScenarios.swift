@@ -1,4 +1,5 @@
 internal import Bytes
+internal import RESP
 internal import Raft
 internal import Snapshot
 
@@ -139,7 +140,7 @@ extension Scenario {
     }
 
     private static func witnessClients(_ stage: Stage) throws(ScenarioError) {
-        // Other voters work out an answer of this length themselves.
+        // Other voters work out a reply of this length themselves.
         let long = String(repeating: kilobyte, count: 80)
         try stage.call(1, to: witness, ClientCommand("SET", "long", long))
         let old = try stage.call(1, ClientCommand("GETDEL", "long"))

@@ -64,7 +64,7 @@ public final class ChurnWorkload: Workload {
 
     public func finish(_ token: Int, _ outcome: Outcome, now: Moment) {
         switch outcome {
-        case .reply: verdict.answered += 1
+        case .reply: verdict.replied += 1
         case .rejected: verdict.rejected += 1
         case .unknown: verdict.unknown += 1
         }

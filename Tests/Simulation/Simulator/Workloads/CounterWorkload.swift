@@ -1,4 +1,5 @@
 public import Bytes
+internal import RESP
 
 /// INCR and GET. Besides linearizability, it checks the final value: at least the acknowledged
 /// increments, at most those plus the increments of unknown outcome.
@@ -30,12 +31,12 @@ public final class CounterWorkload: Workload {
         case (_, .rejected): journal.rejected(token)
         case (_, .unknown): break
         case (.increment, .reply(.integer(let value))):
-            journal.answered(token, value, now: now)
+            journal.replied(token, value, now: now)
         case (.get, .reply(.null)):
-            journal.answered(token, 0, now: now)
+            journal.replied(token, 0, now: now)
         case (let call, .reply(let reply)):
             if call == .get, case .bulk = reply, let value = reply.number {
-                journal.answered(token, value, now: now)
+                journal.replied(token, value, now: now)
             } else {
                 broken.append(Violation(name, "\(call) was answered by \(reply.summary)"))
             }

@@ -22,7 +22,7 @@ struct Journal<Model: SequentialModel> {
         return items.count - 1
     }
 
-    mutating func answered(_ token: Int, _ result: Model.Result, now: Moment) {
+    mutating func replied(_ token: Int, _ result: Model.Result, now: Moment) {
         items[token].entry.result = result
         items[token].entry.returned = now
     }
@@ -47,7 +47,7 @@ struct Journal<Model: SequentialModel> {
             if item.isRejected {
                 verdict.rejected += 1
             } else if item.entry.result != nil {
-                verdict.answered += 1
+                verdict.replied += 1
             } else {
                 verdict.unknown += 1
             }

@@ -1,4 +1,5 @@
 public import Bytes
+internal import RESP
 
 /// RPUSH of unique elements, also by scripts, and LRANGE of the whole list.
 ///
@@ -24,7 +25,7 @@ public final class ListWorkload: Workload {
         return Call(ClientCommand("LRANGE", key(object), "0", "-1"), token: token)
     }
 
-    /// RPUSH with an answer that depends on an earlier read, so that a script which ran on a state that
+    /// RPUSH with a reply that depends on an earlier read, so that a script which ran on a state that
     /// was lost, or that others changed before its effects, gives itself away.
     private static let script = """
         local length = redis.call('LLEN', KEYS[1])
@@ -49,10 +50,10 @@ public final class ListWorkload: Workload {
         case (_, .rejected): journal.rejected(token)
         case (_, .unknown): break
         case (.push, .reply(.integer(let length))):
-            journal.answered(token, .length(Int(length)), now: now)
+            journal.replied(token, .length(Int(length)), now: now)
         case (.range, .reply(.array(let items))):
             let elements = items.compactMap { $0.number.map { UInt64($0) } }
-            journal.answered(token, .elements(elements), now: now)
+            journal.replied(token, .elements(elements), now: now)
         case (let call, .reply(let reply)):
             broken.append(Violation(name, "\(call) was answered by \(reply.summary)"))
         }

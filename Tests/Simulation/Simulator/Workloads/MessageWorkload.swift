@@ -1,4 +1,5 @@
 public import Bytes
+internal import RESP
 
 /// PUBLISH of numbered messages, some of them in scripts, and what subscribers get of them.
 ///
@@ -86,7 +87,7 @@ public final class MessageWorkload: Workload {
     }
 
     /// Takes what the connection of a subscriber brings.
-    func heard(_ reply: Reply, _ subscription: Int, now: Moment) {
+    func heard(_ reply: ParsedReply, _ subscription: Int, now: Moment) {
         guard case .array(let items) = reply, items.count == 3, case .bulk(let kind) = items[0]
         else {
             broken.append(Violation(name, "a subscriber got \(reply.summary)"))
@@ -121,7 +122,7 @@ public final class MessageWorkload: Workload {
         var verdict = WorkloadVerdict()
         verdict.violations = broken
         for publication in publications {
-            if publication.returned == nil { verdict.unknown += 1 } else { verdict.answered += 1 }
+            if publication.returned == nil { verdict.unknown += 1 } else { verdict.replied += 1 }
         }
         for subscription in subscriptions { checkOrder(of: subscription, &verdict) }
         if let calm { checkCalm(calm.since, calm.until, &verdict) }

@@ -1,4 +1,5 @@
 public import Bytes
+internal import RESP
 
 /// MSET and MGET of three keys. All three always
 /// have the same value, so together they act as one register.
@@ -40,10 +41,10 @@ public final class MultiKeyWorkload: Workload {
         switch (journal.items[token].entry.call, outcome) {
         case (_, .rejected): journal.rejected(token)
         case (_, .unknown): break
-        case (.set, .reply(.simple("OK"))): journal.answered(token, .ok, now: now)
+        case (.set, .reply(.simple("OK"))): journal.replied(token, .ok, now: now)
         case (.get, .reply(.array(let items)))
         where items.count == 3 && items.allSatisfy { $0 == items[0] }:
-            journal.answered(token, .value(items[0].number.map { UInt64($0) }), now: now)
+            journal.replied(token, .value(items[0].number.map { UInt64($0) }), now: now)
         case (let call, .reply(let reply)):
             broken.append(
                 Violation(

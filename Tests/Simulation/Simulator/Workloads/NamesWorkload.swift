@@ -1,4 +1,5 @@
 public import Bytes
+internal import RESP
 
 /// Keys that come, go and expire, while SKEIN.RANGE lists them. A listing says for each key whether
 /// it is there, so it counts as a read of every key in its range.
@@ -74,11 +75,11 @@ public final class NamesWorkload: Workload {
         switch (journal.items[made.entry].entry.call, outcome) {
         case (_, .rejected): for entry in entries { journal.rejected(entry) }
         case (_, .unknown): break
-        case (.set, .reply(.simple("OK"))): journal.answered(made.entry, .done, now: now)
+        case (.set, .reply(.simple("OK"))): journal.replied(made.entry, .done, now: now)
         case (.delete, .reply(.integer(let count))):
-            journal.answered(made.entry, .was(count == 1), now: now)
+            journal.replied(made.entry, .was(count == 1), now: now)
         case (.look, .reply(.integer(let count))) where made.limit == 0:
-            journal.answered(made.entry, .was(count == 1), now: now)
+            journal.replied(made.entry, .was(count == 1), now: now)
         case (.look, .reply(.array(let names))) where made.limit > 0:
             listed(made, names, now: now)
         case (let call, .reply(let reply)):
@@ -86,7 +87,7 @@ public final class NamesWorkload: Workload {
         }
     }
 
-    private func listed(_ made: Made, _ names: [Reply], now: Moment) {
+    private func listed(_ made: Made, _ names: [ParsedReply], now: Moment) {
         let found = names.map { name -> Int in
             guard case .bulk(let bytes) = name else { return -1 }
             return made.objects.first { Array(key($0).utf8) == bytes } ?? -1
@@ -95,7 +96,7 @@ public final class NamesWorkload: Workload {
         guard !found.contains(-1), found.count <= made.limit,
             zip(inOrder, inOrder.dropFirst()).allSatisfy({ $0 < $1 })
         else {
-            return unexpected("range \(made): \(Reply.array(names).summary)")
+            return unexpected("range \(made): \(ParsedReply.array(names).summary)")
         }
         for object in made.objects {
             let entry = made.entry + object - made.objects.lowerBound
@@ -106,7 +107,7 @@ public final class NamesWorkload: Workload {
             if isBehind {
                 journal.rejected(entry)
             } else {
-                journal.answered(entry, .was(found.contains(object)), now: now)
+                journal.replied(entry, .was(found.contains(object)), now: now)
             }
         }
     }
@@ -126,7 +127,7 @@ public final class NamesWorkload: Workload {
         var verdict = journal.verdict()
         verdict.violations = broken
         for (object, history) in journal.histories() where object >= objects.firstCounted {
-            // A read without an answer shows nothing.
+            // A read without a reply shows nothing.
             let known = history.filter { $0.call != .look || $0.result != nil }
             journal.judge(known, of: key(object), in: name, &verdict)
         }

@@ -1,14 +1,15 @@
 public import Bytes
+internal import RESP
 
-/// INCR and RPUSH under SKEIN.ONCE. A request without an answer is sent again, by any client to any
+/// INCR and RPUSH under SKEIN.ONCE. A request without a reply is sent again, by any client to any
 /// node. Some requests are repeated after they were answered, while they are in flight, or long
 /// after their client session has expired.
 ///
 /// Checks:
-/// - All answers to a request equal the first one.
+/// - All replies to a request equal the first one.
 /// - A counter is at least the number of answered requests,
 ///   and at most those plus the requests of unknown outcome.
-/// - An element is in its list at most once, at the position that the answer gave, and not at all
+/// - An element is in its list at most once, at the position that the reply gave, and not at all
 ///   if every copy of its request was refused.
 public final class OnceWorkload: Workload {
     public let name = "once"
@@ -25,7 +26,7 @@ public final class OnceWorkload: Workload {
     private var counts = WorkloadVerdict()
     /// The final reads begin at this number; before them, unsettled requests are repeated.
     private var firstRead: Int?
-    private var reads: [Int: Reply] = [:]
+    private var reads: [Int: ParsedReply] = [:]
 
     private enum Token {
         case opening(window: Int)
@@ -49,14 +50,14 @@ public final class OnceWorkload: Workload {
         let active = sessions.indices.filter { !sessions[$0].isClosed }
         if active.count < Self.activeSessions { return opening(&random) }
         let waiting = requests.indices.dropFirst(firstCounted).filter {
-            !requests[$0].isSettled && requests[$0].underWay == 0
+            !requests[$0].isSettled && requests[$0].inProgress == 0
         }
         if !waiting.isEmpty, random.happens(0.7) { return copy(of: random.pick(waiting)) }
         let recent = max(firstCounted, requests.count - 300)..<requests.count
         if !recent.isEmpty, random.happens(0.15) {
             return copy(of: random.integer(recent.lowerBound...recent.upperBound - 1))
         }
-        let free = active.filter { sessions[$0].hasRoom }
+        let free = active.filter { sessions[$0].hasCapacity }
         guard !free.isEmpty else {
             return waiting.isEmpty ? opening(&random) : copy(of: random.pick(waiting))
         }
@@ -88,7 +89,7 @@ public final class OnceWorkload: Workload {
     }
 
     private func copy(of number: Int) -> Call {
-        requests[number].underWay += 1
+        requests[number].inProgress += 1
         tokens.append(.copy(of: number))
         let request = requests[number]
         var words = ["SKEIN.ONCE", sessions[request.session].id, "\(request.sequence)"]
@@ -104,7 +105,7 @@ public final class OnceWorkload: Workload {
 
     public func finish(_ token: Int, _ outcome: Outcome, now: Moment) {
         switch outcome {
-        case .reply: counts.answered += 1
+        case .reply: counts.replied += 1
         case .rejected: counts.rejected += 1
         case .unknown: counts.unknown += 1
         }
@@ -130,19 +131,19 @@ public final class OnceWorkload: Workload {
     }
 
     private func finished(_ number: Int, _ outcome: Outcome) {
-        requests[number].underWay -= 1
+        requests[number].inProgress -= 1
         guard number >= firstCounted else { return }
         switch outcome {
         case .rejected: break
         case .unknown: requests[number].isUncertain = true
         case .reply(.integer(let value)):
-            if let first = requests[number].answer, first != value {
+            if let first = requests[number].reply, first != value {
                 broken.append(
                     Violation(
                         "exactly once",
                         "\(describe(number)) was answered by \(first) and then by \(value)"))
             }
-            requests[number].answer = value
+            requests[number].reply = value
             settle(number)
         case .reply(.error(let text)) where text.hasPrefix("ONCEEXPIRED The sequence is behind"):
             guard !requests[number].isSettled else { break }
@@ -183,7 +184,7 @@ public final class OnceWorkload: Workload {
     public func finalRead(_ number: Int, session: Int, now: Moment) -> Call? {
         if firstRead == nil {
             if let open = requests.indices.dropFirst(firstCounted).first(where: {
-                !requests[$0].isSettled && requests[$0].underWay == 0
+                !requests[$0].isSettled && requests[$0].inProgress == 0
             }) {
                 return copy(of: open)
             }
@@ -203,9 +204,9 @@ public final class OnceWorkload: Workload {
         verdict.violations = broken
         for object in objects.firstCounted..<objects.count {
             let mine = requests.dropFirst(firstCounted).filter { $0.object == object }
-            let answers = mine.compactMap(\.answer)
-            if Set(answers).count != answers.count {
-                report("\(key(object)): two requests have one answer: \(answers)", &verdict)
+            let replies = mine.compactMap(\.reply)
+            if Set(replies).count != replies.count {
+                report("\(key(object)): two requests have one answer: \(replies)", &verdict)
             }
             guard let read = reads[object] else { continue }
             if isList(object) {
@@ -222,14 +223,15 @@ public final class OnceWorkload: Workload {
     }
 
     private func checkCounter(
-        _ object: Int, _ requests: [OnceRequest], _ read: Reply, _ verdict: inout WorkloadVerdict
+        _ object: Int, _ requests: [OnceRequest], _ read: ParsedReply,
+        _ verdict: inout WorkloadVerdict
     ) {
         let value = read == .null ? 0 : read.number ?? -1
-        let certain = Int64(requests.count { $0.answer != nil })
+        let certain = Int64(requests.count { $0.reply != nil })
         let possible = Int64(requests.count { $0.mayBeExecuted })
         guard
             value < certain || value > possible
-                || requests.contains(where: { ($0.answer ?? 0) > value })
+                || requests.contains(where: { ($0.reply ?? 0) > value })
         else { return }
         report(
             "\(key(object)) is \(value), \(certain) requests were answered, \(possible) may have been executed",
@@ -237,7 +239,8 @@ public final class OnceWorkload: Workload {
     }
 
     private func checkList(
-        _ object: Int, _ requests: [OnceRequest], _ read: Reply, _ verdict: inout WorkloadVerdict
+        _ object: Int, _ requests: [OnceRequest], _ read: ParsedReply,
+        _ verdict: inout WorkloadVerdict
     ) {
         guard case .array(let items) = read else {
             return report("\(key(object)) was read as \(read.summary)", &verdict)
@@ -249,9 +252,9 @@ public final class OnceWorkload: Workload {
         for request in requests {
             guard let element = request.element else { continue }
             let place = elements.firstIndex(of: element)
-            if let answer = request.answer, place.map({ Int64($0 + 1) }) != answer {
+            if let reply = request.reply, place.map({ Int64($0 + 1) }) != reply {
                 report(
-                    "element \(element) of \(key(object)) is at \(place.map { "\($0 + 1)" } ?? "no place"), the answer was \(answer)",
+                    "element \(element) of \(key(object)) is at \(place.map { "\($0 + 1)" } ?? "no place"), the answer was \(reply)",
                     &verdict)
             }
             if place != nil, !request.mayBeExecuted {
@@ -268,13 +271,13 @@ private struct OnceClientSession {
     let id: String
     let window: Int
     var next = 1
-    /// Sequence numbers without an answer.
+    /// Sequence numbers without a reply.
     var outstanding: [Int] = []
     /// Used for no new requests; old ones may still be repeated.
     var isClosed = false
 
     /// Whether the next sequence number is within the window.
-    var hasRoom: Bool { next - (outstanding.min() ?? next) < window }
+    var hasCapacity: Bool { next - (outstanding.min() ?? next) < window }
 
     init(id: String, window: Int) {
         self.id = id
@@ -288,15 +291,15 @@ private struct OnceRequest {
     let object: Int
     /// The element to push; nil for an increment.
     var element: UInt64?
-    var underWay = 0
-    var answer: Int64?
+    var inProgress = 0
+    var reply: Int64?
     /// The outcome of some copy is unknown.
     var isUncertain = false
     /// The session had expired when a copy arrived.
     var isExpired = false
 
-    var isSettled: Bool { answer != nil || isExpired }
-    var mayBeExecuted: Bool { answer != nil || isUncertain || underWay > 0 }
+    var isSettled: Bool { reply != nil || isExpired }
+    var mayBeExecuted: Bool { reply != nil || isUncertain || inProgress > 0 }
 
     init(session: Int, sequence: Int, object: Int) {
         self.session = session

@@ -1,4 +1,5 @@
 public import Bytes
+internal import RESP
 
 /// RPUSH of unique elements, and clients that take them with BLPOP, BLMPOP or LPOP.
 ///
@@ -47,20 +48,20 @@ public final class QueueWorkload: Workload {
         case (_, .rejected): journal.rejected(token)
         case (_, .unknown): break
         case (.push, .reply(.integer(let length))):
-            journal.answered(token, .length(Int(length)), now: now)
-        case (.pop, .reply(.null)): journal.answered(token, .popped(nil), now: now)
+            journal.replied(token, .length(Int(length)), now: now)
+        case (.pop, .reply(.null)): journal.replied(token, .popped(nil), now: now)
         case (.pop, .reply(let reply)) where Self.element(of: reply) != nil:
-            journal.answered(token, .popped(Self.element(of: reply)), now: now)
+            journal.replied(token, .popped(Self.element(of: reply)), now: now)
         case (.range, .reply(.array(let items))):
             let elements = items.compactMap { $0.number.map { UInt64($0) } }
-            journal.answered(token, .elements(elements), now: now)
+            journal.replied(token, .elements(elements), now: now)
         case (let call, .reply(let reply)):
             broken.append(Violation(name, "\(call) was answered by \(reply.summary)"))
         }
     }
 
     /// LPOP answers with the element, BLPOP with the key before it, and BLMPOP with an array in its place.
-    private static func element(of reply: Reply) -> UInt64? {
+    private static func element(of reply: ParsedReply) -> UInt64? {
         if case .array(let items) = reply { return items.last.flatMap(element) }
         return reply.number.map { UInt64($0) }
     }

@@ -1,4 +1,5 @@
 public import Bytes
+internal import RESP
 
 /// SET, GET and DEL of unique values. Some are large enough
 /// to be sent in fragments; some may have a time to live. The same for fields of hashes.
@@ -94,17 +95,17 @@ public final class RegisterWorkload: Workload {
         case (_, .rejected): journal.rejected(token)
         case (_, .unknown): break
         case (.set, .reply(.simple("OK"))), (.setExpiring, .reply(.simple("OK"))):
-            journal.answered(token, .ok, now: now)
+            journal.replied(token, .ok, now: now)
         case (.set, .reply(.integer(0...1))) where inHashes,
             (.setExpiring, .reply(.integer(1))) where inHashes:
-            journal.answered(token, .ok, now: now)
+            journal.replied(token, .ok, now: now)
         case (.delete, .reply(.integer(let count))):
-            journal.answered(token, .deleted(Int(count)), now: now)
+            journal.replied(token, .deleted(Int(count)), now: now)
         case (.get, .reply(.null)):
-            journal.answered(token, .value(nil), now: now)
+            journal.replied(token, .value(nil), now: now)
         case (.get, .reply(.bulk(let bytes))):
             if let value = value(in: bytes) {
-                journal.answered(token, .value(value), now: now)
+                journal.replied(token, .value(value), now: now)
             } else {
                 unexpected(token, "\(bytes.count) bytes that nobody set")
             }

@@ -1,4 +1,5 @@
 public import Bytes
+internal import RESP
 
 /// Transfers of 1 between two accounts, which are in different groups if there are several.
 ///
@@ -22,7 +23,8 @@ public final class TransferWorkload: Workload {
 
     private static let transfer =
         "return {redis.call('DECR', ARGV[1]), redis.call('INCR', ARGV[2])}"
-    private static let audit = "return {redis.call('GET', ARGV[2]), redis.call('GET', ARGV[1])}"
+    private static let consistencyCheck =
+        "return {redis.call('GET', ARGV[2]), redis.call('GET', ARGV[1])}"
 
     public func step(session: Int, now: Moment, random: inout SeededGenerator) -> Call {
         let object = objects.pick(&random)
@@ -43,7 +45,7 @@ public final class TransferWorkload: Workload {
             switch choice {
             case 0, 2: ["EVAL", Self.transfer, "2"] + both + both
             case 1, 3: ["EVAL", Self.transfer, "1", one] + both
-            case 4: ["EVAL_RO", Self.audit, "1", one] + both
+            case 4: ["EVAL_RO", Self.consistencyCheck, "1", one] + both
             case 5: ["MGET"] + both
             default: ["GET", one]
             }
@@ -62,13 +64,13 @@ public final class TransferWorkload: Workload {
                     Violation(
                         name, "\(accounts(journal.items[token].object)) hold \(reply.summary)"))
             }
-            journal.answered(token, count, now: now)
+            journal.replied(token, count, now: now)
         }
     }
 
     /// Nil if the reply is no balance, or two that do not add up.
-    private static func transfers(in reply: Reply) -> Int64? {
-        func balance(_ reply: Reply) -> Int64? { reply == .null ? 0 : reply.number }
+    private static func transfers(in reply: ParsedReply) -> Int64? {
+        func balance(_ reply: ParsedReply) -> Int64? { reply == .null ? 0 : reply.number }
         guard case .array(let items) = reply else { return balance(reply).map(abs) }
         let balances = items.compactMap(balance)
         return balances.count == 2 && balances[0] == -balances[1] ? abs(balances[0]) : nil

@@ -1,4 +1,5 @@
 public import Bytes
+internal import RESP
 
 /// Counters that clients increment with WATCH, GET, MULTI, SET, EXEC, and read with GET.
 ///
@@ -37,7 +38,7 @@ public final class WatchWorkload: Workload {
                 behind: [ClientCommand("UNWATCH"), ClientCommand("WATCH", key(object))])
         }
         guard let value else {
-            // The answer to the first read is still on its way.
+            // The reply to the first read is still on its way.
             return Call(
                 ClientCommand("GET", key(object)), token: read(object, session: session, now: now))
         }
@@ -70,10 +71,10 @@ public final class WatchWorkload: Workload {
         case (.increment, .reply(.error(let text))) where text.hasPrefix("EXECABORT"):
             journal.rejected(token)
         case (.increment, .reply(.array(let replies))) where replies.last == .simple("OK"):
-            if let value { journal.answered(token, value, now: now) }
+            if let value { journal.replied(token, value, now: now) }
         case (.get, .reply(let reply)) where reply == .null || reply.number != nil:
             let value = reply.number ?? 0
-            journal.answered(token, value, now: now)
+            journal.replied(token, value, now: now)
             if let reader { watched[reader]?.value = value }
         case (let call, .reply(let reply)):
             broken.append(Violation(name, "\(call) was answered by \(reply.summary)"))

@@ -1,16 +1,17 @@
 public import Bytes
+public import RESP
 
 /// How a call ended, as far as its client knows.
 public enum Outcome: Equatable, Sendable {
-    /// An answer: a result, or an error that a correct store would give, too.
-    case reply(Reply)
+    /// A reply: a result, or an error that a correct store would give, too.
+    case reply(ParsedReply)
     /// Certainly not executed, now or later: CLUSTERDOWN, TRYAGAIN and the like.
     case rejected(String)
     /// It may have been executed or not: UNCERTAIN, a lost connection, or a client that gave up.
     case unknown
 
     /// Classifies a reply.
-    public init(of reply: Reply) {
+    public init(of reply: ParsedReply) {
         guard case .error(let text) = reply else {
             self = .reply(reply)
             return
@@ -57,7 +58,7 @@ public struct Violation: Equatable, Sendable, CustomStringConvertible {
     public var description: String { "\(checker): \(text)" }
 }
 
-/// What clients do, and how to judge the answers afterwards.
+/// What clients do, and how to judge the replies afterwards.
 ///
 /// `step` makes calls, `finish` receives their outcomes, `finalRead` reads every object once the
 /// cluster has recovered, and `check` judges the history. All client sessions share one workload.
@@ -93,7 +94,7 @@ extension Workload {
 public struct WorkloadVerdict: Sendable {
     public var violations: [Violation] = []
     /// Calls that were answered.
-    public var answered = 0
+    public var replied = 0
     /// Calls that were certainly not executed.
     public var rejected = 0
     /// Calls of unknown outcome.

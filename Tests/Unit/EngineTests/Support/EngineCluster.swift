@@ -176,10 +176,10 @@ final class EngineCluster {
             nextHeartbeat = now.boot + .milliseconds(75)
         }
         moveBytes()
-        for node in nodes where isAwake(node) { turn(node) }
+        for node in nodes where isActive(node) { turn(node) }
     }
 
-    private func isAwake(_ node: ClusterNode) -> Bool {
+    private func isActive(_ node: ClusterNode) -> Bool {
         guard let process = node.process else { return false }
         // In the server, a separate timer does this.
         process.liveness.stampLoop(now: now.boot)
@@ -277,12 +277,12 @@ final class EngineCluster {
         process.engine.outbox.sessionsToFlush.removeAll()
         for session in flushes {
             process.engine.writeOutput(of: session) { span in
-                let room = process.window[session] ?? .max
-                let count = min(room, span.count)
+                let headroom = process.window[session] ?? .max
+                let count = min(headroom, span.count)
                 if count > 0 {
                     process.sent[session, default: []] += span.extracting(first: count).copied
                 }
-                if room != .max { process.window[session] = room - count }
+                if headroom != .max { process.window[session] = headroom - count }
                 return count
             }
         }
@@ -469,13 +469,13 @@ final class EngineCluster {
     /// Sends commands and counts the steps until their replies have arrived, at most 1000.
     func steps(_ text: String, _ client: Client, until expected: String) -> Int {
         send(text, client)
-        var (answer, steps) = ("", 0)
-        while answer.utf8.count < expected.utf8.count, steps < 1000 {
+        var (reply, steps) = ("", 0)
+        while reply.utf8.count < expected.utf8.count, steps < 1000 {
             step()
-            answer += output(client)
+            reply += output(client)
             steps += 1
         }
-        #expect(answer == expected)
+        #expect(reply == expected)
         return steps
     }
 

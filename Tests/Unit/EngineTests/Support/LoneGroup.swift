@@ -54,7 +54,7 @@ final class LoneGroup {
             ? run.copyBytes() : nil
     }
 
-    /// Logs and applies a run. Returns the answers that the leader sends.
+    /// Logs and applies a run. Returns the replies that the leader sends.
     func apply(_ run: [UInt8]) -> [(sequence: UInt64, status: ReplyStatus, reply: String)] {
         var payload = ByteBuffer()
         CommandPayload.appendHeader(time: LogTime(time: 1), seed: 1, to: &payload)
@@ -65,24 +65,24 @@ final class LoneGroup {
         let failure = state.failure
         #expect(failure == nil)
         let bytes = state.context.reply.bytes.copyBytes()
-        let answers = delivery.answers.map {
+        let replies = delivery.replies.map {
             (
                 $0.sequence, $0.status,
                 String(decoding: bytes[$0.start..<$0.start + $0.count], as: UTF8.self)
             )
         }
-        delivery.answers.removeAll()
+        delivery.replies.removeAll()
         state.context.reply.bytes.removeAll()
-        return answers
+        return replies
     }
 
-    /// Takes the leader's answers to the origin.
-    func answer(_ answers: [(sequence: UInt64, status: ReplyStatus, reply: String)]) {
-        for answer in answers {
-            if answer.status == .skipped {
-                if queue.isInFlight(answer.sequence) { queue.restart(now: now) }
-            } else if let item = queue.answer(answer.sequence, now: now),
-                lastWrites[item.session] == answer.sequence
+    /// Takes the leader's replies to the origin.
+    func respond(_ replies: [(sequence: UInt64, status: ReplyStatus, reply: String)]) {
+        for response in replies {
+            if response.status == .skipped {
+                if queue.isInFlight(response.sequence) { queue.restart(now: now) }
+            } else if let item = queue.respond(response.sequence, now: now),
+                lastWrites[item.session] == response.sequence
             {
                 lastWrites[item.session] = nil
             }

@@ -23,7 +23,7 @@ public struct BlockingAttempt: Sendable {
 ///
 /// The handlers never wait themselves. They answer at once, or say in `CommandContext.attempt` that
 /// the client must wait. Replicas then try again when one of the keys was written. In mode `.read`, a
-/// leader only learns whether there would be an answer.
+/// leader only learns whether there would be a reply.
 enum Blocking {
     @Sendable
     static func blpop(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {

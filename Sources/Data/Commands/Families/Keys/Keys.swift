@@ -98,7 +98,7 @@ enum Keys {
         return .done
     }
 
-    /// OBJECT IDLETIME. In the log it is 0, because every replica must give the same answer there,
+    /// OBJECT IDLETIME. In the log it is 0, because every replica must give the same reply there,
     /// and each knows of other reads.
     @Sendable
     static func objectIdletime(_ context: inout CommandContext, _ request: borrowing Request)

@@ -49,12 +49,12 @@ enum Sorting {
         let count = range.count * max(1, patterns.count)
         guard let store = options.store else {
             // The reply has its own limit.
-            var room = Int.max
+            var headroom = Int.max
             context.reply.array(count)
             for index in range where !context.reply.isCut {
                 if patterns.isEmpty { context.reply.bulk(elements[index]) }
                 for pattern in patterns {
-                    if let value = context.value(of: pattern, elements[index], &room) {
+                    if let value = context.value(of: pattern, elements[index], &headroom) {
                         context.reply.bulk(value.span)
                     } else {
                         context.reply.null()
@@ -64,13 +64,13 @@ enum Sorting {
             return .done
         }
         let list = ListValue()
-        var room = context.sortBytesMax
+        var headroom = context.sortBytesMax
         for index in range {
             if patterns.isEmpty { list.pushLast(elements[index]) }
             for pattern in patterns {
-                let value = context.value(of: pattern, elements[index], &room) ?? []
-                if pattern.isElement { room -= value.count }
-                guard room >= 0 else {
+                let value = context.value(of: pattern, elements[index], &headroom) ?? []
+                if pattern.isElement { headroom -= value.count }
+                guard headroom >= 0 else {
                     context.refuseLongSort()
                     return .done
                 }
@@ -182,9 +182,9 @@ extension CommandContext {
     ///
     /// Removes no dead key, because a reply that is cut ends the search earlier on some replicas.
     ///
-    /// - Parameter room: bytes that may still be copied. When it is negative, the value was left out.
+    /// - Parameter space: bytes that may still be copied. When it is negative, the value was left out.
     fileprivate mutating func value(
-        of pattern: SortPattern, _ element: Span<UInt8>, _ room: inout Int
+        of pattern: SortPattern, _ element: Span<UInt8>, _ headroom: inout Int
     ) -> [UInt8]? {
         if pattern.isElement { return element.copied }
         guard let key = pattern.key(for: element),
@@ -192,17 +192,17 @@ extension CommandContext {
         else { return nil }
         if let field = pattern.field {
             guard keyspace.kind(of: handle) == .hash else { return nil }
-            var left = room
+            var left = headroom
             let value: [UInt8]?? = keyspace.hash(handle).withValue(of: field.span) {
                 left -= $0.count
                 return left < 0 ? nil : $0.copied
             }
-            room = left
+            headroom = left
             return value ?? nil
         }
         guard keyspace.kind(of: handle) == .string else { return nil }
-        room -= keyspace.string(handle).count
-        return room < 0 ? nil : keyspace.copyString(handle)
+        headroom -= keyspace.string(handle).count
+        return headroom < 0 ? nil : keyspace.copyString(handle)
     }
 
     /// The elements of a list, set or sorted set in its own order, reversed if `options` keep that
@@ -254,12 +254,12 @@ extension CommandContext {
     fileprivate mutating func weigh(_ elements: inout SortElements, _ options: SortOptions) -> Bool
     {
         var isNumeric = true
-        var room = sortBytesMax
+        var headroom = sortBytesMax
         for index in 0..<elements.count {
             let weight: [UInt8]?
             if let pattern = options.weight {
-                weight = value(of: pattern, elements[index], &room)
-                guard room >= 0 else {
+                weight = value(of: pattern, elements[index], &headroom)
+                guard headroom >= 0 else {
                     refuseLongSort()
                     return false
                 }

@@ -3,7 +3,7 @@ internal import RESP
 internal import Store
 
 /// Commands for all keys of a database. Each group answers for its own slots, and the engine merges
-/// the answers: it joins the arrays of KEYS, adds the numbers of DBSIZE, continues a SCAN from
+/// the replies: it joins the arrays of KEYS, adds the numbers of DBSIZE, continues a SCAN from
 /// group to group by its cursor, and for RANDOMKEY asks a group picked with a probability
 /// proportional to its number of keys.
 enum WholeKeyspace {
@@ -119,7 +119,7 @@ enum WholeKeyspace {
         guard isFlush(&context, request) else { return .done }
         context.keyspace.removeAll()
         for database in 0..<Keyspace.databaseCount {
-            context.changes?.noteFlush(of: database, isTrial: context.keyspace.isInTrial)
+            context.changes?.noteFlush(of: database, isSpeculative: context.keyspace.isSpeculating)
         }
         context.reply.ok()
         return .done
@@ -129,7 +129,8 @@ enum WholeKeyspace {
     static func flushdb(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
         guard isFlush(&context, request) else { return .done }
         context.keyspace.removeAll(in: context.database)
-        context.changes?.noteFlush(of: context.database, isTrial: context.keyspace.isInTrial)
+        context.changes?.noteFlush(
+            of: context.database, isSpeculative: context.keyspace.isSpeculating)
         context.reply.ok()
         return .done
     }
@@ -151,7 +152,8 @@ enum WholeKeyspace {
         }
         context.keyspace.swapDatabases(Int(first), Int(second))
         for database in [first, second] where first != second {
-            context.changes?.noteSwap(of: Int(database), isTrial: context.keyspace.isInTrial)
+            context.changes?.noteSwap(
+                of: Int(database), isSpeculative: context.keyspace.isSpeculating)
         }
         context.reply.ok()
         return .done

@@ -11,7 +11,7 @@ public struct NameRange: Sendable {
     public var limit = 1000
     public var isReversed = false
 
-    /// Enough for a page of any list; longer answers would need more memory than is decent.
+    /// Enough for a page of any list; longer replies would need more memory than is decent.
     public static let limitMax = 10_000
 
     public struct Refusal: Error {
@@ -50,12 +50,12 @@ public struct NameRange: Sendable {
 
 /// A group's part in SKEIN.RANGE.
 enum NameRanges {
-    /// A group stops behind the name with which its answer reaches this size.
-    private static let answerBytesMax = 256 << 10
+    /// A group stops behind the name with which its reply reaches this size.
+    private static let replyBytesMax = 256 << 10
 
     /// Looks at the next LIMIT names of the group. Answers with the last of them and those of living
     /// keys, or with null and these if the group has no more: `[last, name ...]`. The client's node
-    /// merges the groups' answers and asks on (`NameListing`).
+    /// merges the groups' replies and asks on (`NameListing`).
     @Sendable
     static func range(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
         let range: NameRange
@@ -79,7 +79,7 @@ enum NameRanges {
             }
             bytes += name.count
             looked += 1
-            if looked == range.limit || bytes >= answerBytesMax { last = name.copied }
+            if looked == range.limit || bytes >= replyBytesMax { last = name.copied }
             return last == nil
         }
         let list = context.reply.openArray()

@@ -282,7 +282,7 @@ extension CommandContext {
 }
 
 extension ReplyWriter {
-    /// The answer of XPENDING without a range.
+    /// The reply of XPENDING without a range.
     fileprivate mutating func summary(of group: StreamGroup, _ stream: StreamValue) {
         array(4)
         integer(Int64(stream.pendingCount(of: group)))

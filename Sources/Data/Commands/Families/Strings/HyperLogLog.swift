@@ -71,11 +71,11 @@ struct HyperLogLog {
     /// damaged.
     mutating func raise(_ register: Int, to value: UInt8) -> Bool? {
         if !Self.isDense(bytes.span) {
-            switch value <= Run.valueMax ? raiseSparse(register, to: value) : .noRoom {
+            switch value <= Run.valueMax ? raiseSparse(register, to: value) : .noCapacity {
             case .raised: return true
             case .unchanged: return false
             case .damaged: return nil
-            case .noRoom: guard makeDense() else { return nil }
+            case .noCapacity: guard makeDense() else { return nil }
             }
         }
         guard Self.register(register, of: bytes.span) < value else { return false }
@@ -140,7 +140,7 @@ struct HyperLogLog {
     private enum SparseResult {
         case raised, unchanged, damaged
         /// The register needs the dense encoding.
-        case noRoom
+        case noCapacity
     }
 
     /// Raises a register. The runs become the same as in Redis.
@@ -163,7 +163,7 @@ struct HyperLogLog {
         let after = first + run.count - 1 - register
         if after > 0 { runs += Run(value: run.value, count: after).bytes }
         let growth = runs.count - run.byteCount
-        guard growth <= 0 || bytes.count + growth <= Self.sparseBytesMax else { return .noRoom }
+        guard growth <= 0 || bytes.count + growth <= Self.sparseBytesMax else { return .noCapacity }
         bytes.replaceSubrange(at..<min(at + run.byteCount, bytes.count), with: runs)
         joinRuns(from: previous ?? Self.headerBytes)
         return .raised

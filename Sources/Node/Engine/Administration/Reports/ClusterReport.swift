@@ -16,8 +16,8 @@ enum ClusterReport {
         var numbers: [(name: String, value: Int)]
     }
 
-    /// How many groups the node is to hold, the system group included; in how many it has all that it needs for that;
-    /// and in how many it is at least a member.
+    /// Counts the groups that the node should hold (including the system group), the groups in which it is a settled
+    /// voter, and the groups in which it is at least a member.
     private static func places(
         of raft: NodeID, _ engine: borrowing Engine
     ) -> (groups: Int, voting: Int, known: Int) {
@@ -98,17 +98,17 @@ enum ClusterReport {
                         ("cluster-groups", engine.router.routes.ids.count),
                     ]))
         }
-        for meeting in engine.membership.meetings.all {
+        for pendingJoin in engine.membership.pendingJoins.all {
             lines.append(
                 Line(
                     texts: [
-                        ("id", "-"), ("name", "-"), ("host", meeting.host),
-                        ("state", meeting.isOver ? "refused" : "met"), ("link", "down"),
-                        ("obstacle", meeting.obstacle),
+                        ("id", "-"), ("name", "-"), ("host", pendingJoin.host),
+                        ("state", pendingJoin.isOver ? "refused" : "met"), ("link", "down"),
+                        ("obstacle", pendingJoin.obstacle),
                     ],
                     numbers: [
-                        ("number", 0), ("port", Int(meeting.clientPort)),
-                        ("cluster-port", Int(meeting.peerPort)), ("groups", 0), ("voting", 0),
+                        ("number", 0), ("port", Int(pendingJoin.clientPort)),
+                        ("cluster-port", Int(pendingJoin.peerPort)), ("groups", 0), ("voting", 0),
                         ("leading", 0),
                     ]))
         }
@@ -121,8 +121,8 @@ enum ClusterReport {
         engine.membership.map?.groups.contains { $0.placement.names(member.id) } ?? false
     }
 
-    /// The replicas that are on their way, those that will follow in this order, the leaderships that will move, and the
-    /// groups with keys that should not be split apart.
+    /// The replica moves in progress, the planned moves in order, the planned leadership transfers, and the groups
+    /// whose keys should not be split apart.
     static func plan(_ engine: borrowing Engine) -> [Line] {
         guard let map = engine.membership.map else { return [] }
         let (conditions, most) = (

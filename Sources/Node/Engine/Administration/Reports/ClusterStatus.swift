@@ -2,15 +2,15 @@ public import NodeCore
 
 /// What `skein status` says: whether the data is safe right now, judged from the reports of all nodes that replied.
 ///
-/// 1. A node is up only if it says so itself, and a group serves only if its leader says so and reaches a majority. What a
-///    node remembers of others, such as the last leader that it heard of, never counts.
+/// 1. A node is up only if it says so itself, and a group serves only if its leader says so and reaches a majority.
+///    What a node remembers of others, such as the last leader that it heard of, never counts.
 /// 2. The map only says which nodes and groups to ask about. The newest one among the reports is used.
 /// 3. What cannot be confirmed is reported as unknown, and is never healthy.
 public struct ClusterStatus {
     public struct Node {
         public let member: NodeStatus.Member
-        /// `up`, `loading`, `stopping`, `disk-low`, `disk-full`; `outside` if it takes no part in the cluster; without a
-        /// reply `down`, or `unreachable` if other nodes hear it.
+        /// `up`, `loading`, `stopping`, `disk-low`, `disk-full`; `outside` if it takes no part in the cluster; without
+        /// a reply `down`, or `unreachable` if other nodes hear it.
         public let state: String
         /// The peers that it reaches only through another member. Stopping that member would separate them.
         public let relayed: [String]
@@ -29,13 +29,14 @@ public struct ClusterStatus {
         /// `first-last`; empty for the system group.
         public let slots: String
         public let verdict: HealthVerdict
-        /// The name of the leader, if that has confirmed it.
+        /// The leader's name, if the leader itself has confirmed its role.
         public let leader: String?
         /// Voters that are up and current, and how many there should be.
         public let inSync, wanted: Int
         /// Empty if the group is healthy.
         public let problems: [String]
-        /// Why the group is not split although it should be, or why its split is costly. It does not affect the verdict.
+        /// Why the group is not split although it should be, or why its split is costly. It does not affect the
+        /// verdict.
         public fileprivate(set) var notice: String?
         /// Whether a majority of current voters would remain without any one of them.
         let toleratesFailure: Bool
@@ -46,7 +47,7 @@ public struct ClusterStatus {
     public private(set) var groups: [Group] = []
     public let replicationFactor: Int
 
-    /// Those of the nodes that take part in the cluster, by number.
+    /// The reports of the nodes that take part in the cluster, by node number.
     private var reports: [Int: NodeStatus] = [:]
 
     /// A replica that lacks no more committed entries than this is merely busy, and could take over.
@@ -79,7 +80,8 @@ public struct ClusterStatus {
             nodes.contains(where: \.needsAttention) ? .degraded : .healthy)
     }
 
-    /// Whether any one node can be stopped now without making a group unavailable. Never with fewer than three replicas.
+    /// Whether any one node can be stopped now without making a group unavailable. Never with fewer than three
+    /// replicas.
     public var isSafeToStopNode: Bool {
         verdict == .healthy && groups.allSatisfy(\.toleratesFailure)
     }
@@ -91,7 +93,7 @@ public struct ClusterStatus {
             leader.flatMap { replicas[$0] }
             ?? replicas.values.filter { !$0.voters.isEmpty }.max { $0.commit < $1.commit }
         let voters = known?.voters ?? group.voters
-        // During a change of members, the old voters need a majority, too.
+        // During a membership change, the old voters need a majority too.
         let quorums = [voters, known?.outgoing ?? []].filter { !$0.isEmpty }
         var (inSync, problems): ([Int], [String]) = ([], [])
         for voter in Set(quorums.joined()).sorted() {
@@ -122,8 +124,8 @@ public struct ClusterStatus {
             })
     }
 
-    /// The node that leads in the highest term and reaches a majority. One that was just cut off does not know yet that it
-    /// leads no more.
+    /// The node that leads in the highest term and reaches a majority. A leader that was just partitioned away does not
+    /// know yet that it has been deposed.
     private static func confirmedLeader(among replicas: [Int: NodeStatus.Replica]) -> Int? {
         let term = replicas.values.filter { $0.leader > 0 }.map(\.term).max()
         return replicas.first { node, replica in

@@ -6,7 +6,7 @@ internal import Peers
 internal import Raft
 internal import Replication
 
-/// INFO histograms: how long things took, for monitoring systems, which can add up counts of several nodes but not
+/// INFO histograms: latency buckets for monitoring systems, which can aggregate counts across nodes but not
 /// percentiles. docs/monitoring.md explains each histogram.
 ///
 ///     read_usec:count=3,sum=95,4.096=0,8.192=1, ... 17179869.184=3

@@ -5,7 +5,7 @@ internal import Replication
 internal import Scripting
 
 extension InfoReport {
-    /// What scripts take. Interpreters exist only where a leader or a coordinator has run one.
+    /// Resources used by scripts. Interpreters exist only where a leader or a coordinator has run a script.
     static func scripts(_ engine: borrowing Engine) -> [String] {
         let interpreters = engine.context.scriptMemory.usedBytes
         var (texts, scripts, functions, libraries) = (0, 0, 0, 0)

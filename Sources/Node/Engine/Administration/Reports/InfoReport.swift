@@ -273,8 +273,7 @@ enum InfoReport {
         return lines
     }
 
-    /// Redis's terms for how a follower is supplied: with entries, with a snapshot, or with neither
-    /// yet.
+    /// Redis's terms for a follower's replication state: receiving entries, receiving a snapshot, or neither yet.
     private static func state(of follower: FollowerStatus) -> String {
         switch follower.state {
         case .replicate: "online"
@@ -283,9 +282,8 @@ enum InfoReport {
         }
     }
 
-    /// Seconds since the follower last proved that it keeps up, like the time since the last
-    /// REPLCONF ACK in Redis. While entries are on their way to it, that is its last
-    /// acknowledgement. If it has all entries, any sign of life counts.
+    /// Seconds since the follower last proved that it keeps up, like the time since the last REPLCONF ACK in Redis.
+    /// While entries are in flight to it, only an acknowledgement counts. If it has all entries, any sign of life does.
     private static func lag(
         of follower: FollowerStatus, in group: GroupID, _ engine: borrowing Engine
     ) -> Int64 {
@@ -329,7 +327,7 @@ enum InfoReport {
             "raft_cluster_version:\(engine.context.cluster.clusterVersion)",
             "raft_witness:\(engine.context.configuration.witness ? 1 : 0)",
             "raft_groups:\(engine.groups.replicas.ids.count)",
-            "raft_groups_awake:\(engine.groups.replicas.awake.count)",
+            "raft_groups_active:\(engine.groups.replicas.active.count)",
             "raft_num_nodes:\(engine.membership.members.count { !$0.isLeaving })",
             "raft_health:\(health.verdict.rawValue)",
             "raft_unavailable_groups:\(health.unavailableCount)",
@@ -347,7 +345,7 @@ enum InfoReport {
                     engine.groups.replicas[group].core.lastIndex,
                     engine.groups.replicas[group].state.applied)
             lines.append(
-                "raft_group\(group.raw):role=\(engine.groups.replicas[group].core.role),leader=\(leader),term=\(engine.groups.replicas[group].core.term),commit=\(engine.groups.replicas[group].core.commit),applied=\(engine.groups.replicas[group].state.applied),last=\(engine.groups.replicas[group].core.lastIndex),lag=\(lag),lease=\(holdsLease ? 1 : 0),election=\(engine.groups.replicas[group].core.electionReason.rawValue),leader_changes=\(engine.groups.replicas[group].leaderChanges),unanswered_writes=\(engine.router.routes[group].writesUnanswered),failed_writes=\(engine.router.routes[group].writesGivenUp)"
+                "raft_group\(group.raw):role=\(engine.groups.replicas[group].core.role),leader=\(leader),term=\(engine.groups.replicas[group].core.term),commit=\(engine.groups.replicas[group].core.commit),applied=\(engine.groups.replicas[group].state.applied),last=\(engine.groups.replicas[group].core.lastIndex),lag=\(lag),lease=\(holdsLease ? 1 : 0),election=\(engine.groups.replicas[group].core.electionReason.rawValue),leader_changes=\(engine.groups.replicas[group].leaderChanges),unacknowledged_writes=\(engine.router.routes[group].writesOutstanding),failed_writes=\(engine.router.routes[group].writesGivenUp)"
             )
             for follower in engine.groups.replicas[group].core.followers {
                 lines.append(

@@ -6,8 +6,9 @@ internal import PeerProtocol
 internal import Raft
 internal import Replication
 
-/// The reply to SKEIN.STATUS, which `NodeStatus` reads. It needs no group to work, and keeps apart what the node knows first-hand
-/// (lines of the kinds `self`, `replica` and `notice`) from its map, which may be stale (`member` and `group`).
+/// The reply to SKEIN.STATUS, which `NodeStatus` parses. It works even when no group is available, and separates what
+/// the node knows first-hand (`self`, `replica` and `notice` lines) from its possibly stale map (`member` and `group`
+/// lines).
 enum StatusReport {
     typealias Line = ClusterReport.Line
 
@@ -71,7 +72,7 @@ enum StatusReport {
             } else if engine.context.capacity.onDisk != .ample {
                 "disk-\(engine.context.capacity.onDisk)"
             } else { "up" }
-        // Each change of the map raises one of them.
+        // Each change of the map increments one of these counters.
         let changes =
             engine.membership.map.map { $0.epoch + $0.revision + UInt64($0.clusterVersion) } ?? 0
         return Line(
@@ -116,7 +117,7 @@ enum StatusReport {
             engine.groups.replicas[group].isLeader
             && engine.groups.replicas[group].core.committedInTerm
             && engine.groups.replicas[group].hasState
-        // For each follower that is being supplied: how many committed entries it lacks.
+        // For each follower being replicated to: how many committed entries it lacks.
         let followers = engine.groups.replicas[group].core.followers
             .filter { $0.state == .replicate && reached.contains($0.id) }
             .map { "\($0.id.raw):\(commit - min(commit, $0.match))" }
@@ -147,9 +148,9 @@ public struct NodeStatus {
     public struct Member {
         public let number: Int
         public let name, host: String
-        /// For clients; 0 if it is unknown.
+        /// The client port; 0 if unknown.
         public let port: Int
-        /// Of `witness`, `drained` and `leaving`.
+        /// Any of `witness`, `drained` and `leaving`.
         public let flags: [String]
         /// Whether the reporting node gets its heartbeats.
         public let isHeard: Bool
@@ -176,7 +177,7 @@ public struct NodeStatus {
     public let number: Int
     /// The cluster's id; empty if the node has never belonged to one.
     public let cluster: String
-    /// Why the node is no member; empty if it is one.
+    /// Why the node is not a member; empty if it is.
     public let reason: String
     public private(set) var members: [Member] = []
     let state: String
@@ -189,7 +190,7 @@ public struct NodeStatus {
     /// By group, what its leader says about keys that are used together.
     private(set) var notices: [Int: String] = [:]
 
-    /// Reads the lines of the reply, each with its numbers as text; nil if it is no such reply.
+    /// Parses the lines of the reply, with numbers given as text; nil if they are not a SKEIN.STATUS reply.
     public init?(_ lines: [[String: String]]) {
         guard let own = lines.first, own["kind"] == "self" else { return nil }
         (number, mapVersion) = (own.integer("number"), own.integer("map-version"))

@@ -2,12 +2,12 @@ internal import Bytes
 internal import Raft
 internal import Replication
 
-/// The commands of a session that wait for answers from groups.
+/// The commands of a session that wait for replies from groups.
 ///
 /// In each group they are either reads, or writes with reads between them (`PlacedReads`), and take
 /// effect in the order in which the client sent them. Across groups they take effect in any order,
 /// unless `pipeline-order` is `strict`: then they all go to one group.
-struct CommandsUnderWay {
+struct InFlightCommands {
     private struct Part {
         let group: GroupID
         var queue: OriginQueue
@@ -17,11 +17,11 @@ struct CommandsUnderWay {
         var last: UInt64 = 0
     }
 
-    /// One for each group that has not answered everything.
+    /// One for each group with outstanding replies.
     private var parts: [Part] = []
 
     var isEmpty: Bool { parts.isEmpty }
-    /// All commands that wait for an answer.
+    /// All commands that wait for a reply.
     var count: Int { parts.reduce(0) { $0 + $1.count } }
 
     private func position(of group: GroupID) -> Int? {
@@ -33,7 +33,7 @@ struct CommandsUnderWay {
         parts.count == 1 && parts[0].group == group && parts[0].queue == queue
     }
 
-    /// Whether a command may follow those under way in its group.
+    /// Whether a command may follow those in progress in its group.
     func accepts(_ queue: OriginQueue, _ group: GroupID) -> Bool {
         position(of: group).map { parts[$0].queue == queue } ?? true
     }
@@ -44,10 +44,10 @@ struct CommandsUnderWay {
         return parts[at].count
     }
 
-    /// How many commands wait for answers of a group.
+    /// How many commands wait for replies of a group.
     func count(of group: GroupID) -> Int { position(of: group).map { parts[$0].count } ?? 0 }
 
-    /// The number of the last command in a queue of the group; 0 if everything there is answered.
+    /// The sequence number of the last command in a queue of the group; 0 if none is in flight there.
     func last(in queue: OriginQueue, of group: GroupID) -> UInt64 {
         guard let at = position(of: group), parts[at].queue == queue else { return 0 }
         return parts[at].last
@@ -58,7 +58,7 @@ struct CommandsUnderWay {
             parts.append(Part(group: group, queue: queue, count: 1))
             return
         }
-        invariant(parts[at].queue == queue, "reads and writes under way in one group")
+        invariant(parts[at].queue == queue, "reads and writes in progress in one group")
         parts[at].count += 1
     }
 
@@ -76,9 +76,9 @@ struct CommandsUnderWay {
         parts[at].last = last
     }
 
-    /// One command was answered.
+    /// Records the reply to one command.
     mutating func end(_ group: GroupID) {
-        guard let at = position(of: group) else { invariantFailed("an answer without a command") }
+        guard let at = position(of: group) else { invariantFailed("a reply without a command") }
         parts[at].count -= 1
         if parts[at].count == 0 { parts.remove(at: at) }
     }
@@ -94,7 +94,7 @@ struct CommandsUnderWay {
 }
 
 extension GroupID {
-    /// In `CommandsUnderWay`, for commands that no single group owes an answer to: those of the coordinator, and
+    /// In `InFlightCommands`, for commands that no single group owes a reply to: those of the coordinator, and
     /// `MovedCommands`.
     static let undetermined = GroupID(.max)
 }

@@ -5,7 +5,7 @@ public import Raft
 internal import Store
 
 /// A group that was split off another one: see `Splitting.swift` in `Cluster`.
-public final class Offspring {
+public final class SplitChild {
     public let group: GroupID
     /// The entry that split it off, after which its log begins.
     public let index: LogIndex
@@ -44,7 +44,7 @@ extension ReplicatedState {
         upper.context.scripts.restore(context.scripts)
         upper.applied = applied
         self.slots = context.keyspace.ranges.first
-        delivery.offspring = Offspring(upper)
+        delivery.splitChild = SplitChild(upper)
     }
 
     /// Closes the group to new cross-group transactions, so that a split need not divide any; or reopens it.
@@ -65,10 +65,10 @@ extension ReplicatedState {
 
 extension Replica {
     /// The group that the newest applied entry has split off. Nothing more is applied until it is taken.
-    public mutating func takeOffspring() -> Offspring? {
-        guard let offspring = delivery.offspring.take() else { return nil }
+    public mutating func takeSplitChild() -> SplitChild? {
+        guard let splitChild = delivery.splitChild.take() else { return nil }
         hasMoreToApply = state.applied < core.commit
-        return offspring
+        return splitChild
     }
 
     /// Logs that the slots from `slot` on go to a new group. False when that is not possible yet.
@@ -141,8 +141,8 @@ extension Replica {
     public mutating func campaignSoon(now: Instant) { core.campaignSoon(now: now) }
 
     /// Drops the keys of a group that was split off again while the log was replayed, and lives on its own.
-    public mutating func discard(_ offspring: Offspring) {
-        state.discard(offspring.take())
+    public mutating func discard(_ splitChild: SplitChild) {
+        state.discard(splitChild.take())
     }
 }
 

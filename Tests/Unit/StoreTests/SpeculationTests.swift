@@ -4,7 +4,7 @@ import Testing
 
 @testable import Store
 
-@Suite struct `A trial` {
+@Suite struct `A speculative execution` {
     @Test(arguments: [2, 9, 10, 12, 13, 14, 15, 25])
     func `leaves nothing behind`(seed: UInt64) {
         let plain = RandomHistory(seed: seed)
@@ -59,7 +59,7 @@ import Testing
         let hash = history.store.stateHash()
         if isImaging { history.store.beginImage() }
         for _ in 0..<3 {
-            history.store.beginTrial()
+            history.store.beginSpeculation()
             history.run(100)
             history.store.swapDatabases(0, 3)
             history.store.swapDatabases(3, 7)
@@ -70,7 +70,7 @@ import Testing
             history.store.removeAll()
             history.store.swapDatabases(1, 0)
             history.run(100)
-            history.store.endTrial()
+            history.store.endSpeculation()
             expectEqual(history.store.stateHash(), hash)
             history.store.checkInvariants()
         }
@@ -94,13 +94,13 @@ import Testing
         keys.set("k", original)
         let place = address(of: "k", in: keys)
         for _ in 0..<3 {
-            keys.store.beginTrial()
+            keys.store.beginSpeculation()
             _ = keys.overwrite("k", at: 5, with: "xyz")
             keys.rename("k", to: "other")
             _ = keys.overwrite("other", at: 6, with: "--")
             #expect(address(of: "other", in: keys) == place)
             #expect(keys["other"]?.hasPrefix("aaaaax--a") == true)
-            keys.store.endTrial()
+            keys.store.endSpeculation()
             #expect(keys["k"] == original)
             _ = keys.overwrite("k", at: 0, with: "a")
             #expect(address(of: "k", in: keys) == place)
@@ -134,9 +134,9 @@ import Testing
             for _ in 0..<3 { change() }
             if isImaging { keys.store.beginImage() }
             let hash = keys.store.stateHash()
-            keys.store.beginTrial()
+            keys.store.beginSpeculation()
             for _ in 0..<8 { change() }
-            keys.store.endTrial()
+            keys.store.endSpeculation()
             expectEqual(keys.store.stateHash(), hash)
             if isImaging { keys.store.abandonImage() }
             while keys.store.reclaim(budget: 1000) {}
@@ -162,9 +162,9 @@ import Testing
     /// Changes that the history will make again, because its generator goes back, too.
     private func attempt(_ steps: Int, on history: RandomHistory) {
         let generator = history.generator
-        history.store.beginTrial()
+        history.store.beginSpeculation()
         history.run(steps)
-        history.store.endTrial()
+        history.store.endSpeculation()
         history.generator = generator
     }
 }

@@ -7,7 +7,7 @@ internal import Scripting
 internal import Store
 
 /// Where the coordinator executes commands and scripts itself: a keyspace that is empty between two uses.
-final class Workbench {
+final class ScratchKeyspace {
     /// Transactions with scripts that run at a time, each with an interpreter. Others wait before they take locks.
     private static let runnersMax = 32
     /// An idle interpreter that is larger than this is freed.
@@ -42,23 +42,23 @@ final class Workbench {
 
     /// The reply that `write` makes, in the protocol of `command`.
     func reply(to command: Command, write: (inout ReplyWriter) -> Void) -> Reply {
-        beginReply(to: command, limit: StepAnswer.bytesMax)
+        beginReply(to: command, limit: StepReply.bytesMax)
         write(&context.reply)
-        return takeReply() ?? .error(StepAnswer.tooLongError)
+        return takeReply() ?? .error(StepReply.tooLongError)
     }
 
     /// Executes commands one after the other, with the database and protocol of `command`.
     func replies(to commands: [[Word]], like command: Command) -> [Reply] {
-        context.keyspace.beginTrial()
+        context.keyspace.beginSpeculation()
         defer {
-            context.keyspace.endTrial()
+            context.keyspace.endSpeculation()
             context.keyspace.reclaim(budget: .max)
         }
         return commands.map { words in
-            beginReply(to: command, limit: StepAnswer.bytesMax)
+            beginReply(to: command, limit: StepReply.bytesMax)
             let packed = PackedRequest(words)
             LoggedTransaction.runOne(packed.request, &context)
-            return takeReply() ?? .error(StepAnswer.tooLongError)
+            return takeReply() ?? .error(StepReply.tooLongError)
         }
     }
 
@@ -66,7 +66,7 @@ final class Workbench {
         (context.database, context.lookedAt) = (command.database, 0)
         context.reply.version = command.version
         context.isInScript = command.isInScript
-        context.reply.limitAnswer(to: limit)
+        context.reply.limitReply(to: limit)
     }
 
     /// Nil if it is longer than the limit.

@@ -10,7 +10,7 @@
 /// replicas cannot chase each other.
 ///
 /// A replica's load is capped because memory is the harder limit: one hot group must not drive all data off its nodes.
-struct Burden {
+struct PlacementCost {
     private(set) var count = 0
     private var bytes = 0
     private var load = 0
@@ -32,7 +32,7 @@ struct Burden {
         load = 4 * Self.unit * group.rate / mean.rate
     }
 
-    mutating func add(_ other: Burden, times: Int = 1) {
+    mutating func add(_ other: PlacementCost, times: Int = 1) {
         count += times * other.count
         bytes += times * other.bytes
         load += times * other.load
@@ -41,14 +41,14 @@ struct Burden {
     /// Half of what the cost falls by if this goes from one node to another; nil if that is within the margin.
     ///
     /// Counts are exact, but bytes waver, and load even more. The margin keeps that from moving anything back and forth.
-    func gain(from source: Burden, to target: Burden) -> Int? {
+    func gain(from source: PlacementCost, to target: PlacementCost) -> Int? {
         let lead = source.weight - weight - target.weight
         let margin = max(weight / 4, (source.bytes - bytes) / 32 + (source.load - load) / 8)
         return lead > margin ? lead * weight : nil
     }
 
     /// What a node has too much of, compared with a lighter one.
-    func excess(over other: Burden) -> PlacementPlanner.Reason {
+    func excess(over other: PlacementCost) -> PlacementPlanner.Reason {
         if count >= other.count + 2 { return .balance }
         return bytes - other.bytes >= load - other.load ? .bytes : .load
     }

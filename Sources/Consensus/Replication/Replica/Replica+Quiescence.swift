@@ -4,20 +4,22 @@ internal import Raft
 internal import Store
 
 extension Replica {
-    /// Whether turns may leave this replica out: see `RaftCore.maySleep`. The node must also wake it for its
+    /// Whether turns may leave this replica out: see `RaftCore.mayQuiesce`. The node must also wake it for its
     /// `nextExpiry`, and when the arguments of `lead` change.
     ///
     /// - Parameter isAlone: as for `lead`.
-    public func maySleep(isAlone: Bool, _ moment: Moment) -> Bool {
+    public func mayQuiesce(isAlone: Bool, _ moment: Moment) -> Bool {
         guard hasState, state.applied == core.lastIndex, moment.clock != nil else { return false }
-        guard !hasClients, !hasEvents, !state.context.keyspace.hasChores else { return false }
+        guard !hasClients, !hasEvents, !state.context.keyspace.hasPendingCleanup else {
+            return false
+        }
         // A witness that leads is looking for a successor.
-        if core.isLeader, isWitness || !isAlone && hasMoreToAudit { return false }
-        return core.maySleep(now: moment.now, liveness: moment.liveness)
+        if core.isLeader, isWitness || !isAlone && hasMoreToCheck { return false }
+        return core.mayQuiesce(now: moment.now, liveness: moment.liveness)
     }
 
     private var hasClients: Bool {
-        hasAnswers || !proposals.runs.isEmpty || isHeldByScripts || !backlog.isEmpty
+        hasReplies || !proposals.runs.isEmpty || isHeldByScripts || !backlog.isEmpty
             || !watches.isEmpty
             || !readIndex.waiting.isEmpty || hasBusyWaiters || placedReadCount > 0
             || hasTransactions

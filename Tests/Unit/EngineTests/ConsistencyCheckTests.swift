@@ -12,7 +12,7 @@ import Testing
 @testable import Replication
 
 /// Replicas are compared while they serve. One that differs is rebuilt.
-@Suite struct AuditTests {
+@Suite struct ConsistencyCheckTests {
     /// Simulates a bit flip in a node's memory: changes one of its keys without a log entry.
     static func corrupt(_ cluster: EngineCluster, _ node: Int) {
         guard let process = cluster.nodes[node].process else { return }
@@ -28,7 +28,8 @@ import Testing
         return cluster
     }
 
-    @Test func `replicas that agree are unaffected, and audits of an idle cluster stop`()
+    @Test
+    func `replicas that agree are unaffected, and consistency checks of an idle cluster stop`()
         throws
     {
         let cluster = try Self.cluster()
@@ -50,7 +51,7 @@ import Testing
         let odd = isLeader ? leader : cluster.follower()
         Self.corrupt(cluster, odd)
         #expect(!cluster.isConverged())
-        // Only new entries cause another audit.
+        // Only new entries cause another consistency check.
         try SnapshotTests.fill(cluster, cluster.follower(), 50..<52)
         #expect(
             cluster.run(seconds: 60) {

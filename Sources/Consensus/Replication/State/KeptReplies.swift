@@ -2,118 +2,118 @@ internal import Bytes
 internal import DequeModule
 internal import Store
 
-/// The answers to one origin's commands that the origin has not confirmed, by the commands'
+/// The replies to one origin's commands that the origin has not confirmed, by the commands'
 /// numbers. Their size is limited: the oldest are dropped first.
 ///
-/// Only the answers and the order in which they were recorded are part of the state. What removed
+/// Only the replies and the order in which they were recorded are part of the state. What removed
 /// answers leave behind in memory is not.
-struct KeptAnswers {
-    private struct Answer {
+struct KeptReplies {
+    private struct CommandReply {
         var number: UInt64
         /// Where it begins in `bytes`.
         var start: Int
         var length: Int
 
-        var cost: Int { length + KeptAnswers.overheadBytes }
+        var cost: Int { length + KeptReplies.overheadBytes }
     }
 
-    /// What an answer counts besides its own bytes. All replicas must use the same number, because
+    /// What a reply counts besides its own bytes. All replicas must use the same number, because
     /// it determines which answers are dropped.
     static let overheadBytes = 32
 
     /// In ascending order of number.
-    private var answers = Deque<Answer>()
-    /// The numbers in the order in which their answers were recorded, with some whose answers are
+    private var replies = Deque<CommandReply>()
+    /// The numbers in the order in which their replies were recorded, with some whose replies are
     /// gone. Empty as long as that is the ascending order, which it usually is.
     private var order = Deque<UInt64>()
     private var bytes: [UInt8] = []
-    /// The cost of all answers.
+    /// The cost of all replies.
     private(set) var byteCount = 0
 
-    var count: Int { answers.count }
-    /// Memory for the bytes of answers, those of removed ones included.
+    var count: Int { replies.count }
+    /// Memory for the bytes of replies, those of removed ones included.
     var heldBytes: Int { bytes.capacity }
 
-    /// The position of the first answer whose number is not lower.
+    /// The position of the first reply whose number is not lower.
     private func position(of number: UInt64) -> Int {
         var low = 0
-        var high = answers.count - 1
-        guard high >= 0, number <= answers[high].number else { return answers.count }
+        var high = replies.count - 1
+        guard high >= 0, number <= replies[high].number else { return replies.count }
         while low < high {
             let middle = (low + high) / 2
-            if answers[middle].number < number { low = middle + 1 } else { high = middle }
+            if replies[middle].number < number { low = middle + 1 } else { high = middle }
         }
         return low
     }
 
-    private func find(_ number: UInt64) -> Answer? {
+    private func find(_ number: UInt64) -> CommandReply? {
         let at = position(of: number)
-        guard at < answers.count, answers[at].number == number else { return nil }
-        return answers[at]
+        guard at < replies.count, replies[at].number == number else { return nil }
+        return replies[at]
     }
 
     func contains(_ number: UInt64) -> Bool { find(number) != nil }
 
-    /// Calls `body` for all answers, oldest first.
-    private func forEach(_ body: (Answer) -> Void) {
-        guard !order.isEmpty else { return answers.forEach(body) }
+    /// Calls `body` for all replies, oldest first.
+    private func forEach(_ body: (CommandReply) -> Void) {
+        guard !order.isEmpty else { return replies.forEach(body) }
         for number in order {
-            if let answer = find(number) { body(answer) }
+            if let reply = find(number) { body(reply) }
         }
     }
 
     mutating func append(_ reply: Span<UInt8>, to number: UInt64) {
-        invariant(reply.count <= ReplicationLimits.keptAnswerBytesMax, "a long answer is kept")
+        invariant(reply.count <= ReplicationLimits.keptReplyBytesMax, "a long reply is kept")
         let cost = reply.count + Self.overheadBytes
-        while byteCount + cost > ReplicationLimits.keptReplyBytesMax { removeOldest() }
-        let answer = Answer(number: number, start: bytes.count, length: reply.count)
+        while byteCount + cost > ReplicationLimits.keptBytesPerOriginMax { removeOldest() }
+        let response = CommandReply(number: number, start: bytes.count, length: reply.count)
         unsafe reply.withUnsafeBufferPointer { unsafe bytes.append(contentsOf: $0) }
         byteCount += cost
         let at = position(of: number)
-        if at == answers.count {
-            answers.append(answer)
+        if at == replies.count {
+            replies.append(response)
         } else {
-            invariant(answers[at].number != number, "a second answer to command \(number)")
-            if order.isEmpty { order = Deque(answers.map(\.number)) }
-            answers.insert(answer, at: at)
+            invariant(replies[at].number != number, "a second answer to command \(number)")
+            if order.isEmpty { order = Deque(replies.map(\.number)) }
+            replies.insert(response, at: at)
         }
         if !order.isEmpty { order.append(number) }
     }
 
-    /// Appends the answer to a command, which must be there, to `output`.
+    /// Appends the reply to a command, which must be there, to `output`.
     func copy(_ number: UInt64, to output: inout ByteBuffer) {
-        guard let answer = find(number) else { invariantFailed("the answer was dropped") }
-        output.append(bytes.span.extracting(answer.start..<answer.start + answer.length))
+        guard let reply = find(number) else { invariantFailed("the reply was dropped") }
+        output.append(bytes.span.extracting(reply.start..<reply.start + reply.length))
     }
 
-    /// Removes the answers to these commands.
+    /// Removes the replies to these commands.
     mutating func remove(_ numbers: Range<UInt64>) {
         // Usually they are the first ones. (`first` would allocate in debug builds.)
-        while !answers.isEmpty, numbers.contains(answers[0].number) {
-            byteCount -= answers.removeFirst().cost
+        while !replies.isEmpty, numbers.contains(replies[0].number) {
+            byteCount -= replies.removeFirst().cost
         }
-        if !answers.isEmpty, answers[0].number < numbers.lowerBound {
+        if !replies.isEmpty, replies[0].number < numbers.lowerBound {
             let start = position(of: numbers.lowerBound)
             let end = position(of: numbers.upperBound)
-            for at in start..<end { byteCount -= answers[at].cost }
-            answers.removeSubrange(start..<end)
+            for at in start..<end { byteCount -= replies[at].cost }
+            replies.removeSubrange(start..<end)
         }
         tidyUp()
     }
 
     private mutating func removeOldest() {
-        guard !order.isEmpty else { return remove(answers[0].number..<answers[0].number + 1) }
+        guard !order.isEmpty else { return remove(replies[0].number..<replies[0].number + 1) }
         while let number = order.popFirst() {
             guard contains(number) else { continue }
             return remove(number..<number + 1)
         }
-        invariantFailed("no answer to drop")
+        invariantFailed("no reply to drop")
     }
 
     /// Frees the memory of removed answers when they take much more than the others.
     private mutating func tidyUp() {
-        guard bytes.count > bytesMax || order.count > 2 * answers.count + 1024 else { return }
-        if answers.isEmpty {
+        guard bytes.count > bytesMax || order.count > 2 * replies.count + 1024 else { return }
+        if replies.isEmpty {
             invariant(byteCount == 0, "no answers, and \(byteCount) bytes")
             order.removeAll(keepingCapacity: true)
             bytes.removeAll(keepingCapacity: true)
@@ -129,10 +129,10 @@ struct KeptAnswers {
         kept.reserveCapacity(bytesMax)
         var recorded = Deque<UInt64>()
         forEach { recorded.append($0.number) }
-        for at in answers.indices {
-            let answer = answers[at]
-            answers[at].start = kept.count
-            kept.append(contentsOf: bytes[answer.start..<answer.start + answer.length])
+        for at in replies.indices {
+            let reply = replies[at]
+            replies[at].start = kept.count
+            kept.append(contentsOf: bytes[reply.start..<reply.start + reply.length])
         }
         bytes = kept
         // The command that was answered late may be gone.
@@ -142,20 +142,20 @@ struct KeptAnswers {
     /// - Parameter finished: the commands that may have answers.
     func checkInvariants(to finished: NumberSet) {
         var (last, total): (UInt64, Int) = (0, 0)
-        for at in answers.indices {
-            let answer = answers[at]
-            invariant(answer.number > last, "answers out of order")
-            last = answer.number
-            total += answer.cost
-            invariant(finished.contains(answer.number), "an answer to an unfinished command")
-            invariant(answer.start + answer.length <= bytes.count, "an answer without its bytes")
+        for at in replies.indices {
+            let reply = replies[at]
+            invariant(reply.number > last, "answers out of order")
+            last = reply.number
+            total += reply.cost
+            invariant(finished.contains(reply.number), "a reply to an unfinished command")
+            invariant(reply.start + reply.length <= bytes.count, "a reply without its bytes")
         }
         invariant(total == byteCount, "answers miscount their bytes")
-        invariant(byteCount <= ReplicationLimits.keptReplyBytesMax, "too many answers are kept")
+        invariant(byteCount <= ReplicationLimits.keptBytesPerOriginMax, "too many replies are kept")
         invariant(bytes.count <= bytesMax, "removed answers take too much memory")
         invariant(
             order.isEmpty || order.count(where: contains) == count,
-            "an answer that was never recorded, or twice")
+            "a reply that was never recorded, or twice")
     }
 
     // MARK: Images
@@ -164,10 +164,10 @@ struct KeptAnswers {
 
     func encode(into image: inout ByteBuffer) {
         image.append(varint: UInt64(count))
-        forEach { answer in
-            image.append(varint: answer.number)
-            image.append(varint: UInt64(answer.length))
-            image.append(bytes.span.extracting(answer.start..<answer.start + answer.length))
+        forEach { reply in
+            image.append(varint: reply.number)
+            image.append(varint: UInt64(reply.length))
+            image.append(bytes.span.extracting(reply.start..<reply.start + reply.length))
         }
     }
 
@@ -181,9 +181,9 @@ struct KeptAnswers {
                 throw .invalid("number of a reply")
             }
             let reply = try reader.readLengthPrefixed()
-            guard reply.count <= ReplicationLimits.keptAnswerBytesMax,
+            guard reply.count <= ReplicationLimits.keptReplyBytesMax,
                 byteCount + reply.count + Self.overheadBytes
-                    <= ReplicationLimits.keptReplyBytesMax
+                    <= ReplicationLimits.keptBytesPerOriginMax
             else { throw .invalid("reply length") }
             append(reply, to: number)
         }
@@ -191,9 +191,9 @@ struct KeptAnswers {
 
     func feed(into hash: inout StateHash) {
         hash.feed(count)
-        forEach { answer in
-            hash.feed(answer.number)
-            hash.feed(bytes.span.extracting(answer.start..<answer.start + answer.length))
+        forEach { reply in
+            hash.feed(reply.number)
+            hash.feed(bytes.span.extracting(reply.start..<reply.start + reply.length))
         }
     }
 }

@@ -12,7 +12,7 @@ internal import Bytes
 ///
 /// Invariant: every held block is in the list of its lot, which is linked through the blocks' first words.
 @safe
-struct Evacuation: ~Copyable {
+struct BlockMover: ~Copyable {
     private static let regionBits: UInt = 18
     private static let lotCount = 256
     /// Larger blocks leave whole pages behind, wherever they are.
@@ -31,7 +31,7 @@ struct Evacuation: ~Copyable {
     ///   - liveBytes: what is left.
     ///   - salt: chooses the regions. Those of the last time have nothing to give.
     init(holeBytes: Int, liveBytes: Int, salt: UInt64) {
-        invariant(holeBytes > 0 && liveBytes >= 0, "an evacuation without holes")
+        invariant(holeBytes > 0 && liveBytes >= 0, "an defragmentation without holes")
         self.salt = UInt(truncatingIfNeeded: salt)
         // Some regions must remain, or no offer would do.
         let count = min(Self.lotCount * holeBytes / (holeBytes + liveBytes), Self.lotCount * 7 / 8)

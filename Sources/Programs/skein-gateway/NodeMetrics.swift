@@ -1,5 +1,5 @@
-/// The answer to INFO.
-struct NodeFigures {
+/// The reply to INFO.
+struct NodeMetrics {
     /// The part of a line behind the colon: `calls=2,usec=14`.
     struct Facts {
         private(set) var list: [(name: Substring, value: Substring)] = []

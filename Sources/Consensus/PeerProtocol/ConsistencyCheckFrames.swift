@@ -1,7 +1,7 @@
 public import Bytes
 
-/// A replica's digest of its state at an audit entry: group, index of the entry, digest.
-public struct AuditDigestFrame: Equatable, Sendable {
+/// A replica's digest of its state at a consistency check entry: group, index of the entry, digest.
+public struct CheckDigestFrame: Equatable, Sendable {
     public var group: UInt32
     public var index: UInt64
     public var digest: UInt64
@@ -28,7 +28,7 @@ public struct AuditDigestFrame: Equatable, Sendable {
 
 /// The receiver's state differs from the majority's. Follows the group in its frame.
 public struct DivergedFrame: Equatable, Sendable {
-    /// The audit entry that revealed it.
+    /// The consistency check entry that revealed it.
     public var index: UInt64
 
     public init(index: UInt64) { self.index = index }

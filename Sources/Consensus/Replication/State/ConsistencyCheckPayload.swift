@@ -5,9 +5,9 @@ internal import PeerProtocol
 internal import Raft
 internal import Store
 
-/// Payload of an entry of kind `audit`: `u8 version | first slot | slots`. Every replica computes a
+/// Payload of an entry of kind `consistencyCheck`: `u8 version | first slot | slots`. Every replica computes a
 /// digest of these slots when it applies the entry.
-struct AuditPayload {
+struct ConsistencyCheckPayload {
     var firstSlot: Int
     var slots: Int
 
@@ -18,7 +18,8 @@ struct AuditPayload {
     }
 
     init(firstSlot: Int, slots: Int) {
-        invariant(slots > 0 && firstSlot + slots <= HashSlot.count, "an audit of no slots")
+        invariant(
+            slots > 0 && firstSlot + slots <= HashSlot.count, "a consistency check of no slots")
         self.firstSlot = firstSlot
         self.slots = slots
     }
@@ -35,13 +36,13 @@ struct AuditPayload {
 }
 
 extension ReplicatedState {
-    /// Of a collection with more elements only the size is hashed, so that no audit takes long. Its
+    /// Of a collection with more elements only the size is hashed, so that no consistency check takes long. Its
     /// bytes are compared when one replica writes a snapshot and another one loads it.
-    static let auditedElementsMax = 1000
+    static let checkedElementsMax = 1000
 
     /// The digest of some slots. With the group's first slot it includes all state that is not a
     /// key.
-    func audit(_ payload: AuditPayload) -> UInt64 {
+    func consistencyCheck(_ payload: ConsistencyCheckPayload) -> UInt64 {
         var hash = StateHash(seed: UInt64(group.raw))
         hash.feed(context.keyspace.logTime)
         hash.feed(context.keyspace.ahead)
@@ -52,7 +53,7 @@ extension ReplicatedState {
         }
         for slot in payload.firstSlot..<payload.firstSlot + payload.slots {
             hash.feed(
-                context.keyspace.stateHash(slot: slot, elementsMax: Self.auditedElementsMax))
+                context.keyspace.stateHash(slot: slot, elementsMax: Self.checkedElementsMax))
         }
         return hash.value
     }

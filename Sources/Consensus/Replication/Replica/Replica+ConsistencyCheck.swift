@@ -4,8 +4,8 @@ internal import Commands
 public import Raft
 internal import Store
 
-/// What a leader knows about the audits of one group.
-struct AuditBoard {
+/// What a leader knows about the consistency checks of one group.
+struct ConsistencyCheckBoard {
     struct Pending {
         var index: LogIndex
         var digests: [(node: NodeID, digest: UInt64)] = []
@@ -14,14 +14,14 @@ struct AuditBoard {
     /// The first slot of the next slice.
     var nextSlot = 0
     var nextAt = Instant(nanoseconds: .min)
-    /// The `applied` index when the current pass began. If only audits were applied since then, the
+    /// The `applied` index when the current pass began. If only consistency checks were applied since then, the
     /// next pass would find nothing new.
     var passBeganAt: LogIndex = 0
-    /// Audit entries proposed in the current pass.
+    /// Consistency check entries proposed in the current pass.
     var entriesInPass: LogIndex = 0
     var isPassNeeded = true
     private var pending: [Pending] = []
-    /// Audits in which all members agreed.
+    /// Consistency checks in which all members agreed.
     private(set) var agreed = 0
 
     private static let pendingMax = 8
@@ -63,15 +63,15 @@ struct AuditBoard {
             }
     }
 
-    /// Leadership changed: the pending audits are void.
+    /// Leadership changed: the pending consistency checks are void.
     mutating func forget() { pending.removeAll() }
 
     func checkInvariants() {
-        invariant(pending.count <= Self.pendingMax, "too many audits are under way")
-        for audit in pending {
+        invariant(pending.count <= Self.pendingMax, "too many consistency checks are in progress")
+        for consistencyCheck in pending {
             invariant(
-                pending.count { $0.index == audit.index } == 1,
-                "the audit at entry \(audit.index) is there twice")
+                pending.count { $0.index == consistencyCheck.index } == 1,
+                "the audit at entry \(consistencyCheck.index) is there twice")
         }
     }
 }
@@ -81,48 +81,53 @@ struct AuditBoard {
 /// from the others. This finds what no checksum can: a bit that flipped in memory, or two versions of this program that
 /// execute a command differently.
 extension Replica {
-    private static let auditInterval = Interval.seconds(1)
-    /// Approximate number of keys that one audit covers.
-    private static let auditKeys = 2000
+    private static let consistencyCheckInterval = Interval.seconds(1)
+    /// Approximate number of keys that one consistency check covers.
+    private static let consistencyCheckKeys = 2000
     /// The same for all groups of a node together.
-    private static let auditKeysPerNode = 16_000
-    private static let auditSlotsMax = 2048
+    private static let consistencyCheckKeysPerNode = 16_000
+    private static let consistencyCheckSlotsMax = 2048
 
-    /// Proposes the audit of the next slice, as leader.
-    mutating func proposeAudit(groups: Int, _ moment: Moment) {
-        guard core.committedInTerm, moment.now >= audit.nextAt, let slots = state.slots else {
+    /// Proposes the consistency check of the next slice, as leader.
+    mutating func proposeConsistencyCheck(groups: Int, _ moment: Moment) {
+        guard core.committedInTerm, moment.now >= consistencyCheck.nextAt, let slots = state.slots
+        else {
             return
         }
-        audit.nextAt = moment.now + Self.auditInterval
+        consistencyCheck.nextAt = moment.now + Self.consistencyCheckInterval
         let (first, last) = (Int(slots.first.raw), Int(slots.last.raw))
-        if audit.nextSlot < first || audit.nextSlot > last { audit.nextSlot = first }
-        if audit.nextSlot == first {
-            guard hasMoreToAudit else { return }
-            audit.passBeganAt = state.applied
-            audit.entriesInPass = 0
-            audit.isPassNeeded = false
+        if consistencyCheck.nextSlot < first || consistencyCheck.nextSlot > last {
+            consistencyCheck.nextSlot = first
+        }
+        if consistencyCheck.nextSlot == first {
+            guard hasMoreToCheck else { return }
+            consistencyCheck.passBeganAt = state.applied
+            consistencyCheck.entriesInPass = 0
+            consistencyCheck.isPassNeeded = false
         }
         let end = endOfSlice(
-            from: audit.nextSlot, upTo: last,
-            keysMax: min(Self.auditKeys, 1 + Self.auditKeysPerNode / groups))
+            from: consistencyCheck.nextSlot, upTo: last,
+            keysMax: min(Self.consistencyCheckKeys, 1 + Self.consistencyCheckKeysPerNode / groups))
         var payload = ByteBuffer()
-        AuditPayload(firstSlot: audit.nextSlot, slots: end - audit.nextSlot).encode(into: &payload)
-        guard propose(.audit, payload.readable, moment) else { return }
-        audit.entriesInPass += 1
-        audit.nextSlot = end > last ? first : end
+        ConsistencyCheckPayload(
+            firstSlot: consistencyCheck.nextSlot, slots: end - consistencyCheck.nextSlot
+        ).encode(into: &payload)
+        guard propose(.consistencyCheck, payload.readable, moment) else { return }
+        consistencyCheck.entriesInPass += 1
+        consistencyCheck.nextSlot = end > last ? first : end
     }
 
-    /// False between two passes if only audits were applied since the last one began.
-    var hasMoreToAudit: Bool {
+    /// False between two passes if only consistency checks were applied since the last one began.
+    var hasMoreToCheck: Bool {
         guard let slots = state.slots else { return false }
-        return audit.isPassNeeded || audit.nextSlot != Int(slots.first.raw)
-            || state.applied > audit.passBeganAt + audit.entriesInPass
+        return consistencyCheck.isPassNeeded || consistencyCheck.nextSlot != Int(slots.first.raw)
+            || state.applied > consistencyCheck.passBeganAt + consistencyCheck.entriesInPass
     }
 
     private func endOfSlice(from first: Int, upTo last: Int, keysMax: Int) -> Int {
         var keys = 0
         var end = first
-        while end <= last, end - first < Self.auditSlotsMax, keys < keysMax {
+        while end <= last, end - first < Self.consistencyCheckSlotsMax, keys < keysMax {
             for database in 0..<Keyspace.databaseCount {
                 keys += state.context.keyspace.keyCount(database, slot: end)
             }
@@ -131,16 +136,16 @@ extension Replica {
         return end
     }
 
-    /// The digests of this replica's audits, for the leader.
-    public mutating func takeAuditDigests() -> [(index: LogIndex, digest: UInt64)] {
-        guard !delivery.auditDigests.isEmpty else { return [] }
-        defer { delivery.auditDigests.removeAll(keepingCapacity: true) }
-        return delivery.auditDigests
+    /// The digests of this replica's consistency checks, for the leader.
+    public mutating func takeCheckDigests() -> [(index: LogIndex, digest: UInt64)] {
+        guard !delivery.checkDigests.isEmpty else { return [] }
+        defer { delivery.checkDigests.removeAll(keepingCapacity: true) }
+        return delivery.checkDigests
     }
 
     /// Whether the members differ, and nobody can tell who is right.
-    public func isAuditTied(at index: LogIndex, members: Int) -> Bool {
-        audit.isTied(at: index, members: members)
+    public func isCheckTied(at index: LogIndex, members: Int) -> Bool {
+        consistencyCheck.isTied(at: index, members: members)
     }
 
     /// Compares a member's digest with the others', as leader. Returns the nodes that a majority contradicts.
@@ -149,6 +154,6 @@ extension Replica {
     public mutating func judge(
         digest: UInt64, of node: NodeID, at index: LogIndex, members: Int
     ) -> [NodeID] {
-        audit.add(digest, of: node, at: index, members: members)
+        consistencyCheck.add(digest, of: node, at: index, members: members)
     }
 }

@@ -2,9 +2,9 @@ import Foundation
 import Testing
 
 extension ProcessTests {
-    /// Small requests with answers that no node could hold
+    /// Small requests with replies that no node could hold
     /// in memory: 400 MB each, where a process may use 700.
-    @Suite struct LongAnswers {
+    @Suite struct LongReplies {
         private static let limited = ["/usr/bin/prlimit", "--as=700000000"]
 
         private func clusterWithList() throws -> TestCluster {
@@ -58,7 +58,7 @@ extension ProcessTests {
         }
 
         /// Regression test: threads reserved addresses after the node had counted them, so that
-        /// an answer could take more than there was until the next count, a second later.
+        /// a reply could take more than there was until the next count, a second later.
         @Test func `under an address limit, clients get no more at the start than later`() throws {
             let cluster = try TestCluster(nodes: 1)
             let node = cluster.nodes[0]

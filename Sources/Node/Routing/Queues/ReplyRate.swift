@@ -1,50 +1,49 @@
 internal import Bytes
 
-/// Measures how fast a queue is answered, and so how long a command that joins it now will wait.
+/// Measures a queue's reply rate, to estimate how long a newly queued command will wait.
 ///
-/// Only a long queue tells anything about that: when little waits, little is answered. So the rate
-/// is measured while commands wait long, over periods in which answers arrive, and discarded when
-/// commands no longer wait long. A pause without any answer (a failover, a stalled disk) gives no
-/// rate: meanwhile commands are accepted as before, up to the bytes that the queue may hold. So a
-/// failover stays a pause.
+/// Only a long queue reveals the maximum rate; a short one is limited by its arrivals. So the rate is sampled only
+/// while waits are long and replies are arriving, and is discarded when waits become short. A pause without replies (a
+/// failover, a stalled disk) yields no rate: commands are still accepted, up to the queue's byte limit, so clients see
+/// a failover as a delay.
 ///
-/// A sudden overload is noticed when a command has waited for a quarter of the limit. If ten times
-/// more arrives than can be served, the commands that arrive until then are answered late, once.
+/// A sudden overload is detected once a command has waited for a quarter of the limit. At ten times the sustainable
+/// load, the commands accepted until then get late replies, but only once.
 ///
-/// The result depends only on the times that events bring; there is no clock here.
-struct AnswerRate: Equatable {
-    /// Commands that wait for less wait for the disk and not for other commands. With a slow disk a
-    /// command waits for up to two syncs, however many commands one sync could answer.
+/// The result depends only on the timestamps passed in; no clock is read.
+struct ReplyRate: Equatable {
+    /// Shorter waits are due to the disk, not to queueing. On a slow disk a command waits for up to two syncs, however
+    /// many commands one sync covers.
     static let waitMin = Interval.milliseconds(50)
-    /// Answers are counted over at least this long, which covers several entries of the log.
+    /// Replies are counted over at least this long, which covers several entries of the log.
     static let stretch = Interval.milliseconds(20)
-    /// Answers that are further apart than this have a pause between them.
+    /// Replies that are further apart than this have a pause between them.
     static let pause = Interval.milliseconds(100)
-    /// A rate is void when no answer has confirmed it for this long.
+    /// A rate expires when no reply has arrived for this long.
     static let lifetime = Interval.seconds(1)
 
     /// Work per second; nil while no command waits long.
     private(set) var perSecond: Double?
-    private var answeredAt = Instant(nanoseconds: .min)
+    private var repliedAt = Instant(nanoseconds: .min)
     private var stretchBegan = Instant(nanoseconds: 0)
     private var work = 0
 
-    /// Takes note of an answered command.
+    /// Records a reply.
     ///
     /// - Parameters:
     ///   - work: the command's cost, in the queue's own measure.
     ///   - waited: how long the command waited.
     ///   - limit: the wait beyond which commands are refused. A queue counts as long at a quarter
     ///     of it.
-    mutating func answered(_ work: Int, waited: Interval, limit: Interval, now: Instant) {
-        if answeredAt.nanoseconds == .min || answeredAt + Self.pause < now {
-            // The first answer only ends the pause.
+    mutating func replied(_ work: Int, waited: Interval, limit: Interval, now: Instant) {
+        if repliedAt.nanoseconds == .min || repliedAt + Self.pause < now {
+            // The first reply only ends the pause.
             stretchBegan = now
             self.work = 0
-            answeredAt = now
+            repliedAt = now
             return
         }
-        answeredAt = now
+        repliedAt = now
         self.work += work
         let elapsed = now - stretchBegan
         guard elapsed >= Self.stretch else { return }
@@ -60,7 +59,7 @@ struct AnswerRate: Equatable {
 
     /// How long `work` takes at the current rate; nil when there is none.
     func wait(for work: Int, now: Instant) -> Interval? {
-        guard let perSecond, perSecond > 0, answeredAt + Self.lifetime >= now else { return nil }
+        guard let perSecond, perSecond > 0, repliedAt + Self.lifetime >= now else { return nil }
         let seconds = min(Double(work) / perSecond, 3600)
         return .microseconds(Int64(seconds * 1_000_000))
     }

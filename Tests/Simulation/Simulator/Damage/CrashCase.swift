@@ -22,7 +22,7 @@ public enum CrashMoment: String, CaseIterable, Sendable {
 
 /// Runs a small cluster under load and crashes one node after the other at each of these moments,
 /// by kill -9 or by loss of power, and restarts it.
-public enum CrashTrial {
+public enum CrashCase {
     public struct Result: Sendable {
         public var report: Report
         /// How many processes were really crashed at each moment.
@@ -31,7 +31,7 @@ public enum CrashTrial {
 
     public static func options(seed: UInt64) -> SwarmOptions {
         var random = SeededGenerator(seed: seed ^ 0xc4a5_4000)
-        var options = DamageTrial.options(nodes: random.pick([1, 3, 3, 3]), seed: seed)
+        var options = DamageCase.options(nodes: random.pick([1, 3, 3, 3]), seed: seed)
         options.disk.repairCut = 0
         options.disk.survival = random.pick([0, 0.5, 0.9])
         // Some snapshots have several pieces, so that they take a while.
@@ -55,11 +55,11 @@ public enum CrashTrial {
                 hits[moment] = try strike(stage, moment)
             }
             simulation.repairCut = 0
-            if simulation.foundSoFar.isEmpty { try DamageTrial.settle(stage) }
+            if simulation.foundSoFar.isEmpty { try DamageCase.settle(stage) }
         } catch {
             simulation.fail(error.isPrecondition ? "precondition" : "trial", error.text)
         }
-        return Result(report: DamageTrial.finish(simulation), hits: hits)
+        return Result(report: DamageCase.finish(simulation), hits: hits)
     }
 
     /// Crashes a node at the given moment, up to three times in a row, and restarts it.

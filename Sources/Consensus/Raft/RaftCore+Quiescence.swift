@@ -4,7 +4,7 @@ public import Bytes
 //
 // The timers of an idle replica do two things. They look at pair liveness, which is the same for all groups, so a host
 // can watch that once for all of them (`PeerHealth`). And a follower probes its leader, in case the message was lost in
-// which that stepped down. Messages are lost only with their link, and a follower stays awake then until it has heard
+// which that stepped down. Messages are lost only with their link, and a follower stays active then until it has heard
 // from its leader again.
 //
 // Safety does not depend on any of this: a timer may always be late.
@@ -12,7 +12,7 @@ public import Bytes
 extension RaftCore {
     /// Whether this replica needs no `tick` and no `endTurn` until something else calls it, or a peer's `PeerHealth`
     /// changes. Ask right after `endTurn`.
-    public func maySleep(now: Instant, liveness: PairLiveness) -> Bool {
+    public func mayQuiesce(now: Instant, liveness: PairLiveness) -> Bool {
         guard commit == log.lastIndex, durability.ticket == durability.lastTicket, held.isEmpty,
             !members.isChanging, let leader, members.isVoter(leader)
         else { return false }

@@ -1,19 +1,20 @@
 internal import Bytes
 internal import PeerProtocol
+internal import RESP
 
 /// Commands and answers that are sent in fragments between an origin
-/// and the leader. Reassembly must never mix two answers, must
+/// and the leader. Reassembly must never mix two replies, must
 /// continue as long as fragments arrive, and must end when they stop.
 extension Scenario {
-    static let largeAnswerScenarios: [Scenario] = [
+    static let largeReplyScenarios: [Scenario] = [
         Scenario(
-            "two-answers",
+            "two-replies",
             "fragments of two leaders' different answers to one large read arrive",
-            play: twoAnswers),
+            play: twoReplies),
         Scenario(
             "slow-answer",
             "a large answer takes seconds to arrive and is not requested again",
-            play: slowAnswer),
+            play: slowReply),
         Scenario(
             "given-up-pieces",
             "the leader discards a half-received command: the origin resends all of it",
@@ -21,7 +22,7 @@ extension Scenario {
         Scenario(
             "lost-long-answer",
             "a long answer is lost: the next read of the pipeline must not have an older one",
-            play: lostLongAnswer),
+            play: lostLongReply),
     ]
 
     private static let valueBytes = 200_000
@@ -30,10 +31,10 @@ extension Scenario {
         String(repeating: letter, count: valueBytes)
     }
 
-    /// Node C reads through leader A, but only the first fragment of the answer arrives. B becomes
-    /// leader, and a new value is written through it; again only the first fragment of B's answer
-    /// arrives. Then the rest of A's answer arrives, and then the rest of B's.
-    private static func twoAnswers(_ stage: Stage) throws(ScenarioError) {
+    /// Node C reads through leader A, but only the first fragment of the reply arrives. B becomes
+    /// leader, and a new value is written through it; again only the first fragment of B's reply
+    /// arrives. Then the rest of A's reply arrives, and then the rest of B's.
+    private static func twoReplies(_ stage: Stage) throws(ScenarioError) {
         var met = 0
         for round in 1...12 where met < 3 {
             let first = try stage.waitForLeader()
@@ -87,9 +88,9 @@ extension Scenario {
         }
     }
 
-    /// The fragments of an answer arrive 400 ms apart, so in
-    /// total it takes longer than the timeout for an answer.
-    private static func slowAnswer(_ stage: Stage) throws(ScenarioError) {
+    /// The fragments of a reply arrive 400 ms apart, so in
+    /// total it takes longer than the timeout for a reply.
+    private static func slowReply(_ stage: Stage) throws(ScenarioError) {
         let leader = try stage.waitForLeader()
         let origin = stage.others(than: leader)[0]
         try stage.call(2, to: origin, ClientCommand("SET", "slow", value("s") + value("t")))
@@ -146,9 +147,9 @@ extension Scenario {
                 == .integer(Int64(valueBytes)), "the command was not executed")
     }
 
-    /// A follower's client reads a long value and a short one. The first answer frame arrives, the
+    /// A follower's client reads a long value and a short one. The first reply frame arrives, the
     /// others are lost, and both values change before the follower asks again.
-    private static func lostLongAnswer(_ stage: Stage) throws(ScenarioError) {
+    private static func lostLongReply(_ stage: Stage) throws(ScenarioError) {
         let leader = try stage.waitForLeader()
         let origin = stage.others(than: leader)[0]
         func set(_ letter: Character) throws(ScenarioError) {

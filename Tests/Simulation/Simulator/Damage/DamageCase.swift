@@ -7,7 +7,7 @@ internal import WAL
 ///
 /// A single node refuses to start, with a message that names
 /// the place and a remedy, unless the bit does not matter.
-public enum DamageTrial {
+public enum DamageCase {
     /// How a flip ended.
     public enum Ending: String, CaseIterable, Sendable {
         /// The log was truncated, and the peers resent what was lost.
