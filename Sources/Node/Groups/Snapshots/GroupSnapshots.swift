@@ -60,7 +60,7 @@ public struct GroupSnapshots {
 
     struct Receiving {
         let id: SnapshotID
-        let from: NodeID
+        var from: NodeID
         var leaderTerm: Term
         let fileBytes: Int
         /// The bytes handed to the host so far, without gaps.

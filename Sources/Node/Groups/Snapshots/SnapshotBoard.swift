@@ -338,6 +338,8 @@ public struct SnapshotBoard: ~Copyable {
         let group = id.group
         if let known = groups[group].receiving {
             if known.id == id, known.fileBytes == fileBytes {
+                // A new leader may have the same file.
+                groups[group].receiving?.from = peer
                 groups[group].receiving?.leaderTerm = leaderTerm
                 return false
             }
