@@ -19,7 +19,8 @@ extension Engine {
 
     /// Adds an empty group that the map does not name.
     mutating func addGroup(_ group: GroupID) {
-        groups.addReplica(group, slots: SlotRange.even(groups: 1)[0], restored: .fresh(), &peers, &context)
+        groups.addReplica(
+            group, slots: SlotRange.even(groups: 1)[0], restored: .fresh(), &peers, &context)
         handleGroupEvents()
     }
 

@@ -2,7 +2,6 @@ import Bytes
 import Store
 import Testing
 
-@testable import Engine
 @testable import Replication
 
 @Suite struct ClientSessionsTests {

@@ -3,7 +3,6 @@ import Raft
 import Snapshot
 import Testing
 
-@testable import Engine
 @testable import Groups
 
 /// How long snapshot files are kept for clients that copy them.

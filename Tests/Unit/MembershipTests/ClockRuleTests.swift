@@ -1,7 +1,6 @@
 import Bytes
 import Testing
 
-@testable import Engine
 @testable import Membership
 @testable import Replication
 

@@ -1,6 +1,5 @@
 import Testing
 
-@testable import Engine
 @testable import Replication
 
 @Suite struct ApplyAllowanceTests {

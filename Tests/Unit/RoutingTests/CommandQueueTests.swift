@@ -3,7 +3,6 @@ import RESP
 import TestSupport
 import Testing
 
-@testable import Engine
 @testable import NodeCore
 @testable import Replication
 @testable import Routing

@@ -1,7 +1,6 @@
 import Bytes
 import Testing
 
-@testable import Engine
 @testable import Membership
 
 private let hour: Int64 = 3_600_000
