@@ -9,7 +9,7 @@ import subprocess
 import sys
 
 from . import ROOT, package
-from .declarations import declarations
+from .declarations import COMMENT_OR_STRING, declarations
 
 IMPORT = re.compile(r"^\s*(?:@\w+(?:\(\w+\))?\s+)*(?:(?:public|package|internal|fileprivate|private)\s+)?import\s+"
                     r"(?:(?:struct|class|enum|protocol|typealias|func|var|let|actor)\s+)?(\w+)", re.M)
@@ -20,6 +20,16 @@ IMPURE = re.compile(r"SystemRandomNumberGenerator|ContinuousClock|SuspendingCloc
 
 # Forbidden everywhere: unfinished work, and paths that exist on one machine only. (Split, so that this file passes.)
 FORBIDDEN = re.compile(r"\b(?:TO" r"DO|FIX" r"ME|HA" r"CK|XX" r"X)\b|/wo" r"rk/|/ro" r"ot/|/ho" r"me/")
+
+# Words that Swift identifiers must not contain, and what the field says instead.
+RETIRED_WORDS = {
+    "answer": "reply", "answered": "replied", "unanswered": "outstanding", "under way": "in flight, in progress",
+    "room": "capacity, space", "patience": "timeout", "figure": "metric", "sleeper": "quiescent", "asleep": "quiescent",
+    "bedtime": "quiescence", "awake": "active", "trial": "speculation", "offspring": "split child", "burden": "cost",
+    "standing": "status", "meeting": "pending join", "stranger": "unauthenticated", "farewell": "removal notice, linger",
+    "chore": "pending cleanup", "surroundings": "context", "workbench": "scratch keyspace", "evacuation": "defragmentation",
+}
+RETIRED = re.compile(r"\b(%s)s?\b" % "|".join(RETIRED_WORDS))
 
 TOP_LEVEL = {"Package.swift", "Sources", "Tests", "conf", "scripts", "docs", "README.md", "LICENSE"}
 SWIFT_LINES_MAX = 800  # a file holds one idea; most need 250 lines
@@ -74,6 +84,26 @@ def check_source(path, text, target):
             problem("%s:%d: libraries do not print" % (path, number))
 
 
+def check_identifiers(path, text):
+    # The names of tests are sentences in backticks.
+    code = re.sub(r"`[^`\n]*`", "", COMMENT_OR_STRING.sub("", text))
+    for name in sorted(set(re.findall(r"[A-Za-z_]\w*", code))):
+        if found := RETIRED.search(" ".join(re.findall(r"[A-Z]?[a-z]+", name)).lower()):
+            problem("%s: %s: instead of '%s' say: %s" % (path, name, found[1], RETIRED_WORDS[found[1]]))
+
+
+def check_links(path, text):
+    """The relative links of a Markdown file must lead to a file, and to a heading in it."""
+    for link, anchor in re.findall(r"\]\((?!\w+:)([^)#]*)#?([^)]*)\)", text):
+        target = os.path.join(os.path.dirname(path), link) if link else path
+        if not os.path.exists(target):
+            problem("%s: no such file: %s" % (path, link))
+        elif anchor:
+            headings = re.findall(r"^#+ (.*)", read(target), re.M)
+            if anchor not in [re.sub(r"[^\w -]", "", each).lower().replace(" ", "-") for each in headings]:
+                problem("%s: no such heading: %s#%s" % (path, link, anchor))
+
+
 def check_type_sizes(sources):
     """`sources` holds the (target, path, text) of each Swift file of the node's targets."""
     found = [(target.name, path, each) for target, path, text in sources for each in declarations(text)]
@@ -116,6 +146,10 @@ def main():
                 problem("%s:%d: blanks at the end of the line" % (path, number))
         if path.endswith(".swift") and text.count("\n") > SWIFT_LINES_MAX:
             problem("%s: %d lines; split it" % (path, text.count("\n")))
+        if path.endswith(".swift"):
+            check_identifiers(path, text)
+        if path == "README.md" or path.startswith("docs/") and path.endswith(".md"):
+            check_links(path, text)
         if path.endswith("/Placeholder.swift"):
             problem("%s: an empty target" % path)
         for target in checked:
