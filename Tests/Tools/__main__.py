@@ -26,6 +26,7 @@ SUBCOMMANDS = {
     "deployment lint": ("deployment.lint:main", "the files for systemd, Docker, Kubernetes and Helm"),
     "deployment render": ("deployment.lint:rewrite", "renders conf/kubernetes/skein.yaml from the chart, then lints"),
     "deployment haproxy": ("deployment.haproxy:main", "HAProxy in front of a cluster that loses nodes"),
+    "deployment package": ("deployment.debian:main", "installs the Debian package, and runs a node from it"),
     "differential": ("differential.main:main", "random commands, with every reply compared with redis-server's"),
     "hostile": ("hostile.scripting:main", "Lua scripts that try to crash, stall or take over a node"),
     "hostile --memory": ("hostile.memory:main", "commands that allocate more than the nodes have"),

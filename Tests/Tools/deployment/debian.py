@@ -1,0 +1,71 @@
+"""Makes the packages from the programs under test, installs the Debian package into a temporary root, and runs a node
+from it. Needs root or sudo."""
+
+import argparse
+import contextlib
+import glob
+import gzip
+import os
+import re
+import shutil
+import subprocess
+import tarfile
+import tempfile
+
+from .. import ROOT, SERVER
+from ..nodes import free_base_port, spawn, wait_until_answering
+from ..resp import call
+from .haproxy import expect
+
+AS_ROOT = [] if os.geteuid() == 0 else ["sudo"]
+
+
+def output(*command, **options):
+    return subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True, **options).stdout
+
+
+def install(package, root):
+    # With this machine's list of packages, so that dpkg checks the dependencies.
+    for path in "var/lib/dpkg/status", "etc/passwd", "etc/group", "etc/login.defs":
+        os.makedirs(os.path.dirname(os.path.join(root, path)), exist_ok=True)
+        shutil.copy("/" + path, os.path.join(root, path))
+    dpkg(root, "--install", package)
+
+
+def dpkg(root, *arguments):
+    done = subprocess.run([*AS_ROOT, "dpkg", "--root", root, "--force-script-chrootless", "--path-include=*", *arguments],
+                          capture_output=True, text=True)
+    expect(done.returncode == 0, "dpkg %s %s" % (arguments[0], done.stderr[-1000:] if done.returncode else ""))
+
+
+def main():
+    argparse.ArgumentParser(prog="scripts/test deployment package", description=__doc__).parse_args()
+    with contextlib.ExitStack() as cleanup:
+        work = tempfile.mkdtemp(prefix="skein-package-")
+        cleanup.callback(subprocess.run, [*AS_ROOT, "rm", "-rf", work])
+        root = work + "/root"
+        output(ROOT + "/scripts/build", "--package", work, env=dict(os.environ, SKEIN_SERVER=SERVER))
+        with tarfile.open(*glob.glob(work + "/*.tar.gz")) as archive:
+            names = {name.partition("/")[2] for name in archive.getnames()}
+        expect({"bin/skein", "bin/skein-server", "bin/skein-gateway", "skein.conf", "skein-server.service"} <= names,
+               "the tarball has the programs, the configuration and the unit")
+
+        install(*glob.glob(work + "/*.deb"), root)
+        expect("\nskein:" in output("cat", root + "/etc/passwd"), "the user exists")
+        with gzip.open(root + "/usr/share/man/man1/skein-recover.1.gz", "rt") as page:
+            expect("skip\\-command" in page.read(), "a subcommand's manual page lists its options")
+        expect("recover" in output("cat", root + "/usr/share/bash-completion/completions/skein"), "bash completes subcommands")
+
+        unit = output("cat", root + "/lib/systemd/system/skein-server.service")
+        program, configuration = re.search(r"^ExecStart=(.*)", unit, re.M)[1].split()
+        with open(work + "/skein.conf", "w") as copy:
+            copy.write(output(*AS_ROOT, "cat", root + configuration))
+        port = free_base_port(1)
+        spawn(cleanup, root + program, work + "/skein.conf", "--port", str(port), "--dir", work + "/data",
+              stdout=subprocess.DEVNULL)
+        wait_until_answering(port)
+        expect(call(port, "SET", "k", "v") == b"+OK", "the unit's command starts a node that takes writes")
+        expect("HEALTHY" in output(root + "/usr/bin/skein", "status", "-p", str(port)), "skein status reaches it")
+
+        dpkg(root, "--remove", "skein")
+        expect(not os.path.exists(root + program) and os.path.exists(root + configuration), "removal keeps the configuration")
