@@ -308,7 +308,9 @@ is_built=
 build() {
     [ -z "$is_built" ] || return 0
     is_built=1
-    beside clients build-clients $fast $clients build --build-tests $clients_flags --jobs 1
+    case "$parts" in *" build "* | *" deployment "* | *" http "* | *" library "*)
+        beside clients build-clients $fast $clients build --build-tests $clients_flags --jobs 1 ;;
+    esac
     part build $fast $store build $store_flags
     # Nodes look for it beside their own binary.
     ln -sf "$client_build/debug/skein-gateway" "$SKEIN_GATEWAY"
