@@ -517,7 +517,7 @@ components:
           schema: { $ref: '#/components/schemas/Error' }
           example: { error: 'executed once or not at all: the connection was closed' }
     Full:
-      description: The cluster has no room
+      description: The cluster has no space
       content:
         application/json:
           schema: { $ref: '#/components/schemas/Error' }

@@ -56,7 +56,7 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} has no room for its log"
+          summary: "{{ $labels.instance }} has no space for its log"
           description: "When a majority has none, commands that add data fail with -MISCONF."
 
       - alert: SkeinClocksDisagree

@@ -45,7 +45,7 @@ networkPolicy:
     - podSelector: {}
 
 # Set the memory's request and limit to the same value, so that a node is not killed when its machine is short of it.
-# The limit must have room for maxmemory and for clients (maxmemory-clients). A CPU limit causes elections.
+# The limit must have space for maxmemory and for clients (maxmemory-clients). A CPU limit causes elections.
 resources: {}
 
 # So that only one node at a time is evicted, and only if the others have caught up.
