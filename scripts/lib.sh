@@ -116,7 +116,7 @@ exec_tool() { exec env PYTHONPATH="$root" PYTHONSAFEPATH=1 "$python" -m Tests.To
 # names_tool WORD...: whether these arguments of scripts/test are a tool and its options, and not a list of parts.
 names_tool() {
     case "${1:-}" in
-        mutate | torture | upgrade) return 0 ;;
+        coverage | mutate | torture | upgrade) return 0 ;;
         applications | clients | deployment | differential | hostile) ;;
         *) return 1 ;;
     esac
@@ -159,6 +159,12 @@ prepare_clients() {
     need_redis_cli
     install_redis_py
     python=$root/.build/clients/bin/python
+}
+
+prepare_coverage() {
+    need_to_build
+    need_redis_server
+    need /usr/bin/faketime faketime
 }
 
 prepare_deployment() {

@@ -23,6 +23,7 @@ SUBCOMMANDS = {
     "check": ("check:main", "imports, sizes of types, forbidden words and misplaced files"),
     "clients redis-py": ("clients.redis_py:main", "the examples of docs/clients.md, also while nodes are killed"),
     "clients cluster": ("clients.redis_cluster:main", "the same for clients of Redis Cluster"),
+    "coverage": ("coverage:main", "line coverage by target"),
     "deployment lint": ("deployment.lint:main", "the files for systemd, Docker, Kubernetes and Helm"),
     "deployment render": ("deployment.lint:rewrite", "renders conf/kubernetes/skein.yaml from the chart, then lints"),
     "deployment haproxy": ("deployment.haproxy:main", "HAProxy in front of a cluster that loses nodes"),
