@@ -5,7 +5,7 @@ internal import Bytes
 struct LogGap {
     /// The commit index of each group when the machine went down.
     var committed: [UInt32: UInt64]
-    /// A majority of the machines had such a gap at once, so acknowledged writes may be lost.
+    /// A majority of the machines, or of some group's voters, had such a gap at once, so acknowledged writes may be lost.
     var isOfMajority = false
 }
 
@@ -32,7 +32,12 @@ extension Simulation {
         node.gap = LogGap(committed: committed, isOfMajority: node.gap?.isOfMajority ?? false)
         counts.add(.unsyncedCut)
         let gaps = nodeNumbers.filter { nodes[$0].gap != nil }
-        guard options.nodes - gaps.count < options.nodes / 2 + 1 else { return }
+        let ids = gaps.map { nodes[$0].raftID }
+        // With more nodes than replicas, a minority of the machines can be a majority of one group.
+        let isOfGroupMajority = node.electorates.contains { voters in
+            2 * voters.count(where: { !ids.contains($0) }) <= voters.count
+        }
+        guard isOfGroupMajority || 2 * gaps.count >= options.nodes else { return }
         counts.add(.majorityLoss)
         trace.record(
             .fault, at: now, who: number, UInt64(gaps.count), text: "a majority lost power")
@@ -62,6 +67,7 @@ extension Simulation {
 
     /// Called after every turn.
     func watchGap(_ process: SimulatedProcess, of number: Int, _ readings: [ReplicaReading]) {
+        if isRelaxed { nodes[number].electorates = process.electorates() }
         guard let gap = nodes[number].gap else { return }
         if process.mayLackEntries {
             for reading in readings where reading.isLeader {

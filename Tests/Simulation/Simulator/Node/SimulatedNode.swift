@@ -29,6 +29,8 @@ final class SimulatedNode {
     /// Set when the machine went down with unsynced log writes, until the node trusts its log
     /// again; see `Simulation+Gaps`.
     var gap: LogGap?
+    /// The voters of its groups when it last ran, as node ids. Kept only in the relaxed modes.
+    var electorates: [[Int]] = []
     /// Set when a bit of its files was flipped, until no damage is left; see `Simulation+Damage`.
     var damage: NodeDamage?
     /// Groups of which it has dropped a replica.
