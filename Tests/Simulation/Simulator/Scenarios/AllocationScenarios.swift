@@ -20,7 +20,8 @@ extension Scenario {
             play: largerThanANode),
     ]
 
-    private static let valueBytes = 400_000
+    /// Strings below 1 MiB are freed at once, and would never pile up.
+    private static let valueBytes = 1_200_000
 
     private static func smallMemory() -> SwarmOptions {
         var options = threeNodes()
@@ -54,7 +55,7 @@ extension Scenario {
         let leader = try stage.waitForLeader()
         try stage.call(1, to: leader, ClientCommand("SETRANGE", "big", "\(valueBytes)", "x"))
         for node in stage.nodes { stage.simulation.nodes[node].process?.peakKeyBytes = 0 }
-        stage.send(1, Array(repeating: ClientCommand("COPY", "big", "copy", "REPLACE"), count: 250))
+        stage.send(1, Array(repeating: ClientCommand("COPY", "big", "copy", "REPLACE"), count: 60))
         let replies = try stage.awaitReplies(1)
         stage.met("overwritten values", times: replies.count { $0.number == 1 })
         try stage.expect(
