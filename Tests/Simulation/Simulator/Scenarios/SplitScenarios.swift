@@ -323,10 +323,12 @@ extension Scenario {
                 try stage.wait("a leader of group \(group)") { stage.leader(of: group) != nil }
                 stage.pass(.milliseconds(500))
             }
-            if newest(stage) < UInt32(round + 2) {
+            // A node that has just started may have no link to the leader yet, and then drops the request.
+            for _ in 0..<4 where newest(stage) < UInt32(round + 2) {
                 try split(
                     stage, group, at: eighth, through: stage.others(than: leader)[1],
                     isRepeated: true)
+                stage.pass(.milliseconds(500))
             }
             try awaitGroup(stage, UInt32(round + 2))
             stage.compareStates()
