@@ -58,7 +58,7 @@ extension Metrics {
             "rdb_last_bgsave_time_sec", "redis_rdb_last_bgsave_duration_sec",
             "Seconds that the last snapshot took; -1: there was none"),
         Row("aof_enabled", "redis_aof_enabled", "Whether writes are logged"),
-        Row("aof_last_write_status", "redis_aof_last_write_status", "Whether the log has room"),
+        Row("aof_last_write_status", "redis_aof_last_write_status", "Whether the log has space"),
 
         Row(
             "total_connections_received", "redis_connections_received_total",

@@ -262,11 +262,11 @@ import Testing
         var writer = log.takeWriter()
         let events = EventLog()
         let thread = try LogThread(directory, options()) { events.append($0) }
-        let replies = Mutex<[UInt64: LogFileReader.CommandReply]>([:])
+        let replies = Mutex<[UInt64: LogFileReader.Reply]>([:])
         let reader = try LogFileReader(directory) { id, reply in
             replies.withLock { $0[id] = reply }
         }
-        func ask(_ id: UInt64, _ fetch: WALFetch) -> LogFileReader.CommandReply {
+        func ask(_ id: UInt64, _ fetch: WALFetch) -> LogFileReader.Reply {
             _ = reader.submit(
                 .init(id: id, position: fetch.read.position, count: fetch.read.count))
             while true {
@@ -436,11 +436,11 @@ import Testing
         #expect(events.waitForSync(of: 200))
         thread.stop()
 
-        let replies = Mutex<[UInt64: LogFileReader.CommandReply]>([:])
+        let replies = Mutex<[UInt64: LogFileReader.Reply]>([:])
         let reader = try LogFileReader(directory) { id, reply in
             replies.withLock { $0[id] = reply }
         }
-        func ask(_ id: UInt64, _ position: WALPosition, _ count: Int) -> LogFileReader.CommandReply
+        func ask(_ id: UInt64, _ position: WALPosition, _ count: Int) -> LogFileReader.Reply
         {
             _ = reader.submit(.init(id: id, position: position, count: count))
             while true {

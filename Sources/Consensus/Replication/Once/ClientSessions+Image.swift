@@ -83,7 +83,7 @@ extension ClientSessions {
             var reply: [UInt8]?
             if length > 0 { reply = try reader.readBytes(length - 1).copied }
             entry.replyBytes += reply?.count ?? 0
-            entry.replies.append(CommandReply(sequence: sequence, digest: digest, reply: reply))
+            entry.replies.append(KeptReply(sequence: sequence, digest: digest, reply: reply))
         }
         return entry
     }

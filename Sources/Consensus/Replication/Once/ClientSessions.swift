@@ -57,7 +57,7 @@ public struct ClientSessions {
         case expired
     }
 
-    struct CommandReply: Equatable {
+    struct KeptReply: Equatable {
         var sequence: UInt64
         /// Digest of the command. It detects that a sequence is used twice.
         var digest: UInt64
@@ -72,7 +72,7 @@ public struct ClientSessions {
         /// Sequences up to this one are refused.
         var floor: UInt64 = 0
         /// In ascending order of sequence, all above `floor`.
-        var replies = Deque<CommandReply>()
+        var replies = Deque<KeptReply>()
         var replyBytes = 0
         /// Neighbours in the list by last use; -1 means none.
         fileprivate var older = -1
@@ -289,7 +289,7 @@ public struct ClientSessions {
         let isKnown =
             place < entries[at].replies.count && entries[at].replies[place].sequence == sequence
         invariant(!isKnown, "a request was executed twice")
-        let response = CommandReply(sequence: sequence, digest: digest, reply: reply)
+        let response = KeptReply(sequence: sequence, digest: digest, reply: reply)
         entries[at].replies.insert(response, at: place)
         entries[at].replyBytes += reply?.count ?? 0
         moveWindow(at)

@@ -8,7 +8,7 @@ internal import Store
 /// Only the replies and the order in which they were recorded are part of the state. What removed
 /// answers leave behind in memory is not.
 struct KeptReplies {
-    private struct CommandReply {
+    private struct KeptReply {
         var number: UInt64
         /// Where it begins in `bytes`.
         var start: Int
@@ -22,7 +22,7 @@ struct KeptReplies {
     static let overheadBytes = 32
 
     /// In ascending order of number.
-    private var replies = Deque<CommandReply>()
+    private var replies = Deque<KeptReply>()
     /// The numbers in the order in which their replies were recorded, with some whose replies are
     /// gone. Empty as long as that is the ascending order, which it usually is.
     private var order = Deque<UInt64>()
@@ -46,7 +46,7 @@ struct KeptReplies {
         return low
     }
 
-    private func find(_ number: UInt64) -> CommandReply? {
+    private func find(_ number: UInt64) -> KeptReply? {
         let at = position(of: number)
         guard at < replies.count, replies[at].number == number else { return nil }
         return replies[at]
@@ -55,7 +55,7 @@ struct KeptReplies {
     func contains(_ number: UInt64) -> Bool { find(number) != nil }
 
     /// Calls `body` for all replies, oldest first.
-    private func forEach(_ body: (CommandReply) -> Void) {
+    private func forEach(_ body: (KeptReply) -> Void) {
         guard !order.isEmpty else { return replies.forEach(body) }
         for number in order {
             if let reply = find(number) { body(reply) }
@@ -66,7 +66,7 @@ struct KeptReplies {
         invariant(reply.count <= ReplicationLimits.keptReplyBytesMax, "a long reply is kept")
         let cost = reply.count + Self.overheadBytes
         while byteCount + cost > ReplicationLimits.keptBytesPerOriginMax { removeOldest() }
-        let response = CommandReply(number: number, start: bytes.count, length: reply.count)
+        let response = KeptReply(number: number, start: bytes.count, length: reply.count)
         unsafe reply.withUnsafeBufferPointer { unsafe bytes.append(contentsOf: $0) }
         byteCount += cost
         let at = position(of: number)

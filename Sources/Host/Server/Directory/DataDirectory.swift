@@ -45,7 +45,7 @@ public enum DataDirectoryError: Error, Equatable, Sendable, CustomStringConverti
         case .noData(let path):
             "no Skein data here: \(path) holds neither a log nor a snapshot; name what 'dir' says in the node's configuration"
         case .failed(let error):
-            "\(error). dir must be a directory that this user can write to and that has room"
+            "\(error). dir must be a directory that this user can write to and that has free space"
         }
     }
 }

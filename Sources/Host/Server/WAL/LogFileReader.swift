@@ -21,7 +21,7 @@ public final class LogFileReader: Sendable {
         }
     }
 
-    public enum CommandReply: Sendable {
+    public enum Reply: Sendable {
         case bytes(SharedBytes)
         case failed(FileError)
     }
@@ -43,7 +43,7 @@ public final class LogFileReader: Sendable {
 
     /// `report` is called on the reader's thread, once for each accepted request, in order.
     public init(
-        _ directory: DataDirectory, report: @escaping @Sendable (UInt64, CommandReply) -> Void
+        _ directory: DataDirectory, report: @escaping @Sendable (UInt64, Reply) -> Void
     ) throws(UVError) {
         let monitor = monitor
         thread = try JoinedThread(name: "skein-logread") {
@@ -76,7 +76,7 @@ public final class LogFileReader: Sendable {
 
     private static func run(
         _ directory: DataDirectory, _ monitor: Monitor<State>,
-        _ report: @Sendable (UInt64, CommandReply) -> Void
+        _ report: @Sendable (UInt64, Reply) -> Void
     ) {
         var files = OpenFiles(directory)
         var requests: [Request] = []
@@ -112,7 +112,7 @@ private struct OpenFiles: ~Copyable {
 
     deinit { for file in files { close(file.descriptor) } }
 
-    mutating func read(_ request: LogFileReader.Request) -> LogFileReader.CommandReply {
+    mutating func read(_ request: LogFileReader.Request) -> LogFileReader.Reply {
         let path = directory.path(of: segmentFileName(request.position.segment))
         guard let descriptor = descriptor(of: request.position.segment, path) else {
             return .failed(currentError("open", path))

@@ -11,7 +11,7 @@ internal import WAL
 final class LogLink {
     private enum Arrival: Sendable {
         case log(LogThread.Event)
-        case read(LogReadID, LogFileReader.CommandReply)
+        case read(LogReadID, LogFileReader.Reply)
     }
 
     private unowned let host: NodeHost
@@ -79,7 +79,7 @@ final class LogLink {
             spaceChanged()
         case .log(.full(let error)):
             host.say(
-                .warning, "log-disk-full error=\"\(error)\" effect=\"all writes wait for room\"")
+                .warning, "log-disk-full error=\"\(error)\" effect=\"all writes wait for free space\"")
             isFull = true
             spaceChanged()
         case .log(.headroom):
