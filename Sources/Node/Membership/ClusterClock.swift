@@ -18,7 +18,7 @@
 //      difference is more than `step`, somebody set the wall clocks. Then `ahead` changes instead,
 //      and keys keep their remaining time to live.
 //  C4  If no member has a cluster clock, the leader starts it at a date that C2 would not correct
-//      (`start`).
+//      (`start`), once it has applied its logs or `EngineLimits.clockTimeout` has passed.
 //  C5  The clock is never behind the log (`reach`). If the wall clocks were set back while no node
 //      ran, log time continues where it was, and C3 finds `ahead`.
 //

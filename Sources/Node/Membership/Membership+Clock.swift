@@ -85,13 +85,19 @@ extension Membership {
         _ walls: [ClosedRange<Int64>], now: Instant, _ replicas: borrowing LocalReplicas,
         _ peers: borrowing Peers, _ context: inout NodeContext
     ) {
+        let mayGuess = now - context.diagnostics.startedAt >= EngineLimits.clockTimeout
         var newest = Int64.min / 2
         for group in replicas.ids {
+            // Entries that are not applied yet may have a later time. The clock would jump to it, and keys that were
+            // written meanwhile would expire early.
+            guard mayGuess || replicas[group].state.applied >= replicas[group].core.lastIndex else {
+                return
+            }
             newest = max(newest, replicas[group].state.context.keyspace.logTime - now.milliseconds)
         }
         clusterClock.start(
             walls, of: peers.count + 1, ahead: context.cluster.ahead, newest: newest,
-            mayGuess: now - context.diagnostics.startedAt >= EngineLimits.clockTimeout)
+            mayGuess: mayGuess)
         if clusterClock.offset != nil {
             context.log(.notice, "clock-started wall-clocks=\(walls.count) of=\(peers.count + 1)")
         }

@@ -18,6 +18,14 @@ extension Scenario {
             "wall clocks change while no node runs: expired keys never come back",
             options: { threeNodes(lease: true) }, play: clocksSetWhileDown),
         Scenario(
+            "expiry-log-ahead-of-clocks",
+            "wall clocks are set back while no node runs, and the group with the newest entry is elected last",
+            options: {
+                var options = threeNodes(lease: true)
+                options.groups = 8
+                return options
+            }, play: logAheadOfClocks),
+        Scenario(
             "expiry-fast-clock",
             "the boot clocks of a follower and of a leader are 4 % fast for a minute",
             options: { threeNodes(lease: true) }, play: fastClock),
@@ -173,6 +181,32 @@ extension Scenario {
             stage.start(leader)
             stage.pass(.seconds(1))
         }
+    }
+
+    private static func logAheadOfClocks(_ stage: Stage) throws(ScenarioError) {
+        let keys = (0..<16).map { "lock\($0)" }
+        for round in 0..<12 {
+            stage.pass(.seconds(12))
+            try stage.call(1, to: 1, ClientCommand("SET", "newest", "x"))
+            for node in stage.nodes { stage.kill(node) }
+            setWalls(stage.nodes, by: -10_000, stage)
+            for node in stage.nodes { stage.start(node) }
+            try stage.wait("the system group's leader") { stage.leader(of: 0) != nil }
+            if (1...8).contains(where: { stage.leader(of: $0) == nil }) {
+                stage.met("starts at which the system group was elected before a data group")
+            }
+            try stage.connect(1, to: stage.leader(of: 0) ?? 1)
+            let sent = stage.simulation.now
+            stage.send(1, keys.map { ClientCommand("SET", $0, "x", "PX", "8000") })
+            let replies = try stage.awaitReplies(1)
+            stage.pass(.seconds(2))
+            for (key, reply) in zip(keys, replies) where reply == .simple("OK") {
+                let lock = Mortal(
+                    key: key, life: 8000, earliest: sent, latest: stage.simulation.now)
+                try check(lock, "round \(round)", stage)
+            }
+        }
+        healWalls(stage)
     }
 
     private static func clocksSetWhileDown(_ stage: Stage) throws(ScenarioError) {
