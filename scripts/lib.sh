@@ -50,8 +50,10 @@ need() {
 need_to_build() {
     command -v swift >/dev/null 2>&1 || fail "no swift here: install Swift 6.3 from https://swift.org/install/linux"
     need /usr/include/uv.h libuv1-dev /usr/include/lz4.h liblz4-dev /usr/include/xxhash.h libxxhash-dev \
-        /usr/include/lua5.1/lua.h liblua5.1-0-dev
+        /usr/include/lua5.1/lua.h liblua5.1-0-dev "/usr/lib/$(uname -m)-linux-gnu/libmimalloc.so" libmimalloc-dev
 }
+# The compiler spends a seventh of its time in malloc, and less with this one.
+fast="env LD_PRELOAD=libmimalloc.so MIMALLOC_LARGE_OS_PAGES=1"
 need_redis_cli() { need redis-cli redis-tools; }
 need_redis_server() { need redis-server redis-server redis-cli redis-tools; }
 need_python() { need python3 python3; }
@@ -78,6 +80,9 @@ tell_commit() {
     export SKEIN_COMMIT=${SKEIN_COMMIT:-unknown}
 }
 
+# Line tables are enough for backtraces and profiles. Full debug information makes the build much slower.
+release_flags="-c release --static-swift-stdlib -Xswiftc -gline-tables-only"
+
 # build_release PRODUCT... [-- OPTION...]: builds the products in release mode, with a static Swift runtime.
 build_release() {
     need_to_build
@@ -86,15 +91,14 @@ build_release() {
     while [ $# -gt 0 ] && [ "$1" != -- ]; do products="$products $1"; shift; done
     [ $# = 0 ] || shift
     for product in $products; do
-        SKEIN_ONLY=Store swift build --package-path "$root" -c release --static-swift-stdlib --product "$product" "$@"
+        SKEIN_ONLY=Store $fast swift build --package-path "$root" $release_flags --product "$product" "$@"
     done
 }
 
 # build_gateway: builds the HTTP gateway, and puts it beside the server, where nodes look for it.
 build_gateway() {
     need_to_build
-    SKEIN_ONLY=skein-gateway swift build --package-path "$root" --scratch-path "$root/.build/gateway" \
-        -c release --static-swift-stdlib
+    SKEIN_ONLY=skein-gateway $fast swift build --package-path "$root" --scratch-path "$root/.build/gateway" $release_flags
     ln -sf "$root/.build/gateway/release/skein-gateway" "$(dirname "$server")/skein-gateway"
 }
 all_programs="skein-server skein skein-sim skein-torture"
@@ -235,7 +239,7 @@ begin_tests() {
     tell_commit
     need_python
     need_redis_server
-    need /usr/bin/faketime faketime "/usr/lib/$(uname -m)-linux-gnu/libmimalloc.so" libmimalloc-dev
+    need /usr/bin/faketime faketime
     # The other builds leave a part of the processors idle.
     case "$parts" in *" asan "*) build_sanitized address ;; esac
     case "$parts" in *" tsan "*) build_sanitized thread ;; esac
@@ -308,8 +312,6 @@ store="env SKEIN_ONLY=Store swift"
 store_flags="--scratch-path .build/tests -c release -debug-info-format none -Xswiftc -enable-testing"
 clients="env SKEIN_ONLY=ClientTests,skein-gateway swift"
 clients_flags="--scratch-path .build/client-tests -debug-info-format none"
-# The compiler spends a seventh of its time in malloc, and less with this one.
-fast="env LD_PRELOAD=libmimalloc.so MIMALLOC_LARGE_OS_PAGES=1"
 is_built=
 build() {
     [ -z "$is_built" ] || return 0
