@@ -440,8 +440,7 @@ import Testing
         let reader = try LogFileReader(directory) { id, reply in
             replies.withLock { $0[id] = reply }
         }
-        func ask(_ id: UInt64, _ position: WALPosition, _ count: Int) -> LogFileReader.Reply
-        {
+        func ask(_ id: UInt64, _ position: WALPosition, _ count: Int) -> LogFileReader.Reply {
             _ = reader.submit(.init(id: id, position: position, count: count))
             while true {
                 if let reply = replies.withLock({ $0.removeValue(forKey: id) }) { return reply }

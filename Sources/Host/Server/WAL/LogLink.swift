@@ -79,7 +79,8 @@ final class LogLink {
             spaceChanged()
         case .log(.full(let error)):
             host.say(
-                .warning, "log-disk-full error=\"\(error)\" effect=\"all writes wait for free space\"")
+                .warning,
+                "log-disk-full error=\"\(error)\" effect=\"all writes wait for free space\"")
             isFull = true
             spaceChanged()
         case .log(.headroom):
