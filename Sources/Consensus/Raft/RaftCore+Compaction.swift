@@ -140,8 +140,9 @@ extension RaftCore {
             durability.begin(after: index, term: term, replaced: false)
             return
         }
-        // Without its state, a replica may not know the term of the entry before its log's start.
-        let isUnknown = needsSnapshot && log.term(at: index) == 0
+        // Without its state, a replica may not know the term of the entry before its log's start. It
+        // is still unknown at a restart if the snapshot that ended that became durable, and the log's new start did not.
+        let isUnknown = log.term(at: index) == 0 && (needsSnapshot || log.lastIndex == index)
         // If entries may be lost, a snapshot that contradicts what is committed here is proof
         // enough of that.
         let isOvertaken = needsSnapshot && configuration.mayLoseEntries

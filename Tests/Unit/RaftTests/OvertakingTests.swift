@@ -32,6 +32,18 @@ import Testing
         return RaftCore(configuration, restored: restored, seed: 1, now: now)
     }
 
+    /// Repair left an empty log after entry 5 of an unknown term, and a peer's snapshot of that entry became durable.
+    @Test func `a replica restarts from a snapshot that its repaired log has not recorded`() {
+        var restored = RestoredGroup()
+        (restored.term, restored.firstIndex, restored.lastIndex) = (4, 6, 5)
+        (restored.snapshotIndex, restored.snapshotTerm) = (5, 4)
+        let core = RaftCore(
+            RaftConfiguration(id: NodeID(3), members: [NodeID(1), NodeID(2), NodeID(3)]),
+            restored: restored, seed: 1, now: now)
+        #expect(core.commit == 5)
+        #expect(core.log.lastTerm == 4)
+    }
+
     /// An append without entries from the leader of term 5.
     private func append(
         _ index: LogIndex, _ term: Term, commit: LogIndex, to core: inout RaftCore
