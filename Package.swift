@@ -67,6 +67,8 @@ let packages: [(url: String, from: Version)] = [
     ("https://github.com/apple/swift-log", "1.16.0"),
     ("https://github.com/apple/swift-argument-parser", "1.8.0"),
     ("https://github.com/apple/swift-nio", "2.80.0"),
+    ("https://github.com/apple/swift-nio-ssl", "2.30.0"),
+    ("https://github.com/vapor/jwt-kit", "5.1.0"),
     ("https://github.com/apple/swift-metrics", "2.7.0"),
     ("https://github.com/swift-server/swift-service-lifecycle", "2.8.0"),
     ("https://github.com/hummingbird-project/hummingbird", "2.20.0"),
@@ -87,7 +89,8 @@ let data: Dependencies = ["Commands", "Store", "Cluster", "RESP", "Bytes"]
 /// Everything below the node's parts.
 let belowNode: Dependencies =
     data + [
-        "NodeCore", "Replication", "PeerProtocol", "Scripting", "Raft", "Configuration", deque,
+        "NodeCore", "Replication", "PeerProtocol", "Access", "Scripting", "Raft", "Configuration",
+        deque,
     ]
 /// What a host needs to drive an engine.
 let engine: Dependencies = [
@@ -97,6 +100,7 @@ let engine: Dependencies = [
 let targets: [Target] = [
     system("CLibuv", "libuv", debian: "libuv1-dev"),
     system("CLZ4", "liblz4", debian: "liblz4-dev"),
+    system("COpenSSL", "openssl", debian: "libssl-dev"),
     system("CLibLua", "lua5.1", debian: "liblua5.1-0-dev"),
     .target(name: "CSkein", path: "Sources/C/CSkein", cSettings: cSettings),
     // Optimized in debug builds, too: tests run many scripts.
@@ -111,32 +115,37 @@ let targets: [Target] = [
         ]),
 
     pure("Sources/Base/Bytes", ["CSkein"]),
+    pure("Sources/Base/Cryptography", ["Bytes", "COpenSSL"]),
     pure("Sources/Base/RESP", ["Bytes", "CSkein"]),
     pure("Sources/Base/Cluster", ["Bytes"]),
     pure("Sources/Base/Configuration", ["Bytes"]),
 
     pure("Sources/Data/Store", ["Cluster", "Bytes", "CSkein", deque]),
     pure("Sources/Data/Commands", ["Store", "Cluster", "RESP", "Bytes"]),
-    pure("Sources/Data/Scripting", data + ["CScripting"]),
+    pure("Sources/Data/Access", ["Commands", "RESP", "Cryptography", "Bytes"]),
+    pure("Sources/Data/Scripting", data + ["Access", "CScripting"]),
 
     pure("Sources/Consensus/Raft", ["Bytes", deque]),
-    pure("Sources/Consensus/WAL", ["Raft", "Bytes"]),
+    pure("Sources/Consensus/WAL", ["Raft", "Cryptography", "Bytes"]),
     pure("Sources/Consensus/Snapshot", ["Raft", "Bytes", "CLZ4"]),
     pure("Sources/Consensus/PeerProtocol", ["Raft", "Cluster", "RESP", "Bytes"]),
-    pure("Sources/Consensus/Replication", data + ["PeerProtocol", "Scripting", "Raft", deque]),
-    pure("Sources/Consensus/Coordination", data + ["Replication", "Scripting", "Raft"]),
+    pure(
+        "Sources/Consensus/Replication",
+        data + ["PeerProtocol", "Access", "Scripting", "Raft", deque]),
+    pure("Sources/Consensus/Coordination", data + ["Replication", "Access", "Scripting", "Raft"]),
 
     pure(
         "Sources/Node/NodeCore",
         data + [
-            "Replication", "PeerProtocol", "Scripting", "WAL", "Snapshot", "Raft", "Configuration",
+            "Replication", "PeerProtocol", "Access", "Scripting", "WAL", "Snapshot", "Raft",
+            "Configuration",
             deque,
         ]),
     pure("Sources/Node/Peers", belowNode),
-    pure("Sources/Node/Groups", belowNode + ["Peers", "WAL", "Snapshot"]),
+    pure("Sources/Node/Groups", belowNode + ["Peers", "WAL", "Snapshot", "Cryptography"]),
     pure("Sources/Node/Membership", belowNode + ["Peers"]),
     pure("Sources/Node/Routing", belowNode + ["Peers", "Coordination"]),
-    pure("Sources/Node/Clients", belowNode + ["Routing", "Peers", "Coordination"]),
+    pure("Sources/Node/Clients", belowNode + ["Routing", "Peers", "Coordination", "Cryptography"]),
     pure(
         "Sources/Node/Engine",
         belowNode + [
@@ -144,11 +153,16 @@ let targets: [Target] = [
             "Snapshot",
         ]),
 
-    library("Sources/Host/UV", ["CLibuv", "Bytes"]),
+    library("Sources/Host/UV", ["CLibuv", "COpenSSL", "Bytes"]),
     pure(
         "Sources/Host/Recovery",
         data + ["NodeCore", "Replication", "PeerProtocol", "WAL", "Snapshot", "Raft"]),
-    library("Sources/Host/Server", engine + ["UV", "CSkein", "CCommit", "CScripting", logging]),
+    library(
+        "Sources/Host/Server",
+        engine + [
+            "UV", "Access", "Commands", "Cluster", "Cryptography", "CSkein", "CCommit",
+            "CScripting", logging,
+        ]),
 
     library(
         "Sources/Client/Skein",
@@ -156,6 +170,7 @@ let targets: [Target] = [
             .product(name: "NIOCore", package: "swift-nio"),
             .product(name: "NIOPosix", package: "swift-nio"),
             .product(name: "NIOConcurrencyHelpers", package: "swift-nio"),
+            .product(name: "NIOSSL", package: "swift-nio-ssl"),
             .product(name: "Metrics", package: "swift-metrics"),
             .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
             logging,
@@ -165,9 +180,16 @@ let targets: [Target] = [
     // Its product is `skein`, a name that some file systems do not tell from the module `Skein`.
     program(
         "skein-admin", at: "Sources/Programs/skein",
-        ["Server", "Recovery", "Engine", "NodeCore", "RESP", arguments]),
+        [
+            "Server", "Recovery", "Engine", "NodeCore", "UV", "Configuration", "RESP", "Bytes",
+            arguments,
+        ]),
     .executableTarget(
-        name: "skein-gateway", dependencies: ["Skein", hummingbird, arguments],
+        name: "skein-gateway",
+        dependencies: [
+            "Skein", hummingbird, .product(name: "HummingbirdTLS", package: "hummingbird"),
+            .product(name: "JWTKit", package: "jwt-kit"), arguments,
+        ],
         path: "Sources/Programs/skein-gateway",
         swiftSettings: [
             .enableUpcomingFeature("ExistentialAny"),
@@ -179,8 +201,10 @@ let targets: [Target] = [
     tests("Unit/RESPTests", ["RESP"]),
     tests("Unit/ClusterTests", ["Cluster"]),
     tests("Unit/ConfigurationTests", ["Configuration"]),
+    tests("Unit/CryptographyTests", ["Cryptography"]),
     tests("Unit/StoreTests", ["Store"], settings: optimized),
     tests("Unit/CommandsTests", ["Commands"]),
+    tests("Unit/AccessTests", ["Access"]),
     tests("Unit/ScriptingTests", ["Scripting"]),
     tests("Unit/RaftTests", ["Raft"], exclude: ["Scripts"], settings: optimized),
     tests("Unit/WALTests", ["WAL", "Simulator"]),
@@ -198,7 +222,7 @@ let targets: [Target] = [
 
     pure(
         "Tests/Simulation/Simulator",
-        engine + ["PeerProtocol", "Store", "Cluster", "RESP", deque, heap]),
+        engine + ["PeerProtocol", "Store", "Cluster", "Cryptography", "RESP", deque, heap]),
     program("skein-sim", at: "Tests/Simulation/skein-sim", ["Simulator", arguments]),
     tests("Simulation/SimulatorTests", ["Simulator"]),
 

@@ -50,7 +50,8 @@ need() {
 need_to_build() {
     command -v swift >/dev/null 2>&1 || fail "no swift here: install Swift 6.3 from https://swift.org/install/linux"
     need /usr/include/uv.h libuv1-dev /usr/include/lz4.h liblz4-dev /usr/include/xxhash.h libxxhash-dev \
-        /usr/include/lua5.1/lua.h liblua5.1-0-dev "/usr/lib/$(uname -m)-linux-gnu/libmimalloc.so" libmimalloc-dev
+        /usr/include/openssl/ssl.h libssl-dev /usr/include/lua5.1/lua.h liblua5.1-0-dev \
+        "/usr/lib/$(uname -m)-linux-gnu/libmimalloc.so" libmimalloc-dev
 }
 # The compiler spends a seventh of its time in malloc, and less with this one.
 fast="env LD_PRELOAD=libmimalloc.so MIMALLOC_LARGE_OS_PAGES=1"
@@ -121,7 +122,7 @@ exec_tool() { exec env PYTHONPATH="$root" PYTHONSAFEPATH=1 "$python" -m Tests.To
 names_tool() {
     case "${1:-}" in
         coverage | mutate | torture | upgrade) return 0 ;;
-        applications | clients | deployment | differential | hostile) ;;
+        applications | clients | deployment | differential | hostile | security) ;;
         *) return 1 ;;
     esac
     for word in "$@"; do
@@ -203,6 +204,13 @@ prepare_hostile() {
 }
 
 prepare_mutate() { need_to_build; }
+
+prepare_security() {
+    [ -n "${SKEIN_SERVER:-}" ] || { build_release skein-server skein && build_gateway; } >&2
+    need_redis_cli
+    need openssl openssl testssl testssl.sh faketime faketime pgrep procps ip iproute2 unshare util-linux
+    install_redis_py
+}
 
 prepare_torture() {
     [ -n "${SKEIN_TORTURE:-}" ] || build_release skein-server skein-torture >&2
@@ -316,7 +324,7 @@ is_built=
 build() {
     [ -z "$is_built" ] || return 0
     is_built=1
-    case "$parts" in *" build "* | *" deployment "* | *" http "* | *" library "*)
+    case "$parts" in *" build "* | *" deployment "* | *" http "* | *" library "* | *" security "*)
         beside clients build-clients $fast $clients build --build-tests $clients_flags --jobs 1 ;;
     esac
     part build $fast $store build $store_flags

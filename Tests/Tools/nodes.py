@@ -47,8 +47,11 @@ def spawn(cleanup, *command, **options):
 
 
 def spawn_node(cleanup, parent, name, port, *directives):
-    """Starts a single node, for example one that joins a cluster. Its log is NAME.log in `parent`."""
-    directory = os.path.join(parent, name)
+    """Starts a single node, for example one that joins a cluster. Its log is NAME.log in `parent`. If
+    `parent` is the directory of a `Skein`, it gets that cluster's secret."""
+    directory, secret = os.path.join(parent, name), os.path.join(parent, "cluster.secret")
+    if os.path.exists(secret):
+        directives = ("--cluster-secret-file", secret, *directives)
     with open(directory + ".log", "w") as log:
         return spawn(cleanup, SERVER, "--node-name", name, "--port", str(port), "--dir", directory, *directives,
                      stdout=log, stderr=log)

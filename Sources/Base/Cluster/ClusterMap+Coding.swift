@@ -1,6 +1,6 @@
 // The bytes of a cluster map, all integers little-endian:
 //
-//   u8 format version (4) | u64 u64 cluster id | u64 u64 hash seed | u32 cluster version
+//   u8 format version (5) | u64 u64 cluster id | u64 u64 hash seed | u32 cluster version
 //   varint members, each: u16 id | name | host | u16 peer port | u16 client port | u64 store id
 //   varint groups, each: u32 id | u16 first slot | u16 last slot
 //   u64 epoch | u16 last node | varint founders, each u16 | varint leaving, each u16
@@ -8,6 +8,7 @@
 //   for each group: u8 flags (1: voters follow, 2: a target follows) | founders | voters | target
 //       | varint since | varint term
 //   for each group: u16 last slot at birth | u32 parent, 0 if there is none
+//   the settings, as in ClusterSettings.swift
 //
 // A name, host or zone is a varint length and UTF-8. A list of nodes is a u8 count, then the differences between
 // consecutive ids as varints. Nothing may follow the last field: another field needs a new format version, and
@@ -17,7 +18,7 @@ public import Bytes
 
 extension ClusterMap {
     /// The first byte of the encoding.
-    public static let formatVersion: UInt8 = 4
+    public static let formatVersion: UInt8 = 5
 
     /// The map must fit one frame and one record of a node. A change that would exceed this has no effect.
     static let encodedBytesMax = 60_000
@@ -63,6 +64,7 @@ extension ClusterMap {
             buffer.append(littleEndian: group.slotsAtBirth.last.raw)
             buffer.append(littleEndian: group.parent ?? 0)
         }
+        settings.encode(into: &buffer)
     }
 
     private func encodePlacements(into buffer: inout ByteBuffer) {
@@ -140,11 +142,12 @@ extension ClusterMap {
             groups.append(Group(id: id, slots: slots, placement: try Self.readPlacement(&reader)))
         }
         for at in groups.indices { groups[at] = try Self.readBirth(of: groups[at], &reader) }
+        let settings = try ClusterSettings(from: &reader)
         guard reader.remaining == 0 else { throw .invalid("bytes after the cluster map") }
         try self.init(
             clusterID: clusterID, hashSeed: seed, clusterVersion: version, members: members,
             groups: groups, founders: founders, lastNode: lastNode, epoch: epoch,
-            revision: revision, replicationFactor: Int(factor))
+            revision: revision, replicationFactor: Int(factor), settings: settings)
     }
 
     private static func readBirth(

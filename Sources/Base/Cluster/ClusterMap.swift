@@ -83,10 +83,11 @@ public struct ClusterMap: Equatable, Sendable {
     public let lastNode: UInt16
     /// How often the nodes have changed since genesis.
     public let epoch: UInt64
-    /// How often anything else in the map has changed, except the version.
+    /// How often anything else in the map has changed, except the version and the settings.
     public let revision: UInt64
     /// How many replicas each group shall have, if there are enough nodes.
     public let replicationFactor: Int
+    public let settings: ClusterSettings
 
     /// Each slot's position in `groups`.
     private let groupOfSlot: [UInt16]
@@ -104,8 +105,10 @@ public struct ClusterMap: Equatable, Sendable {
     public init(
         clusterID: (high: UInt64, low: UInt64), hashSeed: SipHash, clusterVersion: UInt32,
         members: [Member], groups: [Group], founders: [UInt16]? = nil, lastNode: UInt16? = nil,
-        epoch: UInt64 = 0, revision: UInt64 = 0, replicationFactor: Int = 3
+        epoch: UInt64 = 0, revision: UInt64 = 0, replicationFactor: Int = 3,
+        settings: ClusterSettings = ClusterSettings()
     ) throws(DecodeError) {
+        self.settings = settings
         self.revision = revision
         self.replicationFactor = replicationFactor
         guard 1...Placement.votersMax ~= replicationFactor else {
@@ -137,13 +140,14 @@ public struct ClusterMap: Equatable, Sendable {
             && left.groups == right.groups && left.founders == right.founders
             && left.lastNode == right.lastNode && left.epoch == right.epoch
             && left.revision == right.revision
-            && left.replicationFactor == right.replicationFactor
+            && left.replicationFactor == right.replicationFactor && left.settings == right.settings
     }
 
     /// Whether this map includes more changes than another map of the same cluster.
     public func isNewer(than other: ClusterMap) -> Bool {
         // Each change raises one of them, and none ever falls.
         epoch > other.epoch || revision > other.revision || clusterVersion > other.clusterVersion
+            || settings.version > other.settings.version
     }
 
     /// The id of the group that holds `slot`; O(1).

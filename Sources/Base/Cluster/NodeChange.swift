@@ -28,6 +28,8 @@ public enum NodeChange: Equatable, Sendable {
     case split(group: UInt32, at: HashSlot)
     /// An operator empties the node, or takes that back.
     case drain(UInt16, Bool)
+    /// Cluster-wide directives or users change.
+    case configure(ClusterSettings.Change)
 
     /// A node that should join.
     public struct Newcomer: Equatable, Sendable {
@@ -65,6 +67,7 @@ extension ClusterMap {
         var revision = revision
         var groups = groups
         var factor = replicationFactor
+        var settings = settings
         switch change {
         case .add(let new, let replaced):
             if let at = members.firstIndex(where: { $0.storeID == new.storeID }) {
@@ -103,6 +106,9 @@ extension ClusterMap {
             guard wanted > version else { return nil }
             version = wanted
             next = epoch
+        case .configure(let change):
+            guard let changed = settings.applying(change) else { return nil }
+            (settings, next) = (changed, epoch)
         case .place, .settled, .replicate, .describe, .away, .split, .drain:
             next = epoch
             revision += 1
@@ -111,7 +117,7 @@ extension ClusterMap {
         let changed = try? ClusterMap(
             clusterID: clusterID, hashSeed: hashSeed, clusterVersion: version, members: members,
             groups: groups, founders: founders, lastNode: last, epoch: next, revision: revision,
-            replicationFactor: factor)
+            replicationFactor: factor, settings: settings)
         return changed.flatMap { $0.fits ? $0 : nil }
     }
 
@@ -121,7 +127,7 @@ extension ClusterMap {
         _ factor: inout Int
     ) -> Bool {
         switch change {
-        case .add, .leave, .remove, .raise: invariantFailed("a change of the nodes")
+        case .add, .leave, .remove, .raise, .configure: invariantFailed("a change of the nodes")
         case .place(let group, let target):
             guard let changed = self.groups(moving: group, to: target) else { return false }
             groups = changed
@@ -165,6 +171,7 @@ extension ClusterMap {
 //   9 away      u16 id | u8 whether
 //   10 split    u32 group | u16 slot
 //   11 drain    u16 id | u8 whether
+//   12 configure varint base version | u64 token | values, as in ClusterSettings.swift
 
 extension NodeChange {
     private static let formatVersion: UInt8 = 1
@@ -219,6 +226,9 @@ extension NodeChange {
             buffer.append(UInt8(11))
             buffer.append(littleEndian: id)
             buffer.append(UInt8(isDrained ? 1 : 0))
+        case .configure(let change):
+            buffer.append(UInt8(12))
+            change.encode(into: &buffer)
         }
     }
 
@@ -270,6 +280,7 @@ extension NodeChange {
             let isDrained: UInt8 = try reader.read()
             guard isDrained <= 1 else { throw .invalid("a node that is half drained") }
             self = .drain(id, isDrained == 1)
+        case 12: self = .configure(try ClusterSettings.Change(from: &reader))
         default: throw .invalid("kind of a node change")
         }
         guard reader.remaining == 0 else { throw .invalid("bytes after a node change") }

@@ -14,7 +14,7 @@ extension Configuration {
             heartbeatConflict, busyConflict, portConflict, redirectConflict, httpConflict,
             joinConflict, nameConflict, addressConflict, witnessConflict,
         ]
-        .compactMap(\.self)
+        .compactMap(\.self) + securityConflicts
     }
 
     private var heartbeatConflict: Conflict? {
@@ -53,7 +53,7 @@ extension Configuration {
                 directives: ["port", "cluster-port"],
                 reason: "port + 10000 is above 65535; set cluster-port")
         }
-        if clusterPort == 0, port == 0 {
+        if clusterPort == 0, clientPort == 0 {
             return Conflict(
                 directives: ["port", "cluster-port"],
                 reason: "without a port for clients, cluster-port must be set")
@@ -75,7 +75,7 @@ extension Configuration {
 
     private var httpConflict: Conflict? {
         guard !httpPorts.isEmpty else { return nil }
-        if port == 0 {
+        if clientPort == 0 {
             return Conflict(
                 directives: ["http-port", "port"],
                 reason: "http-port needs a port for clients, because HTTP is served through it")
@@ -123,7 +123,7 @@ extension Configuration {
     }
 
     /// Warnings for the start, one line each: directives without effect, and risky settings.
-    public var warnings: [String] { ignoredDirectives + risks }
+    public var warnings: [String] { ignoredDirectives + risks + securityRisks }
 
     private var risks: [String] {
         var risks: [String] = []
@@ -138,7 +138,9 @@ extension Configuration {
                 "appendfsync no: ACKNOWLEDGED WRITES CAN BE LOST when a majority of nodes crashes "
                     + "at the same time")
         }
-        if !protectedMode, requirepass.isEmpty, bind.contains(where: { !$0.isLoopback }) {
+        if !protectedMode, requirepass.isEmpty, access.users.isEmpty, access.file.isEmpty,
+            bind.contains(where: { !$0.isLoopback })
+        {
             risks.append(
                 "protected-mode no: everybody who reaches this machine can read and change all data"
             )

@@ -71,12 +71,12 @@ extension Configuration {
             guard !directives.contains(where: { $0.name == directive.name }) else {
                 throw .failed(directive: arguments[i], reason: "duplicate parameter")
             }
-            if directive.change != .atRunTime, !isSet(directive, to: arguments[i + 1]) {
+            if !directive.isMutable, !isSet(directive, to: arguments[i + 1]) {
                 throw .failed(directive: arguments[i], reason: "can't set immutable config")
             }
             directives.append(directive)
         }
-        for (i, directive) in directives.enumerated() where directive.change == .atRunTime {
+        for (i, directive) in directives.enumerated() where directive.isMutable {
             let value = arguments[2 * i + 1]
             let words = directive.takesWords ? Self.words(of: value) : [value]
             do {

@@ -26,6 +26,13 @@ extension Configuration {
         throw error
     }
 
+    /// The valid values in a file, without any check of the whole.
+    public static func values(inFile text: String, include: (String) -> String?) -> Configuration {
+        var parser = ConfigurationParser()
+        parser.readFile(text, "", depth: 0, include)
+        return parser.configuration
+    }
+
     /// The directives in a command line: `--name value ...` and `--name=value`.
     public static func overrides(
         from arguments: [String]
@@ -101,12 +108,20 @@ private struct ConfigurationParser {
     }
 
     private mutating func readLine(
-        _ line: [UInt8], _ place: Place, depth: Int, _ include: (String) -> String?
+        _ line: [UInt8], _ linePlace: Place, depth: Int, _ include: (String) -> String?
     ) throws(ConfigurationError) {
-        var place = place
-        let words = try Self.words(of: line, place)
+        let raw = try Self.words(of: line, linePlace)
+        let words = raw.map { String(decoding: $0, as: UTF8.self) }
+        var place = linePlace
         guard let first = words.first else { return }
         place.directive = words.joined(separator: " ")
+        if first.lowercased() == "user" {
+            guard words.count > 1 else { throw place.error("wrong number of arguments") }
+            return configuration.access.users.append(raw.dropFirst().map(\.self))
+        }
+        guard raw.allSatisfy({ String(validating: $0, as: UTF8.self) != nil }) else {
+            throw linePlace.error("the line is not UTF-8")
+        }
         guard first.lowercased() == "include" else {
             return try set(first, Array(words.dropFirst()), place)
         }
@@ -120,6 +135,10 @@ private struct ConfigurationParser {
 
     mutating func override(_ name: String, _ value: String) {
         let place = Place(file: "command line", line: 0, directive: "\(name) \(value)")
+        if name == "user" {
+            return configuration.access.users.append(
+                Configuration.words(of: value).map { Array($0.utf8) })
+        }
         let takesWords = Directive.named(name)?.takesWords ?? false
         do throws(ConfigurationError) {
             try set(name, takesWords ? Configuration.words(of: value) : [value], place)
@@ -167,24 +186,20 @@ private struct ConfigurationParser {
     }
 
     private static func words(of line: [UInt8], _ place: Place) throws(ConfigurationError)
-        -> [String]
+        -> [[UInt8]]
     {
         guard let first = line.first(where: { !QuotedWords.isSpace($0) }),
             first != UInt8(ascii: "#")
         else { return [] }
         guard line.count <= lineBytesMax else { throw place.error("the line is too long") }
-        var words: [String] = []
+        var words: [[UInt8]] = []
         var splitter = QuotedWords(line.span)
         while true {
             var word = ByteBuffer()
             switch splitter.next(into: &word) {
             case .end: return words
             case .unbalancedQuotes: throw place.error("unbalanced quotes")
-            case .word:
-                guard let text = String(validating: word.copyBytes(), as: UTF8.self) else {
-                    throw place.error("the line is not UTF-8")
-                }
-                words.append(text)
+            case .word: words.append(word.copyBytes())
             }
         }
     }

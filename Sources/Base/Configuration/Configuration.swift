@@ -70,6 +70,15 @@ public struct Configuration: Sendable, Equatable {
     /// `maxclients`.
     public var maxclients = 10_000
 
+    // Security.
+
+    public var peerSecurity = PeerSecurityDirectives()
+    public var tls = TLSDirectives()
+    public var access = AccessDirectives()
+    public var gateway = GatewayDirectives()
+    /// `encryption-key-file`.
+    public var encryptionKeyFile = ""
+
     // Limits of a client, in bytes.
 
     /// `proto-max-bulk-len`: the longest argument.
@@ -215,7 +224,7 @@ extension Configuration {
     }
 
     /// The port for peers: `cluster-port`, or `port` + 10000 if that is 0.
-    public var peerPort: Int { clusterPort == 0 ? port + 10_000 : clusterPort }
+    public var peerPort: Int { clusterPort == 0 ? clientPort + 10_000 : clusterPort }
 
     /// The founding members sorted by name: the member at index i has the node id i + 1. Never
     /// empty.

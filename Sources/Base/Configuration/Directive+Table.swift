@@ -1,8 +1,11 @@
 extension Directive {
     /// All directives, in the order of `conf/skein.conf` and CONFIG GET.
     public static let all: [Directive] =
-        node + network + redirects + clientLimits + log + consensus + encodings + diagnostics
-        + fixed
+        Array(
+            [
+                node, network, redirects, peerSecurity, tls, access, gateway, clientLimits, log,
+                consensus, encodings, diagnostics, fixed,
+            ].joined())
 
     /// The directive with this name, in any case.
     public static func named(_ name: String) -> Directive? {
@@ -54,12 +57,12 @@ extension Directive {
                 }
             }),
         .flag("witness", \.witness, .atStart),
-        .integer("node-replace-after", \.nodeReplaceAfterSeconds, 0...Int(Int32.max), .atRunTime),
-        .flag("auto-split", \.autoSplit, .atRunTime),
-        .bytes("split-size", \.splitSize, 0...1 << 50, .atRunTime),
-        .bytes("split-share-size", \.splitShareSize, 0...1 << 50, .atRunTime),
-        .integer("split-load", \.splitLoad, 0...Int(Int32.max), .atRunTime),
-        .integer("split-max-groups", \.splitMaxGroups, 1...Configuration.groupsMax, .atRunTime),
+        .integer("node-replace-after", \.nodeReplaceAfterSeconds, 0...Int(Int32.max), .clusterWide),
+        .flag("auto-split", \.autoSplit, .clusterWide),
+        .bytes("split-size", \.splitSize, 0...1 << 50, .clusterWide),
+        .bytes("split-share-size", \.splitShareSize, 0...1 << 50, .clusterWide),
+        .integer("split-load", \.splitLoad, 0...Int(Int32.max), .clusterWide),
+        .integer("split-max-groups", \.splitMaxGroups, 1...Configuration.groupsMax, .clusterWide),
     ]
 
     private static let network: [Directive] = [
@@ -77,7 +80,7 @@ extension Directive {
             }),
         .flag("protected-mode", \.protectedMode, .atRunTime),
         .text(
-            "requirepass", \.requirepass, .atRunTime,
+            "requirepass", \.requirepass, .clusterWide,
             check: { (password) throws(ValueError) in
                 // What is no UTF-8 arrives here as this character, and nobody could log in.
                 guard !password.contains("\u{FFFD}") else {
@@ -108,7 +111,7 @@ extension Directive {
                 configuration.httpPorts = ports
             }),
         .text(
-            "sentinel-master-name", \.sentinelMasterName, .atRunTime,
+            "sentinel-master-name", \.sentinelMasterName, .clusterWide,
             check: { (name) throws(ValueError) in
                 guard !name.isEmpty, !name.contains(" ") else {
                     throw ValueError("a name without blanks is needed")
@@ -122,7 +125,7 @@ extension Directive {
 
     private static let redirects: [Directive] = [
         .integer("redirect-port", \.redirectPort, 0...65535, .atStart),
-        .flag("cross-slot", \.crossSlot, .atRunTime),
+        .flag("cross-slot", \.crossSlot, .clusterWide),
         .text(
             "cluster-announce-ip", \.announced.ip, .atRunTime,
             check: { (address) throws(ValueError) in
@@ -173,7 +176,7 @@ extension Directive {
                 try configuration.clientOutputBufferLimit.change(words)
             }),
         .text(
-            "notify-keyspace-events", .atRunTime, read: { $0.notifiedEvents.text },
+            "notify-keyspace-events", .clusterWide, read: { $0.notifiedEvents.text },
             write: { (configuration, text) throws(ValueError) in
                 configuration.notifiedEvents = try NotifiedEvents(text)
             }),
@@ -190,8 +193,8 @@ extension Directive {
         .bytes("maxmemory", \.maxMemory, 0...1 << 50, .atRunTime),
         .flag("ordered-index", \.orderedIndex, .atStart),
         .bytes("wal-max-size", \.walMaxSize, 16 << 20...1 << 50, .atRunTime),
-        .bytes("once-max-size", \.onceMaxSize, 64 << 10...256 << 20, .atRunTime),
-        .milliseconds("once-timeout", \.onceTimeout, 1000...604_800_000, .atRunTime),
+        .bytes("once-max-size", \.onceMaxSize, 64 << 10...256 << 20, .clusterWide),
+        .milliseconds("once-timeout", \.onceTimeout, 1000...604_800_000, .clusterWide),
     ]
 
     private static let consensus: [Directive] = [
@@ -205,8 +208,8 @@ extension Directive {
         .milliseconds("request-timeout", \.requestTimeout, 1...3_600_000, .atRunTime),
         .milliseconds("queue-wait-limit", \.queueWaitLimit, 0...3_600_000, .atRunTime),
         // The older name is from before Redis 7.
-        .milliseconds("busy-reply-threshold", \.busyReplyThreshold, 0...3_600_000, .atRunTime),
-        .milliseconds("lua-time-limit", \.busyReplyThreshold, 0...3_600_000, .atRunTime),
+        .milliseconds("busy-reply-threshold", \.busyReplyThreshold, 0...3_600_000, .clusterWide),
+        .milliseconds("lua-time-limit", \.busyReplyThreshold, 0...3_600_000, .clusterWide),
         .choice("pipeline-order", \.pipelineOrder, .atRunTime),
         .milliseconds("busy-limit", \.busyLimit, 10...3_600_000, .atStart),
         .milliseconds("disk-stall-limit", \.diskStallLimit, 10...3_600_000, .atStart),
@@ -228,8 +231,6 @@ extension Directive {
                 "cluster-enabled", "no",
                 "a node speaks as one of Redis Cluster on its redirect-port"),
             .fixed("daemonize", "no", "a service manager or scripts/cluster does this better"),
-            .fixed("aclfile", "", "users are not available yet"),
-            .fixed("tls-port", "0", "TLS is not available yet"),
             .fixed("unixsocket", "", "clients connect over TCP"),
             .fixed("replicaof", "", "replicas are members of the cluster"),
         ]
@@ -257,7 +258,7 @@ extension Directive {
     private static func limit(
         _ name: String, _ field: any WritableKeyPath<Configuration, Int> & Sendable
     ) -> Directive {
-        .integer(name, field, 0...compactMax, .atRunTime)
+        .integer(name, field, 0...compactMax, .clusterWide)
     }
 
     /// Directives of redis.conf that have no effect here. They are accepted with a warning, so that
@@ -282,6 +283,8 @@ extension Directive {
         "repl-diskless-sync-max-replicas", "replica-lazy-flush", "replica-priority",
         "replica-read-only", "replica-serve-stale-data", "set-proc-title", "slowlog-max-len",
         "slowlog-log-slower-than", "stop-writes-on-bgsave-error", "stream-node-max-bytes",
-        "stream-node-max-entries", "supervised", "syslog-enabled", "tracking-table-max-keys",
+        "stream-node-max-entries", "supervised", "syslog-enabled", "tls-dh-params-file",
+        "tls-prefer-server-ciphers", "tls-session-cache-size", "tls-session-cache-timeout",
+        "tls-session-caching", "tracking-table-max-keys",
     ]
 }

@@ -4,8 +4,10 @@ internal import Bytes
 public struct Directive: Sendable {
     /// When the value can change.
     public enum Change: Sendable {
-        /// At run time, with CONFIG SET.
+        /// At run time, with CONFIG SET on this node.
         case atRunTime
+        /// At run time, with CONFIG SET on any node. The configuration file gives only the first value.
+        case clusterWide
         /// Only at a restart.
         case atStart
         /// Never: only one value is possible, but clients may ask for it.
@@ -21,6 +23,19 @@ public struct Directive: Sendable {
     let read: @Sendable (Configuration) -> String
     /// Sets the value from one word, or several if `takesWords`.
     let write: @Sendable (inout Configuration, [String]) throws(ValueError) -> Void
+
+    var isMutable: Bool { change == .atRunTime || change == .clusterWide }
+
+    /// The name under which the value is stored and written: of two names for one setting, the newer.
+    public var mainName: String {
+        name == "lua-time-limit"
+            ? "busy-reply-threshold"
+            : name.split(separator: "-").map { $0 == "ziplist" ? "listpack" : $0 }.joined(
+                separator: "-")
+    }
+
+    /// The value in the format of CONFIG GET.
+    public func value(in configuration: Configuration) -> String { read(configuration) }
 
     /// The default in the format of CONFIG GET.
     public var defaultValue: String { read(Configuration()) }

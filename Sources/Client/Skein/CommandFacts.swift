@@ -5,6 +5,10 @@ final class CommandFacts: Sendable {
     /// These work before the client has logged in, and COMMAND does not.
     private let known = NIOLockedValueBox<[String: Repetition]>([
         "SKEIN.READY": .harmless, "SKEIN.HEALTH": .harmless,
+        // These are common among users who may not run COMMAND.
+        "SKEIN.SESSION": .harmless, "SKEIN.RANGE": .harmless, "SCAN": .harmless, "GET": .harmless,
+        "MGET": .harmless,
+        "SET": .once, "DEL": .once,
     ])
 
     func repetition(of name: String) -> Repetition? { known.withLockedValue { $0[name] } }

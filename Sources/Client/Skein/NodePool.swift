@@ -2,6 +2,7 @@ internal import Logging
 internal import NIOConcurrencyHelpers
 internal import NIOCore
 internal import NIOPosix
+internal import NIOSSL
 
 /// The nodes that the client knows, which of them lead, and the connections to them.
 ///
@@ -210,12 +211,20 @@ final class NodePool: Sendable {
     private func connect(_ address: NodeAddress) async throws -> Connection {
         let loop = group.next()
         let timeout = configuration.responseTimeout
+        let tls = try configuration.tls?.context()
+        // An address cannot be sent as a server name; NIOSSL then looks for the connection's address in the certificate.
+        let name = configuration.tls?.serverName ?? address.host
+        let serverName = (try? SocketAddress(ipAddress: name, port: 0)) == nil ? name : nil
         let channel = try await ClientBootstrap(group: loop)
             .connectTimeout(.nanoseconds(min(timeout.nanoseconds, 2_000_000_000)))
             .channelOption(ChannelOptions.socketOption(.so_keepalive), value: 1)
             .channelOption(.tcpOption(.tcp_nodelay), value: 1)
             .channelInitializer { channel in
                 channel.eventLoop.makeCompletedFuture {
+                    if let tls {
+                        try channel.pipeline.syncOperations.addHandler(
+                            NIOSSLClientHandler(context: tls, serverHostname: serverName))
+                    }
                     try channel.pipeline.syncOperations.addHandler(
                         ReplyHandler(timeout: .nanoseconds(timeout.nanoseconds)))
                 }
@@ -235,6 +244,11 @@ final class NodePool: Sendable {
     }
 
     private func greet(_ connection: Connection) async throws {
+        if configuration.isLoginStrict {
+            // Gives up the user that a client certificate may have named.
+            _ = try await connection.ask(["RESET"])
+            _ = try await connection.ask(["SKEIN.STRICT"])
+        }
         var words = ["HELLO", "3"]
         if let credentials = configuration.credentials {
             words += ["AUTH", credentials.user, credentials.password]

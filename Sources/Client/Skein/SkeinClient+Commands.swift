@@ -98,8 +98,13 @@ extension SkeinClient {
     private func repetition(of command: Command) async throws -> Repetition {
         try check(command)
         if let known = facts.repetition(of: command.name) { return known }
-        let info = try await execute(.command(Command("COMMAND", "INFO", command.name)), .harmless)
-        return facts.learn(command.name, from: info)
+        do {
+            let info = try await execute(
+                .command(Command("COMMAND", "INFO", command.name)), .harmless)
+            return facts.learn(command.name, from: info)
+        } catch .refused(let error) where error.code == "NOPERM" {
+            return facts.learn(command.name, from: .null)
+        }
     }
 
     /// Sends many commands at once, and returns their outcomes in the same order.

@@ -3,6 +3,7 @@ internal import Metrics
 internal import NIOConcurrencyHelpers
 internal import NIOCore
 internal import NIOPosix
+public import NIOSSL
 public import ServiceLifecycle
 
 /// A client of a Skein cluster.
@@ -35,8 +36,36 @@ public final class SkeinClient: Service, Sendable {
         /// The name that CLIENT LIST shows.
         public var name = "skein-swift"
         public var credentials: Credentials?
+        /// Nil for plaintext. The nodes' addresses must be those of their `tls-port`.
+        public var tls: TLS?
+        /// Whether nodes close the connections as soon as `credentials` would no longer be accepted, instead of letting them
+        /// stay logged in. For proxies that share connections among callers.
+        public var isLoginStrict = false
 
         public init() {}
+    }
+
+    public struct TLS: Sendable {
+        /// Called for each new connection, so it can return a context with renewed certificates.
+        public var context: @Sendable () throws -> NIOSSLContext
+        /// The name that the nodes' certificates must have; nil for each node's own name or address.
+        public var serverName: String?
+
+        /// - Throws: NIOSSL's error if a certificate or key cannot be loaded.
+        public init(
+            _ configuration: TLSConfiguration = .makeClientConfiguration(),
+            serverName: String? = nil
+        ) throws {
+            let context = try NIOSSLContext(configuration: configuration)
+            self.init(serverName: serverName) { context }
+        }
+
+        public init(
+            serverName: String? = nil, context: @escaping @Sendable () throws -> NIOSSLContext
+        ) {
+            self.serverName = serverName
+            self.context = context
+        }
     }
 
     public struct Credentials: Sendable {

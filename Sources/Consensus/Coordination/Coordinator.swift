@@ -1,3 +1,4 @@
+public import Access
 public import Bytes
 public import Cluster
 public import Commands
@@ -126,13 +127,14 @@ public final class Coordinator {
     ///   - waitsUntil: for a blocking command whose client waits.
     ///   - scriptSlots: the slots whose keys scripts may use.
     ///   - isMonitored: whether the calls of scripts are traced for MONITOR.
+    ///   - user: whose permissions scripts have; nil if they have all.
     public func begin(
         _ request: Request, _ kind: CommandKind, flags: LoggedCommand.Flags, database: Int,
-        waitsUntil: Instant?, scriptSlots: SlotRange, isMonitored: Bool
+        waitsUntil: Instant?, scriptSlots: SlotRange, isMonitored: Bool, user: User?
     ) -> UInt64 {
         let job = Job(
             nextNumber(), request, kind, flags: flags, database: database, scriptSlots: scriptSlots)
-        (job.waitsUntil, job.isMonitored) = (waitsUntil, isMonitored)
+        (job.waitsUntil, job.isMonitored, job.user) = (waitsUntil, isMonitored, user)
         jobs[job.number] = job
         counts.commands += 1
         due.append { [unowned self] in start(job) }

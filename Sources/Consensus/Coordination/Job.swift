@@ -1,3 +1,4 @@
+internal import Access
 internal import Bytes
 internal import Cluster
 internal import Commands
@@ -57,6 +58,8 @@ final class Job {
     var hasWaited: Bool
     /// Whether the calls of its scripts are traced for MONITOR.
     var isMonitored = false
+    /// Whose permissions its scripts have; nil if they have all.
+    var user: User?
     /// The reply if the wait ends without an element, unless that is nil.
     var unserved: Reply?
     /// The client is gone, and must not get an element.

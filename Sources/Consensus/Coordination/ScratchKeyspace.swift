@@ -79,7 +79,9 @@ final class ScratchKeyspace {
         guard lentRunners < Self.runnersMax else { return nil }
         lentRunners += 1
         let runner = spareRunners.popLast() ?? ScriptRunner(memory: scriptMemory)
-        (runner.slots, runner.isMonitored) = (job.scriptSlots, job.isMonitored)
+        (runner.slots, runner.isMonitored, runner.user) = (
+            job.scriptSlots, job.isMonitored, job.user
+        )
         runner.seeds = SeededGenerator(seed: seed)
         return runner
     }

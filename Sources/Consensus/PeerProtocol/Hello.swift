@@ -52,6 +52,8 @@ public struct RedirectAddress: Equatable, Sendable {
     public var hostname: String
     /// 0 if it is the port for peers.
     public var busPort: UInt16
+    /// `tls-redirect-port`; 0 if there is none, or if `port` is that.
+    public var tlsPort: UInt16 = 0
 
     public init(port: UInt16 = 0, ip: String = "", hostname: String = "", busPort: UInt16 = 0) {
         self.port = port
@@ -62,7 +64,7 @@ public struct RedirectAddress: Equatable, Sendable {
 }
 
 /// The first frame on a link, in both directions. Sent again when `mayLackEntries`, `knownGaps`,
-/// `logSpace`, `redirects`, `events`, `maxMemory` or `processBytes` has changed.
+/// `logSpace`, `redirects`, `events`, `maxMemory`, `processBytes` or `settingsVersion` has changed.
 public struct Hello: Equatable, Sendable {
     /// The versions of the peer protocol and of log entries that this program speaks. The cluster's
     /// version (`ClusterMap.clusterVersion`) is the newest one that all members speak, and
@@ -72,7 +74,7 @@ public struct Hello: Equatable, Sendable {
     public static let versions: ClosedRange<UInt32> = 6...6
     /// Until the first release, the formats of frames and entries change without a new version. This number does, and
     /// builds in which it differs refuse each other.
-    public static let formatRevision: UInt64 = 3
+    public static let formatRevision: UInt64 = 4
     /// How precisely this machine's processor computes INCRBYFLOAT, in bits: see `LongDouble`.
     public static let floatBits = UInt8(LongDouble.significandBitCount)
     /// How many earlier starts of its node a hello lists.
@@ -129,6 +131,10 @@ public struct Hello: Equatable, Sendable {
     /// The logged commands that the node does not execute, ascending (`skein recover --skip-command`). Replicas can only
     /// agree when this is the same on all nodes.
     public var skipList: [CommandPosition] = []
+    /// `tls-port`; 0 if there is none.
+    public var tlsPort: UInt16 = 0
+    /// The `ClusterSettings.version` that is in force on the node.
+    public var settingsVersion: UInt64 = 0
 
     public init(
         name: String, node: UInt16, storeID: StoreID, boot: UInt64, membership: MembershipState,
@@ -214,6 +220,9 @@ public struct Hello: Equatable, Sendable {
         bytes.append(varint: formatRevision)
         bytes.append(varint: UInt64(processBytes))
         CommandPosition.encode(skipList, into: &bytes)
+        bytes.append(littleEndian: tlsPort)
+        bytes.append(littleEndian: redirects.tlsPort)
+        bytes.append(varint: settingsVersion)
     }
 
     /// Reads the body of a hello frame. Ignores fields that a newer version has appended.
@@ -273,6 +282,8 @@ public struct Hello: Equatable, Sendable {
         guard formatRevision == Self.formatRevision else { return }
         processBytes = Int(clamping: try reader.readVarint())
         skipList = try CommandPosition.readList(from: &reader)
+        (tlsPort, redirects.tlsPort) = (try reader.read(), try reader.read())
+        settingsVersion = try reader.readVarint()
     }
 
     private static func text(_ bytes: Span<UInt8>) throws(DecodeError) -> String {

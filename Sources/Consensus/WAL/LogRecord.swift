@@ -25,7 +25,7 @@
 //    56  u64 number of its first batch         44  u32 checksum of the body
 //    64  u64 end of the segment before         48  u32 chain: header checksum of the batch before
 //    72  u32 chain of the batch before         52  zeros
-//    76  zeros, 4 bytes
+//    76  u32 1 if payloads are encrypted
 //    80  u64 newest state copy at the run's start
 //    88  zeros
 //
@@ -48,6 +48,9 @@
 //
 // The header checksum of a batch covers its body's checksum and the chain. So it vouches for the
 // whole history of its segment and, through the segment header, of the log.
+//
+// With `encryption-key-file`, each payload is sealed by `RecordCipher`, with the record's header as associated data, and its
+// length includes the trailer. Checksums cover the ciphertext, so damage is found and repaired without the key's help.
 //
 // How the log stays bounded. A *start* record says that a group's log now begins after an index,
 // because a durable snapshot holds what came before. A start at or above the group's last index
@@ -143,6 +146,8 @@ enum RecordKind: UInt8 {
     case start = 5
     /// The small state of the whole log, at the beginning of a segment.
     case checkpoint = 6
+
+    var hasPayload: Bool { self == .node || self == .entries || self == .checkpoint }
 }
 
 /// The fixed part of a record. What `a` and `b` mean depends on the kind; see above.

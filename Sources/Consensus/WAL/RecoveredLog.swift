@@ -68,7 +68,8 @@ public struct RecoveredLog: ~Copyable {
         var writer = WALWriter(
             WALWriter.Run(
                 logIdentity: newest.logIdentity, saltSeed: parameters.saltSeed,
-                segmentBytes: parameters.segmentBytes, firstSegment: newest.segment + 1,
+                segmentBytes: parameters.segmentBytes, cipher: parameters.cipher,
+                firstSegment: newest.segment + 1,
                 previousEnd: replay.end),
             WALWriter.Start(
                 nextBatch: replay.expected.number, stateSequence: stateSequence + 1,
@@ -152,7 +153,8 @@ public struct RecoveredLog: ~Copyable {
         var generator = SeededGenerator(seed: parameters.saltSeed)
         let run = WALWriter.Run(
             logIdentity: generator.next(), saltSeed: generator.next(),
-            segmentBytes: parameters.segmentBytes, firstSegment: 1, previousEnd: 0)
+            segmentBytes: parameters.segmentBytes, cipher: parameters.cipher, firstSegment: 1,
+            previousEnd: 0)
         return RecoveredLog(
             nodeRecords: [], groups: [], writer: WALWriter(run, WALWriter.Start()), lastBatch: 0,
             obsoleteSegments: [])
@@ -162,7 +164,8 @@ public struct RecoveredLog: ~Copyable {
     static func lost(_ copy: WALStateCopy, _ parameters: WALParameters) -> RecoveredLog {
         let run = WALWriter.Run(
             logIdentity: copy.logIdentity, saltSeed: parameters.saltSeed,
-            segmentBytes: parameters.segmentBytes, firstSegment: 1, previousEnd: 0)
+            segmentBytes: parameters.segmentBytes, cipher: parameters.cipher, firstSegment: 1,
+            previousEnd: 0)
         let start = WALWriter.Start(stateSequence: copy.sequence + 1)
         var log = RecoveredLog(
             nodeRecords: [], groups: [], writer: WALWriter(run, start), lastBatch: 0,

@@ -1,4 +1,5 @@
 internal import Bytes
+internal import Cryptography
 internal import Raft
 
 /// The combined result of the batches replayed so far.
@@ -29,10 +30,13 @@ struct RecoveredState: ~Copyable {
     }
 
     /// Replays the records of one whole batch, which lies at `place`.
-    mutating func replay(_ body: Span<UInt8>, of batch: BatchHeader, at place: WALPosition)
+    mutating func replay(
+        _ body: Span<UInt8>, of batch: BatchHeader, at place: WALPosition, _ cipher: RecordCipher?
+    )
         throws(WALError)
     {
         var from = 0
+        var plaintext = ByteBuffer()
         var isFirst = place.offset == SegmentHeader.size
         while from < body.count, body[from] != 0 {
             let header: RecordHeader
@@ -43,16 +47,25 @@ struct RecoveredState: ~Copyable {
             guard body.count - payloadStart >= header.length else {
                 throw .damaged(place, .record(in: batch.number, "longer than its batch"))
             }
-            let payload = body.extracting(payloadStart..<payloadStart + header.length)
+            let stored = body.extracting(payloadStart..<payloadStart + header.length)
+            let isSealed = cipher != nil && header.kind.hasPayload
+            if isSealed,
+                cipher?.open(
+                    stored, associated: body.extracting(from..<payloadStart), into: &plaintext)
+                    != true
+            {
+                throw .damaged(
+                    place,
+                    .record(
+                        in: batch.number,
+                        "its checksums are right, but it is of another key or was altered"))
+            }
             let position = WALPosition(
                 segment: place.segment, offset: place.offset + BatchHeader.size + from)
-            let problem: WALError.StaticText? =
-                switch (isFirst, header.kind == .checkpoint) {
-                case (true, true): compare(payload)
-                case (false, false): replay(header, payload, at: position)
-                case (true, false): "no checkpoint at a segment's beginning"
-                case (false, true): "a checkpoint within a segment"
-                }
+            let problem =
+                isSealed
+                ? replay(header, plaintext.readable, at: position, isFirst: isFirst)
+                : replay(header, stored, at: position, isFirst: isFirst)
             if let problem { throw .damaged(position, .record(in: batch.number, problem)) }
             isFirst = false
             from = payloadStart + header.length
@@ -80,8 +93,12 @@ struct RecoveredState: ~Copyable {
 
     /// Replays one record; returns what is wrong with it, if anything.
     private mutating func replay(
-        _ header: RecordHeader, _ payload: Span<UInt8>, at position: WALPosition
+        _ header: RecordHeader, _ payload: Span<UInt8>, at position: WALPosition, isFirst: Bool
     ) -> WALError.StaticText? {
+        guard isFirst == (header.kind == .checkpoint) else {
+            return isFirst
+                ? "no checkpoint at a segment's beginning" : "a checkpoint within a segment"
+        }
         switch header.kind {
         case .node:
             guard let replacing = UInt32(exactly: header.a) else { return "class out of range" }
@@ -117,7 +134,7 @@ struct RecoveredState: ~Copyable {
             return nil
         case .entries:
             return append(header, payload, at: position)
-        case .checkpoint: invariantFailed("a checkpoint is no change")
+        case .checkpoint: return compare(payload)
         }
     }
 

@@ -23,6 +23,7 @@ struct SegmentHeader: Equatable {
     /// if there was none. The contents of that copy are in the run's first batch, or were in the
     /// log before.
     var stateSequence: UInt64
+    var isEncrypted = false
 
     /// Writes the header over the first sector of `bytes`, which is all zero.
     func encode(over bytes: inout ByteBuffer) {
@@ -36,6 +37,7 @@ struct SegmentHeader: Equatable {
         bytes.overwrite(littleEndian: firstBatch, at: 56)
         bytes.overwrite(littleEndian: UInt64(previousEnd), at: 64)
         bytes.overwrite(littleEndian: chain, at: 72)
+        bytes.overwrite(littleEndian: UInt32(isEncrypted ? 1 : 0), at: 76)
         bytes.overwrite(littleEndian: stateSequence, at: 80)
         let checksum = CRC32C.checksum(bytes.readable.extracting(12..<Self.size))
         bytes.overwrite(littleEndian: checksum, at: 8)
@@ -66,6 +68,10 @@ struct SegmentHeader: Equatable {
             guard header.segment == segment else {
                 throw .foreignSegment(segment, reason: "its header has another number")
             }
+            guard header.isEncrypted == (source.cipher != nil) else {
+                throw .foreignSegment(
+                    segment, reason: "only one of it and its directory is encrypted")
+            }
             return header
         }
     }
@@ -89,7 +95,7 @@ struct SegmentHeader: Equatable {
             let firstBatch = try reader.read(UInt64.self)
             let previousEnd = try reader.read(UInt64.self)
             let chain = try reader.read(UInt32.self)
-            _ = try reader.read(UInt32.self)
+            let isEncrypted = try reader.read(UInt32.self) != 0
             let stateSequence = try reader.read(UInt64.self)
             guard let capacity = Int(exactly: capacity), let end = Int(exactly: previousEnd),
                 oldest <= segment
@@ -98,7 +104,7 @@ struct SegmentHeader: Equatable {
                 SegmentHeader(
                     segment: segment, salt: salt, logIdentity: logIdentity, capacity: capacity,
                     oldest: oldest, firstBatch: firstBatch, previousEnd: end, chain: chain,
-                    stateSequence: stateSequence))
+                    stateSequence: stateSequence, isEncrypted: isEncrypted))
         } catch {
             return .damaged
         }

@@ -28,7 +28,7 @@ struct SegmentScan: ~Copyable {
             if let end, offset + total > end { throw .damaged(at, .batch(expected.number)) }
             let from = offset - start.offset
             let body = piece.readable.extracting(from + BatchHeader.size..<from + total)
-            try state.replay(body, of: header, at: at)
+            try state.replay(body, of: header, at: at, source.cipher)
             expected = Expected(number: header.number + 1, chain: header.checksum)
             offset += total
         }

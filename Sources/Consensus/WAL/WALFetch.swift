@@ -1,4 +1,5 @@
 public import Bytes
+public import Cryptography
 public import Raft
 
 /// Reads old entries of one group back from the log, piece by piece and asynchronously.
@@ -49,13 +50,18 @@ public struct WALFetch: Sendable, Equatable {
     public var read: Read { Read(position: position, count: pieceBytes) }
 
     /// Takes the bytes that `read` asked for and appends the requested entry records to `records`.
-    public mutating func take(_ bytes: Span<UInt8>, into records: inout ByteBuffer)
+    ///
+    /// - Parameter cipher: the writer's.
+    public mutating func take(
+        _ bytes: Span<UInt8>, into records: inout ByteBuffer, cipher: RecordCipher? = nil
+    )
         throws(WALError) -> Progress
     {
         let wanted = pieceBytes
         pieceBytes = WALLimits.fetchPieceBytes
         let pieceStart = position.offset
         var at = 0
+        var plaintext = ByteBuffer()
         while true {
             let step = try step(bytes.extracting(at...))
             switch step {
@@ -66,8 +72,17 @@ public struct WALFetch: Sendable, Equatable {
                 return try more(bytes, wanted, from: pieceStart)
             case .entries(let length):
                 let start = at + RecordHeader.size
-                let run = bytes.extracting(start..<start + length)
-                if try copy(run, into: &records) { return .finished(last: first - 1) }
+                let stored = bytes.extracting(start..<start + length)
+                if cipher?.open(stored, associated: bytes.extracting(at..<start), into: &plaintext)
+                    == false
+                {
+                    throw .damaged(position, .entry)
+                }
+                if try cipher == nil
+                    ? copy(stored, into: &records) : copy(plaintext.readable, into: &records)
+                {
+                    return .finished(last: first - 1)
+                }
                 at = start + length
             case .need(let count):
                 position.offset = pieceStart + at

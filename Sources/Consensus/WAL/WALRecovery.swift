@@ -1,4 +1,5 @@
 public import Bytes
+public import Cryptography
 public import Raft
 
 /// The files that recovery reads: the server's data directory, the simulator's disk, or an array in
@@ -16,6 +17,8 @@ public protocol WALSource: ~Copyable {
     var writtenMark: WALMark? { get }
     /// The copies of the small state that are kept outside the log.
     var stateCopies: WALStateCopies { get }
+    /// Nil unless the directory is encrypted.
+    var cipher: RecordCipher? { get }
     /// Appends `count` bytes from `position` on, or fewer at the end of the file. If it throws, it
     /// may have appended the bytes before a place that cannot be read.
     func read(_ position: WALPosition, count: Int, into bytes: inout ByteBuffer) throws(WALError)
@@ -28,6 +31,8 @@ extension WALSource where Self: ~Copyable {
     public var writtenMark: WALMark? { nil }
     /// None, likewise.
     public var stateCopies: WALStateCopies { .none }
+    /// None, likewise.
+    public var cipher: RecordCipher? { nil }
 }
 
 /// A snapshot of a group, which replaces its log up to an entry.
@@ -56,6 +61,9 @@ public struct WALParameters: Sendable {
     /// covers does no harm.
     public var snapshots: [WALSnapshot] = []
 
+    /// The source's, for the writer.
+    var cipher: RecordCipher?
+
     public init(saltSeed: UInt64) { self.saltSeed = saltSeed }
 }
 
@@ -67,6 +75,8 @@ public enum WALRecovery {
     )
         throws(WALError) -> RecoveredLog
     {
+        var parameters = parameters
+        parameters.cipher = source.cipher
         let chain = try SegmentChain(source)
         let copies = source.stateCopies
         guard let newest = chain.headers.last else {

@@ -38,12 +38,13 @@ extension WALRecovery {
         _ source: borrowing some WALSource & ~Copyable, _ parameters: WALParameters,
         mayRepair: Bool, snapshots: () -> [WALSnapshot]
     ) throws(WALError) -> RecoveredLog {
+        var parameters = parameters
+        parameters.cipher = source.cipher
         let damage: WALError
         do throws(WALError) { return try recover(from: source, parameters) } catch {
             damage = error
         }
         guard damage.canBeRepaired else { throw damage }
-        var parameters = parameters
         parameters.snapshots = snapshots()
         do throws(WALError) {
             var log = try recover(from: source, parameters)

@@ -1,4 +1,5 @@
 internal import Bytes
+internal import Cryptography
 public import Raft
 
 // Adding records to the pending batch.
@@ -19,6 +20,7 @@ extension WALWriter {
             RecordHeader(
                 kind: .node, group: GroupID(0), a: UInt64(replacing), b: 0, length: bytes.count))
         pending.append(bytes)
+        pending.append(repeating: 0, count: sealingBytes)
         pendingNodeRecords.append(
             .init(replacing: replacing, bytes: ByteBuffer(copying: bytes).copyBytes()))
         note(.node, slot: 0, a: UInt64(pendingNodeRecords.count - 1), offset: offset)
@@ -101,6 +103,7 @@ extension WALWriter {
         let offset = begin(
             RecordHeader(kind: .entries, group: group, a: first, b: last, length: run.bytes))
         pending.append(records)
+        pending.append(repeating: 0, count: sealingBytes)
         note(.entries, slot: slot, a: first, b: last, offset: offset, bytes: run.bytes)
     }
 
@@ -108,7 +111,7 @@ extension WALWriter {
     private mutating func begin(_ header: RecordHeader) -> Int {
         if pending.isEmpty { openPending() }
         let offset = pending.count - SegmentHeader.size
-        header.encode(into: &pending)
+        stored(header).encode(into: &pending)
         invariant(
             pending.count + header.length <= WALLimits.batchBytesMax, "a batch beyond its limit")
         return offset
@@ -124,6 +127,16 @@ extension WALWriter {
     ) {
         pendingChanges.append(
             PendingChange(kind: kind, slot: slot, a: a, b: b, offset: offset, bytes: bytes))
+    }
+
+    /// The space behind a payload that `encryptRecords` fills.
+    var sealingBytes: Int { run.cipher == nil ? 0 : RecordCipher.overhead }
+
+    /// The header as it is in the file.
+    func stored(_ header: RecordHeader) -> RecordHeader {
+        var stored = header
+        if header.kind.hasPayload { stored.length += sealingBytes }
+        return stored
     }
 
     private mutating func slot(of group: GroupID) -> Int {

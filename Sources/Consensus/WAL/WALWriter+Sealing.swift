@@ -1,4 +1,5 @@
 internal import Bytes
+internal import Cryptography
 internal import Raft
 
 // Sealing and completion.
@@ -49,6 +50,9 @@ extension WALWriter {
         sealedMark = durableBatch
         let bodyStart = batchStart + BatchHeader.size
         let bodyLength = pending.count - bodyStart
+        if let cipher = run.cipher {
+            encryptRecords(from: bodyStart, cipher, isInNewFile: isOpening)
+        }
         let bodyChecksum = CRC32C.checksum(pending.readable.extracting(bodyStart...))
         var header = BatchHeader(
             salt: segmentSalt, segment: segment, number: nextBatch, mark: sealedMark,
@@ -67,6 +71,22 @@ extension WALWriter {
         return WALBatch(
             number: nextBatch - 1, position: position, opens: opening, mustSync: mustSync,
             bytes: pending.take(), log: run.logIdentity, stateCopy: takeStateCopy())
+    }
+
+    private mutating func encryptRecords(from start: Int, _ cipher: RecordCipher, isInNewFile: Bool)
+    {
+        if isInNewFile { cipher.beginFile() }
+        var at = start
+        while at < pending.count, pending.readable[at] != 0 {
+            guard let header = try? RecordHeader.decode(pending.readable.extracting(at...)) else {
+                invariantFailed("a pending record cannot be read")
+            }
+            let payload = at + RecordHeader.size..<at + RecordHeader.size + header.length
+            if header.kind.hasPayload {
+                cipher.seal(payload, associated: at..<payload.lowerBound, in: &pending)
+            }
+            at = payload.upperBound
+        }
     }
 
     /// The second copy of the small state, if the batch just sealed changes it.
@@ -89,8 +109,9 @@ extension WALWriter {
         bytes.append(repeating: 0, count: Self.reserved)
         let header = RecordHeader(
             kind: .checkpoint, group: GroupID(0), a: 0, b: 0, length: payload.count)
-        header.encode(into: &bytes)
+        stored(header).encode(into: &bytes)
         bytes.append(payload.readable)
+        bytes.append(repeating: 0, count: sealingBytes)
         bytes.append(pending.readable.extracting(Self.reserved...))
         let shift = bytes.count - pending.count
         pending = bytes
@@ -118,7 +139,8 @@ extension WALWriter {
         let header = SegmentHeader(
             segment: segment, salt: segmentSalt, logIdentity: run.logIdentity,
             capacity: capacity, oldest: oldest, firstBatch: nextBatch,
-            previousEnd: previousEnd, chain: chain, stateSequence: firstStateSequence)
+            previousEnd: previousEnd, chain: chain, stateSequence: firstStateSequence,
+            isEncrypted: run.cipher != nil)
         header.encode(over: &pending)
         return WALBatch.Opening(segment: segment, capacity: capacity)
     }

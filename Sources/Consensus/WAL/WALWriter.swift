@@ -1,4 +1,5 @@
 internal import Bytes
+public import Cryptography
 public import Raft
 
 /// Builds the batches of one log and decides where in the files each of them goes. Loop thread
@@ -17,6 +18,7 @@ public struct WALWriter: ~Copyable {
         /// Random per run (W5).
         var saltSeed: UInt64
         var segmentBytes: Int
+        var cipher: RecordCipher?
         var firstSegment: UInt64
         /// Where the segment before the first one ends.
         var previousEnd: Int
@@ -126,6 +128,9 @@ public struct WALWriter: ~Copyable {
         sealedMark = start.nextBatch - 1
         lastContentBatch = start.nextBatch - 1
     }
+
+    /// For `WALFetch.take`; nil unless the log is encrypted.
+    public var cipher: RecordCipher? { run.cipher }
 
     /// Whether no records wait to be sealed.
     public var isEmpty: Bool { pending.count <= Self.reserved }

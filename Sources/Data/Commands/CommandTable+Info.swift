@@ -51,10 +51,9 @@ extension CommandTable {
 
     /// How the command uses a key. SET writes without reading unless it has the option GET
     /// or IFEQ. BITFIELD reads without writing if it has only GET.
-    private static func writeFlags(
-        _ keys: KeySpec, of spec: CommandSpec, _ request: borrowing Request, from start: Int,
-        to reply: inout ReplyWriter
-    ) {
+    static func flags(
+        of keys: KeySpec, in spec: CommandSpec, _ request: borrowing Request, from start: Int
+    ) -> KeyFlags {
         var flags = keys.flags
         if flags.contains(.variableFlags), spec.id == bitfieldID {
             flags =
@@ -68,7 +67,7 @@ extension CommandTable {
             }
             flags = reads ? [.rw, .access, .update] : [.ow, .update]
         }
-        writeFlags(UInt32(flags.rawValue), KeyFlags.names, to: &reply)
+        return flags
     }
 
     private static func writeFlags(
@@ -168,7 +167,11 @@ extension CommandTable {
         let isSound = spec.keys.forEachKey(of: request, from: start) { position, keys in
             if withFlags { reply.array(2) }
             reply.bulk(request[position])
-            if withFlags { writeFlags(keys, of: spec, request, from: start, to: &reply) }
+            if withFlags {
+                writeFlags(
+                    UInt32(flags(of: keys, in: spec, request, from: start).rawValue),
+                    KeyFlags.names, to: &reply)
+            }
             found += 1
         }
         guard isSound else {

@@ -333,3 +333,17 @@ extension KeySpec {
         return store
     }
 }
+
+extension CommandSpec {
+    /// Calls `body` with the position of every key that `request` may use, and with how it uses that key.
+    public func forEachKeyUse(of request: borrowing Request, _ body: (Int, KeyFlags) -> Void) {
+        func visit(_ spec: KeySpec?, _ request: borrowing Request) {
+            guard let spec else { return }
+            let flags = CommandTable.flags(of: spec, in: self, request, from: 0)
+            _ = spec.forEachKey(of: request, from: 0, repeats: true) { body($0, flags) }
+        }
+        visit(keys.first, request)
+        visit(keys.second, request)
+        visit(keys.third, request)
+    }
+}

@@ -11,7 +11,7 @@ public enum MonitorLine {
     /// Appends the quoted arguments, without passwords.
     public static func write(_ request: Request, to line: inout ByteBuffer) {
         let start = line.count
-        var secrets = request.matches(0, "auth") ? 1..<request.count : 0..<0
+        let secrets = secrets(in: request)
         for position in 0..<request.count {
             guard line.count - start < lineBytesMax else {
                 line.append(" ... (\(request.count - position) more arguments)")
@@ -24,10 +24,37 @@ public enum MonitorLine {
                 quote(request[position], to: &line)
                 line.append("\"")
             }
-            if request.matches(0, "hello"), request.matches(position, "auth") {
-                secrets = position + 1..<position + 3
+        }
+    }
+
+    /// The positions of the arguments that may be passwords.
+    public static func secrets(in request: Request) -> Set<Int> {
+        var start = 0
+        while request.count > start + CommandTable.onceCommandStart,
+            request.matches(start, "skein.once")
+        {
+            start += CommandTable.onceCommandStart
+        }
+        let rest = start + 1..<request.count
+        if request.matches(start, "auth") { return Set(rest) }
+        var secrets: Set<Int> = []
+        if request.matches(start, "hello") {
+            for at in rest where request.matches(at, "auth") {
+                secrets.formUnion([at + 1, at + 2])
+            }
+        } else if request.matches(start, "config") {
+            for at in rest
+            where request.matches(at, "requirepass") || request.matches(at, "masterauth") {
+                secrets.insert(at + 1)
+            }
+        } else if request.matches(start, "acl"), !rest.isEmpty {
+            // DRYRUN carries any command.
+            if request.matches(start + 1, "dryrun") { return Set(rest.dropFirst(3)) }
+            for at in rest where !request[at].isEmpty && "><#!".utf8.contains(request[at][0]) {
+                secrets.insert(at)
             }
         }
+        return secrets
     }
 
     /// Appends an argument with escapes for all bytes that are not printable.

@@ -10,6 +10,8 @@ public enum NodeCommand: Sendable {
     case client(ClientCommand)
     case command(TableCommand)
     case config(ConfigCommand)
+    case access(AccessCommand)
+    case strictLogin
     case memory(MemoryCommand)
     case info, debug, monitor, backgroundSave, lastSave
     case nodes, meet, forget, transfer
@@ -39,6 +41,21 @@ public enum NodeCommand: Sendable {
         /// COMMAND alone.
         case all
         case count, getKeys, getKeysAndFlags, help, info, list
+    }
+
+    /// Whether it may have to wait for the cluster, the host or a timer, even within a transaction.
+    public var mayWait: Bool {
+        switch self {
+        case .auth, .hello, .config(.set), .config(.rewrite): true
+        case .access(let command): [.setUser, .deleteUsers, .load, .save].contains(command)
+        default: false
+        }
+    }
+
+    /// The subcommands of ACL.
+    public enum AccessCommand: Sendable {
+        case categories, deleteUsers, dryRun, generatePassword, getUser, help, list, load, log,
+            save, setUser, users, whoAmI
     }
 
     /// The subcommands of CONFIG.

@@ -173,13 +173,13 @@ final class Interpreter {
     return result
 }
 
-/// redis.acl_check_cmd: there are no users yet, and the default user may call all commands.
+/// redis.acl_check_cmd: 1 or 0, and -1 for an unknown command.
 @c func onScriptQuestion(
     _ context: UnsafeMutableRawPointer, _ arguments: UnsafePointer<skein_text>, _ count: Int32
 ) -> Int32 {
     let run = unsafe context.assumingMemoryBound(to: Interpreter.Run.self)
     let arguments = unsafe UnsafeBufferPointer(start: arguments, count: Int(count))
-    return unsafe run.pointee.commands.exists(arguments) ? 1 : -1
+    return unsafe run.pointee.commands.permits(arguments).map { $0 ? 1 : 0 } ?? -1
 }
 
 @c func onScriptStart(_ context: UnsafeMutableRawPointer) -> UInt64 {

@@ -1,3 +1,4 @@
+public import Access
 public import Cluster
 public import Commands
 public import RESP
@@ -25,6 +26,8 @@ public struct ScriptCall {
     public var growthError: String?
     /// Whether the script's calls are traced for MONITOR.
     public var isMonitored = false
+    /// Whose permissions `redis.call` checks; nil for a user who may do everything.
+    public var user: User?
     /// The script has the flag `allow-oom`.
     private(set) var allowsOOM = false
 

@@ -1,3 +1,4 @@
+internal import Access
 internal import Bytes
 internal import CScripting
 internal import Cluster
@@ -135,6 +136,13 @@ struct ScriptCommands: ~Copyable {
             return refuse("Unknown Redis command called from script")
         }
         ignoresMaxMemory = hasWritten || call.allowsOOM
+        if !spec.flags.contains(.noscript), let denial = call.user?.denial(of: request, spec) {
+            calls.countRejected(spec)
+            calls.deny(kind: denial.kind.rawValue, object: denial.object)
+            guard denial.isLate else { return refuse(denial.scriptError) }
+            reply.error(text: denial.error)
+            return .replied
+        }
         if let error = refusal(of: spec, request) {
             calls.countRejected(spec)
             return refuse(error)
@@ -192,17 +200,19 @@ struct ScriptCommands: ~Copyable {
         return seed
     }
 
-    /// Whether there is a command with this name.
-    func exists(_ arguments: UnsafeBufferPointer<skein_text>) -> Bool {
-        // Only the names of the command and its subcommand matter, and those are short.
-        var names: [[UInt8]] = []
-        for i in 0..<min(arguments.count, 2) {
-            names.append(unsafe arguments[i].span.extracting(first: 128).copied)
+    /// Whether the script's user may run the command; nil if there is no such command.
+    func permits(_ arguments: UnsafeBufferPointer<skein_text>) -> Bool? {
+        var (words, bytesLeft) = ([[UInt8]](), 1 << 20)
+        // The arguments may be one long string, thousands of times.
+        for i in 0..<(call.user == nil ? min(arguments.count, 2) : arguments.count) {
+            words.append(unsafe arguments[i].span.extracting(first: max(128, bytesLeft)).copied)
+            bytesLeft -= words[i].count
         }
-        let packed = PackedRequest(names)
+        let packed = PackedRequest(words)
         switch CommandTable.resolve(packed.request, version: call.clusterVersion) {
-        case .found, .wrongArity: return true
-        case .unknown, .unknownSubcommand: return false
+        case .found(let spec): return call.user?.denial(of: packed.request, spec) == nil
+        case .wrongArity(let spec): return call.user?.permits(command: spec) ?? true
+        case .unknown, .unknownSubcommand: return nil
         }
     }
 

@@ -157,7 +157,7 @@ extension ClusterRecovery {
                             id: id, name: node.name, host: node.host, peerPort: node.peerPort,
                             clientPort: node.clientPort, storeID: storeID.raw)
                     ], groups: old.groupsAlone(on: id), epoch: epoch,
-                    replicationFactor: old.replicationFactor)
+                    replicationFactor: old.replicationFactor, settings: old.settings)
             } catch { throw .unusable("\(node.name) cannot be the name of a node: \(error)") }
             var encoded = ByteBuffer()
             map.encode(into: &encoded)

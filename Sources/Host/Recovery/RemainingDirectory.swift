@@ -140,7 +140,7 @@ public final class RemainingDirectory {
             repeat {
                 piece.removeAll()
                 try files.read(fetch.read.position, count: fetch.read.count, into: &piece)
-            } while try fetch.take(piece.readable, into: &records) == .more
+            } while try fetch.take(piece.readable, into: &records, cipher: index.cipher) == .more
             try body(records.readable, next...fetch.first - 1)
             next = fetch.first
         }

@@ -32,12 +32,20 @@ extension NodeHost {
 
     private func carryOut() {
         tellLines()
+        if !engine.outbox.auditLines.isEmpty {
+            auditLog?.append(exchange(&engine.outbox.auditLines, with: []))
+        }
         if let batch = engine.outbox.batch.take() { logLink.write(batch) }
         readLog()
         carryOutSnapshots()
         carryOutLinks()
         if let pause = engine.outbox.sleep.take() { SystemClock.sleep(pause) }
         carryOutSessions()
+        if !engine.outbox.hostRequests.isEmpty {
+            for (session, request) in exchange(&engine.outbox.hostRequests, with: []) {
+                engine.hostReplied(serve(request), to: session)
+            }
+        }
         if engine.outbox.releasesMemory { skein_release_memory() }
         if engine.wantsToGrow { prepareGrowth() }
         if let reason = engine.outbox.exit { stop(reason) }

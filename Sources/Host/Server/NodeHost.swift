@@ -1,5 +1,6 @@
 internal import Bytes
 internal import Configuration
+internal import Cryptography
 internal import Engine
 internal import Glibc
 internal import Logging
@@ -36,6 +37,11 @@ public final class NodeHost {
     private(set) var logLink: LogLink!
     private(set) var snapshotLink: SnapshotLink!
     private(set) var livenessThread: LivenessThread!
+    private(set) var credentials: Credentials
+    /// The files at the last reload, even if it failed: a failure is logged once.
+    private var triedSources: Credentials.Sources
+    private var secrets = HostSecrets()
+    let auditLog: AuditLog?
     private let directory: DataDirectory
     private let bind: BindAddresses
     private let reserve: DiskReserve
@@ -53,7 +59,7 @@ public final class NodeHost {
     private var lines = LineBudget()
     private var facts: ProcessFacts
     /// An absolute path; empty if the configuration came from elsewhere.
-    private let configurationFile: String
+    let configurationFile: String
     private var secondsWithoutReserve = 0
     private var exitReason: ExitReason?
     private var shutdownTimer: Timer?
@@ -73,13 +79,22 @@ public final class NodeHost {
         let segmentBytes = WALLimits.segmentBytes(forLogOf: configuration.walMaxSize)
         directory = places.directory
         bind = places.bind
+        credentials = places.credentials
+        triedSources = credentials.sources
+        secrets.seed = secureRandomBytes(32)
+        if configuration.gateway.algorithm != .none {
+            secrets.gatewayToken = secureRandomBytes(32).hexadecimal
+        }
+        auditLog =
+            configuration.access.auditFile.isEmpty
+            ? nil : try AuditLog(path: configuration.access.auditFile, Logger(sink))
+        loop.handshakesPerTurn = ServerLimits.handshakesPerTurn
         reserve = DiskReserve(
             places.directory,
             bytes: min(
                 ServerLimits.reserveSegments * segmentBytes,
                 (places.directory.totalBytes ?? .max) / ServerLimits.reserveShare))
-        clients = ClientListener(
-            self, places.clientListeners, redirects: places.redirectListeners)
+        clients = ClientListener(self, places.clientListeners)
         cluster = ClusterListener(self, places.clusterListeners)
         links = PeerLinks(self, from: places.bind)
         relays = PeerRelays(self, from: places.bind)
@@ -92,22 +107,30 @@ public final class NodeHost {
             self.engine.snapshotMoved(event, now: SystemClock.reading())
         }
         livenessThread = try LivenessThread(
-            LivenessSettings(configuration, self.engine, from: places.bind), liveness, log: log)
+            LivenessSettings(configuration, self.engine, from: places.bind, credentials.peers),
+            liveness, log: log)
         self.engine.outbox.arePeersNew = false
         turn.onTurn = { [unowned self] in endTurn() }
         turn.onSecond = { [unowned self] in secondPassed() }
+        adoptCredentials()
     }
 
     /// Where clients are accepted; with the actual port if the configured one is 0.
-    public var clientAddresses: [String] { clients.addresses.map(\.description) }
+    public var clientAddresses: [String] {
+        clients.addresses(secure: false).map(\.description)
+            + clients.addresses(secure: true).map { "tls://\($0)" }
+    }
 
     /// Starts the HTTP gateway if `http-port` asks for it.
     public func startGateway() throws(UVError) {
-        let ports = engine.configuration.httpPorts
-        guard !ports.isEmpty else { return }
+        let configuration = engine.configuration
+        guard !configuration.httpPorts.isEmpty else { return }
+        let addresses = clients.addresses(secure: configuration.port == 0)
         gateway = try GatewayKeeper(
             program: facts.programBeside("skein-gateway"),
-            arguments: GatewayKeeper.arguments(clients.addresses, ports), log)
+            arguments: GatewayKeeper.arguments(addresses, configuration.httpPorts)
+                + GatewayKeeper.arguments(configuration),
+            token: secrets.gatewayToken, log)
     }
 
     /// Asks to be taken into a cluster if `join` names members.
@@ -132,6 +155,9 @@ public final class NodeHost {
     func prepareGrowth() {
         var listeners: [TCPListener] = []
         do {
+            if let reason = engine.configuration.objectionToClusterPort {
+                throw NodeStartError(reason)
+            }
             listeners = try bind.listen(
                 port: UInt16(engine.configuration.peerPort),
                 backlog: engine.configuration.tcpBacklog, on: loop)
@@ -162,13 +188,17 @@ public final class NodeHost {
     }
 
     /// SIGTERM and SIGINT shut the node down cleanly (a second signal ends the process at once);
-    /// SIGHUP reopens the log file.
+    /// SIGHUP reopens the log files.
     public func watchSignals() throws(UVError) {
         for number in [SIGTERM, SIGINT] {
             let watcher = try SignalWatcher(loop, number) { [unowned self] in asked(by: number) }
             signals.append(watcher)
         }
-        signals.append(try SignalWatcher(loop, SIGHUP) { [unowned self] in sink.reopen() })
+        signals.append(
+            try SignalWatcher(loop, SIGHUP) { [unowned self] in
+                sink.reopen()
+                auditLog?.reopen()
+            })
     }
 
     private func asked(by signal: Int32) {
@@ -201,7 +231,36 @@ public final class NodeHost {
 
     /// Tells the liveness thread that the membership, or this node's place in it, has changed.
     func tellPeers() {
-        livenessThread.change(to: LivenessSettings(engine.configuration, engine, from: bind))
+        livenessThread.change(
+            to: LivenessSettings(engine.configuration, engine, from: bind, credentials.peers))
+    }
+
+    /// Reads keys and certificates again if their files have changed. If it throws, the old ones stay in use.
+    func reloadCredentials(_ configuration: Configuration) throws(NodeStartError) {
+        triedSources = Credentials.Sources(configuration)
+        guard triedSources != credentials.sources else { return }
+        credentials = try Credentials(configuration)
+        say(.notice, "credentials-reloaded")
+        tellPeers()
+        adoptCredentials()
+    }
+
+    private func adoptCredentials() {
+        secrets.joinTokens = credentials.joinTokens
+        engine.adopt(secrets)
+        if let security = credentials.peers { links.closeRevoked(by: security) }
+        guard let keys = credentials.encryptionKeys else { return }
+        let fingerprint = KeyFile.fingerprint(of: keys.keys[0])
+        do {
+            if try directory.key?.store(in: directory, keys) == true {
+                say(.notice, "directory-key-rewrapped key=\(fingerprint)")
+            }
+        } catch {
+            say(
+                .warning,
+                "directory-key-not-rewrapped error=\"\(error)\" effect=\"the old key is still needed\""
+            )
+        }
     }
 
     /// Writes a line to the diagnostic log, unless this second's limit is reached.
@@ -214,12 +273,21 @@ public final class NodeHost {
 
     private func secondPassed() {
         manager.tell(.alive)
+        if Credentials.Sources(engine.configuration) != triedSources {
+            do { try reloadCredentials(engine.configuration) } catch {
+                say(
+                    .warning,
+                    "credentials-not-reloaded error=\"\(error)\" effect=\"the old ones stay in use\""
+                )
+            }
+        }
         links.probeDirectPaths()
         var facts = facts.reading()
         facts.diskFreeBytes = directory.freeBytes ?? 0
         facts.diskTotalBytes = directory.totalBytes ?? 0
         facts.diskReserveBytes = reserve.heldBytes
         facts.syncTimes = logLink.syncTimes
+        facts.auditLinesLost = auditLog?.lostLines ?? 0
         facts.relayedPeers = engine.peerAddresses.filter { links.relayedPeers.contains($0.node) }
             .map(\.name)
         tellReserve(isWhole: reserve.isWhole)
@@ -256,6 +324,7 @@ public final class NodeHost {
         livenessThread.beginStop()
         snapshotLink.stop()
         logLink.stop()
+        auditLog?.stop()
     }
 
     /// Ends the threads and closes the loop's handles. Waits for running name lookups.

@@ -24,13 +24,14 @@ public struct NodeStartError: Error, Sendable, CustomStringConvertible {
 struct NodePlaces {
     let directory: DataDirectory
     let bind: BindAddresses
-    let clientListeners: [TCPListener]
-    let redirectListeners: [TCPListener]
+    let credentials: Credentials
+    private(set) var clientListeners: [(port: ClientPort, listener: TCPListener)] = []
     private(set) var clusterListeners: [TCPListener]
 
     /// The directory is locked first, so that a second process on it changes nothing and reports
     /// that the directory is in use. The ports come next, because reading the log may take long.
     init(_ configuration: Configuration, on loop: Loop) throws(NodeStartError) {
+        credentials = try Credentials(configuration)
         do throws(DataDirectoryError) {
             directory = try DataDirectory(path: configuration.dir)
         } catch { throw NodeStartError(error) }
@@ -39,18 +40,15 @@ struct NodePlaces {
                 "a restore was interrupted here: run 'skein restore' again, or 'skein recover --into'",
                 in: configuration.dir)
         }
+        try directory.unlock(with: credentials.encryptionKeys)
         do throws(UVError) {
             bind = try BindAddresses(configuration.bind)
             let backlog = configuration.tcpBacklog
-            clientListeners =
-                configuration.port == 0
-                ? []
-                : try bind.listen(port: UInt16(configuration.port), backlog: backlog, on: loop)
-            redirectListeners =
-                configuration.redirectPort == 0
-                ? []
-                : try bind.listen(
-                    port: UInt16(configuration.redirectPort), backlog: backlog, on: loop)
+            for port in ClientPort.all(of: configuration) {
+                clientListeners += try bind.listen(
+                    port: UInt16(port.number), backlog: backlog, on: loop
+                ).map { (port, $0) }
+            }
             // A one-node cluster has no peers to listen for.
             clusterListeners =
                 configuration.foundsAlone
@@ -63,6 +61,7 @@ struct NodePlaces {
     mutating func listenForPeers(_ configuration: Configuration, on loop: Loop)
         throws(NodeStartError)
     {
+        if let reason = configuration.objectionToClusterPort { throw NodeStartError(reason) }
         do throws(UVError) {
             clusterListeners = try bind.listen(
                 port: UInt16(configuration.peerPort), backlog: configuration.tcpBacklog, on: loop)
@@ -255,7 +254,11 @@ extension PairLiveness {
 
 extension LivenessSettings {
     /// - Parameter engine: provides this node's id and its current peers.
-    init(_ configuration: Configuration, _ engine: borrowing Engine, from bind: BindAddresses) {
+    init(
+        _ configuration: Configuration, _ engine: borrowing Engine, from bind: BindAddresses,
+        _ security: TLSContext?
+    ) {
+        self.security = security
         node = engine.nodeID
         peers = PeerEndpoint.all(of: engine)
         self.bind = bind

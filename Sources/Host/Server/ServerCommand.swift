@@ -1,5 +1,8 @@
+internal import Access
 internal import CScripting
 internal import CSkein
+internal import Cluster
+internal import Commands
 internal import Configuration
 internal import Engine
 internal import Glibc
@@ -33,8 +36,12 @@ public enum ServerCommand {
             return failure
         }
         do {
-            let (configuration, file) = try configuration(arguments)
-            if onlyChecks { return checked(configuration) }
+            var (configuration, file) = try configuration(arguments)
+            try loadUsers(&configuration)
+            if onlyChecks {
+                _ = try Credentials(configuration)
+                return checked(configuration)
+            }
             return try serve(configuration, file: file)
         } catch {
             for line in "\(error)".split(separator: "\n") { complain(String(line)) }
@@ -54,7 +61,10 @@ public enum ServerCommand {
                 try Configuration.parse(file: "", name: "command line", overrides: overrides), ""
             )
         }
-        let text = try file == "-" ? TextFile.readAll(STDIN_FILENO, name: "-") : TextFile.read(file)
+        let text =
+            try file == "-"
+            ? String(decoding: TextFile.readAll(STDIN_FILENO, name: "-"), as: UTF8.self)
+            : TextFile.read(file)
         // Empty input means that the program that should have written it failed; do not run with
         // defaults.
         guard file != "-" || !text.isEmpty else {
@@ -63,6 +73,28 @@ public enum ServerCommand {
         let configuration = try Configuration.parse(
             file: text, name: file, overrides: overrides, include: { try? TextFile.read($0) })
         return (configuration, file == "-" ? "" : TextFile.absolute(file))
+    }
+
+    /// What a file sets, even if it is valid only together with the command line.
+    static func unchecked(_ file: String) throws -> Configuration {
+        Configuration.values(inFile: try TextFile.read(file), include: { try? TextFile.read($0) })
+    }
+
+    /// Adds the users of `aclfile`, and checks what only the command table can tell.
+    private static func loadUsers(_ configuration: inout Configuration) throws {
+        let file = configuration.access.file
+        do {
+            if !file.isEmpty {
+                configuration.access.users = try UserTable.lines(ofFile: TextFile.bytes(file))
+            }
+            guard ClusterSettings(["users": try UserTable(configuration).encoded]).fits else {
+                throw NodeStartError("the users must not exceed \(ClusterSettings.bytesMax) bytes")
+            }
+        } catch { throw NodeStartError("\(file.isEmpty ? "user" : "aclfile \(file)"): \(error)") }
+        guard CommandCategories(named: configuration.access.auditedCategories) != nil else {
+            throw NodeStartError(
+                "audit-commands: only 'all' and the names that ACL CAT lists are possible")
+        }
     }
 
     private static func checked(_ configuration: Configuration) -> Int32 {
@@ -92,7 +124,7 @@ public enum ServerCommand {
         try host.startGateway()
         // With `join` only on the command line, the file alone would found another cluster.
         let fileFoundsAlone =
-            !file.isEmpty && (try? Self.configuration([file]))?.0.foundsAlone == true
+            !file.isEmpty && (try? unchecked(file))?.foundsAlone == true
         host.startJoining(mustRecordJoin: configuration.join && fileFoundsAlone)
         log.notice(
             """

@@ -17,6 +17,13 @@ enum ServerLimits {
     static let greetingsMax = 128
     /// Time for such a connection to send its greeting.
     static let greetingTime = Interval.seconds(3)
+    /// Steps of TLS handshakes in one turn, each up to a millisecond with RSA; the others wait for the next turn.
+    static let handshakesPerTurn = 8
+    /// Time for a client to complete its TLS handshake.
+    static let clientHandshakeTime = Interval.seconds(10)
+    /// Clients in their TLS handshake, each with up to 150 KB in OpenSSL; beyond this the oldest is closed.
+    static let clientHandshakesMax = 1024
+
     /// Time limit for an attempt to connect to a peer.
     static let connectTime = Interval.seconds(2)
     /// The same if another member can be asked to relay the connection. A lost SYN is repeated after a second.

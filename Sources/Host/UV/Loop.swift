@@ -10,6 +10,14 @@ public final class Loop {
     /// The number of the turn, incremented by `resumeReads`; for `TCPStream.readBytesPerTurn`.
     private(set) var readTurn: UInt64 = 1
     private var held: [TCPStream] = []
+    /// The most steps of TLS handshakes in one turn; the other streams wait for the next. If this is set, `resumeReads` must
+    /// be called.
+    public var handshakesPerTurn = Int.max
+    private var handshakesInTurn = 0
+    private var handshaking: [TCPStream] = []
+    /// For all TLS streams: each read is decrypted before the next begins. Its pages are untouched without TLS.
+    let ciphertextBuffer = UnsafeMutableRawBufferPointer.allocate(
+        byteCount: 64 << 10, alignment: 16)
 
     /// Throws if the process is out of file descriptors.
     public init() throws(UVError) {
@@ -25,6 +33,7 @@ public final class Loop {
         // Every open handle refers to its loop, so none can exist here.
         let status = uv_loop_close(raw)
         invariant(status == 0, "an event loop freed with open handles")
+        ciphertextBuffer.deallocate()
         raw.deallocate()
     }
 
@@ -51,12 +60,23 @@ public final class Loop {
     /// Resumes the streams that reached `TCPStream.readBytesPerTurn`. Call it once per turn.
     public func resumeReads() {
         readTurn += 1
+        handshakesInTurn = 0
         guard !held.isEmpty else { return }
         for stream in held { stream.resumeRead() }
         held.removeAll(keepingCapacity: true)
     }
 
     func hold(_ stream: TCPStream) { held.append(stream) }
+
+    func handshakeBegan(_ stream: TCPStream) { handshaking.append(stream) }
+
+    func handshakeEnded(_ stream: TCPStream) { handshaking.removeAll { $0 === stream } }
+
+    func handshakeWorked() {
+        handshakesInTurn += 1
+        guard handshakesInTurn == handshakesPerTurn else { return }
+        for stream in handshaking { stream.holdUntilNextTurn() }
+    }
 
     /// Closes all open handles, and runs the loop until libuv has released them.
     public func closeAllHandles() {

@@ -36,6 +36,7 @@ public final class TCPStream: Handle {
     private var readInTurn = 0
     private var isHeld = false
     var hasFailed = false
+    var secure: SecureChannel?
 
     init(_ loop: Loop) throws(UVError) {
         super.init(loop: loop, type: UV_TCP)
@@ -90,7 +91,11 @@ public final class TCPStream: Handle {
             readInTurn = 0
         }
         readInTurn += count
-        guard readInTurn >= readBytesPerTurn, !isHeld else { return }
+        if readInTurn >= readBytesPerTurn { holdUntilNextTurn() }
+    }
+
+    func holdUntilNextTurn() {
+        guard !isHeld else { return }
         isHeld = true
         uv_read_stop(pointer())
         loop.hold(self)
@@ -161,6 +166,7 @@ public final class TCPStream: Handle {
     private var closesWithReset = false
 
     override func willClose() {
+        if let secure { closeTLS(secure) }
         isReading = false
         isConnected = false
         guard closesWithReset else { return }
@@ -175,9 +181,13 @@ public final class TCPStream: Handle {
 
     /// Reports a broken connection, but only once.
     func fail(_ status: Int32, _ operation: StaticString) {
-        guard !hasFailed, !isClosing else { return }
+        fail(UVError(code: status, operation: "\(operation)"))
+    }
+
+    func fail(_ error: UVError) {
+        guard !isClosing, !endHandshake(error), !hasFailed else { return }
         hasFailed = true
         pauseReading()
-        owner?.stream(self, failed: UVError(code: status, operation: "\(operation)"))
+        owner?.stream(self, failed: error)
     }
 }

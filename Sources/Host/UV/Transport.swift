@@ -5,9 +5,7 @@
 //      owner  -> tryWrite           -> socket                (borrowed, as much as the kernel takes)
 //             -> write              -> queue -> socket       (moved, freed when it is out)
 //
-// TLS will be added in this file, at the two ends of each arrow, invisibly to the owners: encrypted
-// bytes get their own memory, `received` is called with the decrypted bytes, and both write
-// functions encrypt first.
+// TLS sits at the two ends of each arrow, invisibly to the owners: see TCPStream+TLS.swift.
 //
 // 1. Bytes are sent in the order of the calls: `tryWrite` writes nothing while bytes are queued.
 // 2. A request owns its queued buffer until libuv's callback, which comes for each request, even if
@@ -19,12 +17,19 @@ internal import Glibc
 
 extension TCPStream {
     /// The number of bytes passed to `write` that the kernel has not accepted yet.
-    public var queuedBytes: Int { Int(uv_stream_get_write_queue_size(pointer())) }
+    public var queuedBytes: Int { socketQueueBytes + (secure?.unencryptedBytes ?? 0) }
+
+    var socketQueueBytes: Int { Int(uv_stream_get_write_queue_size(pointer())) }
 
     /// Writes as many bytes as the kernel accepts at once, and returns their number: 0 if it
     /// accepts none or bytes are already queued. Throws if the connection is broken; the owner then
     /// gets no other report.
     public func tryWrite(_ bytes: Span<UInt8>) throws(UVError) -> Int {
+        guard let secure else { return try tryWriteToSocket(bytes) }
+        return isConnected && secure.unencrypted.isEmpty ? try encrypt(bytes, secure) : 0
+    }
+
+    func tryWriteToSocket(_ bytes: Span<UInt8>) throws(UVError) -> Int {
         guard isConnected, !bytes.isEmpty else { return 0 }
         let status = bytes.withUnsafeBufferPointer { bytes in
             var buffer = uv_buf_t(
@@ -43,6 +48,13 @@ extension TCPStream {
 
     /// Queues `bytes` after those already queued; `streamWrote` is called when they are sent.
     public func write(_ bytes: consuming ByteBuffer) {
+        guard let secure, !bytes.isEmpty else { return writeToSocket(bytes) }
+        secure.unencryptedBytes += bytes.count
+        secure.unencrypted.append(SharedBytes(bytes))
+        sendUnencrypted(secure)
+    }
+
+    func writeToSocket(_ bytes: consuming ByteBuffer) {
         guard isConnected, !bytes.isEmpty else { return }
         let request = WriteRequest(bytes)
         let status = request.start(on: self)
@@ -51,13 +63,15 @@ extension TCPStream {
 
     /// Ends this direction of the connection after all queued bytes are sent. Reading continues.
     public func endWriting() {
+        invariant(secure == nil, "a TLS stream is closed whole")
         guard isConnected else { return }
         let request = UnsafeMutablePointer<uv_shutdown_t>.allocate(capacity: 1)
         if uv_shutdown(request, pointer(), onShutDown) < 0 { request.deallocate() }
     }
 
     fileprivate func lendReadBuffer() -> uv_buf_t {
-        guard let memory = owner?.readBuffer(for: self), let base = memory.baseAddress else {
+        let memory = secure == nil ? owner?.readBuffer(for: self) : loop.ciphertextBuffer
+        guard let memory, let base = memory.baseAddress else {
             return uv_buf_t(base: nil, len: 0)
         }
         return uv_buf_t(
@@ -68,20 +82,27 @@ extension TCPStream {
         switch count {
         case 1...:
             countRead(count)
-            owner?.stream(self, received: count)
+            if let secure { decrypt(count, secure) } else { owner?.stream(self, received: count) }
         case 0:
             break  // EAGAIN: nothing there after all.
         case Int(UV_EOF.rawValue):
-            // libuv has already stopped reading.
-            pauseReading()
-            owner?.streamEnded(self)
+            ended()
         default:
             fail(Int32(count), "read")
         }
     }
 
+    func ended() {
+        pauseReading()
+        if endHandshake(UVError("TLS handshake", because: "the other end closed the connection")) {
+            return
+        }
+        owner?.streamEnded(self)
+    }
+
     fileprivate func wrote(_ status: Int32) {
         guard status < 0 else {
+            if let secure { sendUnencrypted(secure) }
             owner?.streamWrote(self)
             return
         }

@@ -11,6 +11,15 @@ public struct UVError: Error, Equatable, Sendable, CustomStringConvertible {
     /// The operation, for the log line: "bind 127.0.0.1:6379".
     public let operation: String
 
+    /// The reason of a failure that libuv has no code for.
+    private var detail: String?
+
+    /// A failure of TLS, or of a protocol above it.
+    public init(_ operation: String, because reason: String) {
+        self.init(code: -EPROTO, operation: operation)
+        detail = reason
+    }
+
     public init(code: Int32, operation: String) {
         self.code = code
         self.operation = operation
@@ -20,9 +29,11 @@ public struct UVError: Error, Equatable, Sendable, CustomStringConvertible {
     public var name: String { String(cString: uv_err_name(code)) }
 
     /// libuv's text, such as "address already in use".
-    public var reason: String { String(cString: uv_strerror(code)) }
+    public var reason: String { detail ?? String(cString: uv_strerror(code)) }
 
-    public var description: String { "\(operation): \(reason) (\(name))" }
+    public var description: String {
+        "\(operation): \(reason)" + (detail == nil ? " (\(name))" : "")
+    }
 
     /// Whether the address already belongs to another socket.
     public var isAddressInUse: Bool { code == -EADDRINUSE }

@@ -13,9 +13,10 @@ extension Clients {
     /// - Parameter isInClusterMode: whether the client connected to `redirect-port`.
     public mutating func open(
         address: String, local: String, descriptor: Int32, isInClusterMode: Bool = false,
+        isSecure: Bool = false,
         _ context: inout NodeContext
     ) -> SessionID? {
-        guard sessions.count < context.configuration.maxclients else {
+        guard evictAnonymous(&context) || sessions.count < context.configuration.maxclients else {
             context.diagnostics.count(.connectionsRejected)
             return nil
         }
@@ -23,7 +24,13 @@ extension Clients {
         let session = sessions.open(
             address: address, localAddress: local, descriptor: descriptor,
             isInClusterMode: isInClusterMode, limits: context.respLimits, now: context.now.boot)
-        if let index = sessions.index(of: session) { forgetLogin(index, context) }
+        guard let index = sessions.index(of: session) else {
+            invariantFailed("a new session is gone")
+        }
+        sessions[index].info.isSecure = isSecure
+        dispatcher.gate.anonymousCount += 1
+        forgetLogin(index, context)
+        if sessions[index].login.user == nil { dispatcher.gate.anonymous.append(session) }
         return session
     }
 
@@ -42,6 +49,8 @@ extension Clients {
                 context.hasMoreWork = true
             }
             sessions[index].isClosing = true
+            if sessions[index].login.user == nil { dispatcher.gate.anonymousCount -= 1 }
+            dispatcher.gate.anonymousBytes -= sessions[index].login.countedBytes
             if let transaction = sessions[index].pipeline.completing,
                 !transaction.announcements.isEmpty
             {
@@ -159,6 +168,7 @@ extension Clients {
             sessions[index].output.removeAll(keepingCapacityUpTo: EngineLimits.idleBufferBytes)
         }
         outputShrank(index, &context)
+        if sessions[index].input.isUnauthenticated { boundAnonymous(index, &context) }
         closeIfDone(index, &context)
     }
 
@@ -253,7 +263,9 @@ extension Clients {
             || sessions[index].unsentBytes > sessions[index].flow.allowance
         let isFull =
             waits && !sessions[index].input.parser.isBig
-            && sessions[index].input.bytes.count > EngineLimits.heldInputBytesMax
+            && sessions[index].input.bytes.count
+                > (sessions[index].input.isUnauthenticated
+                    ? EngineLimits.unauthenticatedBytesMax : EngineLimits.heldInputBytesMax)
             && !waitsForElement(index, router)
         guard isFull != sessions[index].input.isPaused, !sessions[index].input.hasEnded else {
             return

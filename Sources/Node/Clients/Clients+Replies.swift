@@ -106,6 +106,10 @@ extension Clients {
             var transaction: TransactionQueue?
             if let index { transaction = sessions[index].pipeline.completing }
             dispatcher.announce(response.extracting(0..<ahead), within: transaction, &context)
+            for denial in dispatcher.gate.scriptDenials {
+                if let index { dispatcher.note(denial, in: "lua", of: &sessions[index], &context) }
+            }
+            dispatcher.gate.scriptDenials = []
         }
         if let index, status == .tooLong {
             dispatcher.drop(&sessions[index], reason: .longReply, &context)

@@ -1,4 +1,5 @@
 public import Bytes
+public import Configuration
 public import NodeCore
 public import PeerProtocol
 public import Peers
@@ -25,10 +26,14 @@ public struct Clients: ~Copyable {
     /// Sessions whose sockets the host must stop reading, or read again.
     var toPause: [SessionID] = []
     var toResume: [SessionID] = []
+    /// What commands have asked of the host in this turn.
+    var hostRequests: [(session: SessionID, request: HostRequest)] = []
     private let addressOnly = AddressOnly()
 
     /// - Parameter order: a secret key for hashing the names that clients choose.
-    public init(order: SipHash) { dispatcher = Dispatcher(order: order) }
+    public init(order: SipHash, access: AccessDirectives) {
+        dispatcher = Dispatcher(order: order, access)
+    }
 
     // MARK: Running sessions
 
@@ -52,6 +57,13 @@ public struct Clients: ~Copyable {
     /// Wakes a session that was waiting for something other than a reply.
     public mutating func wake(_ session: SessionID) {
         if let index = sessions.index(of: session) { sessions.markReady(index) }
+    }
+
+    /// Lets the commands that wait for the cluster try again at once.
+    public mutating func wakeBlocked() {
+        for index in sessions.openIndices where sessions[index].pipeline.blockedSince != nil {
+            sessions.markReady(index)
+        }
     }
 
     /// Executes a session's input until it has to wait. Returns true if it stops at a command about the node or all
@@ -78,6 +90,7 @@ public struct Clients: ~Copyable {
         if !sessions[index].output.isEmpty || sessions[index].isClosing {
             sessions.markFlushing(index)
         }
+        if sessions[index].input.isUnauthenticated { boundAnonymous(index, &context) }
         context.clientMemory.account(&sessions[index])
         pauseOrResume(index, router)
         closeIfDone(index, &context)
@@ -165,6 +178,13 @@ public struct Clients: ~Copyable {
         Self.move(&dispatcher.dropped, to: &outbox.sessionsToDrop)
         Self.move(&toPause, to: &outbox.sessionsToPause)
         Self.move(&toResume, to: &outbox.sessionsToResume)
+        if !hostRequests.isEmpty {
+            (outbox.hostRequests, hostRequests) = (outbox.hostRequests + hostRequests, [])
+        }
+        if !dispatcher.gate.audit.lines.isEmpty {
+            outbox.auditLines += dispatcher.gate.audit.lines
+            dispatcher.gate.audit.lines = []
+        }
         dispatcher.bus.flush(&peers)
     }
 

@@ -1,3 +1,4 @@
+internal import Access
 public import Bytes
 internal import Clients
 internal import Groups
@@ -12,12 +13,27 @@ extension Engine {
     /// - Parameter isInClusterMode: whether the client connected to `redirect-port`.
     public mutating func open(
         address: String, local: String, descriptor: Int32, isInClusterMode: Bool = false,
+        isSecure: Bool = false,
         now: ClockReading
     ) -> SessionID? {
         context.now = now
         return clients.open(
             address: address, local: local, descriptor: descriptor,
-            isInClusterMode: isInClusterMode, &context)
+            isInClusterMode: isInClusterMode, isSecure: isSecure, &context)
+    }
+
+    /// Whether clients need no login, so that `protected-mode` applies.
+    public var admitsAnonymous: Bool { context.access.users.anonymous != nil }
+
+    /// The verified certificate of a new connection names this user.
+    public mutating func logIn(_ session: SessionID, byCertificate name: [UInt8]) {
+        clients.logIn(session, byCertificate: name, &context)
+    }
+
+    /// Delivers the result of one of the outbox's `hostRequests`.
+    public mutating func hostReplied(_ reply: HostReply, to session: SessionID) {
+        clients.hostReplied(reply, to: session)
+        context.hasMoreWork = true
     }
 
     /// The client's socket is gone. Commands in flight may still take effect.

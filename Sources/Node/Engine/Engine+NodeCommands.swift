@@ -21,8 +21,9 @@ extension Engine {
                 invariantFailed("\(command.spec.name) is no command of the node")
             }
         if case .runsLocally(let transaction) = step {
-            let whole = complete(transaction, index, groupReply: [])
-            step = reply(index) { $0.raw(whole.readable) }
+            let isComplete = complete(transaction, index, groupReply: [])
+            invariant(isComplete, "a transaction that runs locally waits")
+            step = clients.reply(index, to: transaction, &context)
         }
         guard let step else { return false }
         return clients.endCommand(index, command, step, &context)
@@ -66,6 +67,8 @@ extension Engine {
             let replies = CommandReplies(version: context.cluster.clusterVersion)
             return reply(index) { replies.write(command, request, to: &$0) }
         case .config(let command): return config(index, command, request)
+        case .access(let command): return access(index, command, request)
+        case .strictLogin: return clients.makeLoginStrict(index, &context)
         case .memory(let command): return memory(index, command)
         case .info:
             let text = InfoReport.text(
@@ -84,7 +87,7 @@ extension Engine {
             let saved = groups.snapshots.lastSaved
             return reply(index) { $0.integer(saved) }
         case .nodes:
-            let nodes = ClusterReport.nodeList(self)
+            let nodes = ClusterReport.nodeList(self, secure: clients.sessions[index].info.isSecure)
             return reply(index) { ClusterReport.write(nodes, to: &$0) }
         case .meet: return meet(index, request)
         case .forget: return forget(index, request, at: 1)
@@ -98,7 +101,7 @@ extension Engine {
             let plan = ClusterReport.plan(self)
             return reply(index) { ClusterReport.write(plan, to: &$0) }
         case .status:
-            let lines = StatusReport.lines(self)
+            let lines = StatusReport.lines(self, secure: clients.sessions[index].info.isSecure)
             return reply(index) { ClusterReport.write(lines, to: &$0) }
         case .health:
             let verdict = ClusterHealth(groups.replicas, context).verdict
@@ -145,32 +148,43 @@ extension Engine {
 
     /// Runs the node-local commands of the session's transaction, once the reply to its other commands has arrived.
     mutating func finishTransaction(_ index: Int) {
-        guard let (transaction, groupReply) = clients.takeRepliedTransaction(index) else { return }
-        let whole = complete(transaction, index, groupReply: groupReply)
-        clients.finishTransaction(index, with: whole.readable)
+        guard let (transaction, groupReply) = clients.repliedTransaction(index),
+            complete(transaction, index, groupReply: groupReply)
+        else { return }
+        clients.finishTransaction(index)
     }
 
-    /// Runs the node-local commands, and merges their replies into `groupReply`.
+    /// Runs the node-local commands, and merges their replies into `groupReply`. Returns false if one must wait; the next
+    /// call continues with it.
     private mutating func complete(
         _ transaction: TransactionQueue, _ index: Int, groupReply: [UInt8]
-    ) -> ByteBuffer {
+    ) -> Bool {
         let saved = clients.beginReply(to: transaction, index)
+        defer { clients.endReply(to: transaction, index, saved) }
         var elements = ReplyElements(of: groupReply.span)
         for (position, tableID) in transaction.tableIDs.enumerated() {
             let element = elements.next()
+            guard position == transaction.next else { continue }
             clients.publishMessages(of: transaction, upTo: position, &context)
-            if let request = transaction.ownCommands[position] {
+            if let error = transaction.refusals[position] {
+                _ = reply(index, error)
+            } else if let request = transaction.ownCommands[position] {
                 let spec = CommandTable.all[Int(tableID)]
-                guard case .node(let command) = spec.scope,
-                    case .done(let kind)? = executeOnNode(index, command, request, spec)
-                else { invariantFailed("\(spec.name) waits within a transaction") }
-                context.diagnostics.commands.repliedWithin(tableID, kind)
+                guard case .node(let command) = spec.scope else {
+                    invariantFailed("\(spec.name) is no command of the node")
+                }
+                guard case .done(let kind)? = executeOnNode(index, command, request, spec) else {
+                    invariant(command.mayWait, "\(spec.name) waits within a transaction")
+                    return false
+                }
+                clients.endElement(index, request, spec, kind, &context)
             } else if let element {
                 clients.appendElement(element, index)
             } else {
                 invariantFailed("a transaction's reply lacks an element")
             }
+            transaction.next += 1
         }
-        return clients.endReply(index, saved)
+        return true
     }
 }

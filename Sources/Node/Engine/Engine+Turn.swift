@@ -147,6 +147,17 @@ extension Engine {
                 for group in groups.replicas.ids {
                     groups.replicas[group].mute(now: context.now.boot)
                 }
+            case .settingsChanged:
+                for group in groups.replicas.ids {
+                    groups.replicas[group].adopt(context.access.users)
+                }
+                clients.configurationChanged(context)
+                clients.usersChanged(&router, &context)
+                membership.announceSettings(&peers, context)
+                clients.wakeBlocked()
+            case .settingsConfirmed:
+                clients.wakeBlocked()
+                context.hasMoreWork = true
             case .resumeVoting(let isCaughtUp): groups.resumeVoting(isCaughtUp: isCaughtUp, context)
             }
         }

@@ -1,3 +1,4 @@
+internal import Access
 public import Bytes
 internal import Clients
 internal import Cluster
@@ -65,11 +66,15 @@ public struct Engine: ~Copyable {
         var context = NodeContext(
             configuration: configuration, limits: limits, versions: versions, liveness: liveness,
             seed: seed, now: now)
+        do { context.access.users = try UserTable(configuration) } catch {
+            throw .users(error.description)
+        }
         let (wasCut, lacksWritten) = (recovered.wasCut, recovered.lacksWritten)
         let membership = Membership(
             beginning, machine: machine, lacksWritten: lacksWritten, &context)
         clients = Clients(
-            order: SipHash(key0: membership.identity.process, key1: membership.identity.boot))
+            order: SipHash(key0: membership.identity.process, key1: membership.identity.boot),
+            access: configuration.access)
         groups = Groups(recovered, beginning.history, snapshots: snapshots, context)
         self.membership = membership
         self.context = context
@@ -155,7 +160,11 @@ public struct Engine: ~Copyable {
         membership.noteProcessMemory(facts.memoryBytes, &peers, &context)
         clients.boundSilentOutput(&context)
         clients.closeIdle(context)
+        clients.watchLogins(&context)
     }
+
+    /// Gives the engine the host's secrets, at the start and whenever they change.
+    public mutating func adopt(_ secrets: HostSecrets) { context.access.secrets = secrets }
 
     /// Runs the timers that are due. The host calls this when `nextDeadline` has passed.
     public mutating func tick(now: ClockReading) {

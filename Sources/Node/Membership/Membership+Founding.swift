@@ -43,19 +43,21 @@ extension Membership {
                     id: member.id.raw, name: member.name, host: member.host,
                     peerPort: UInt16(member.port),
                     clientPort: member.id == id
-                        ? UInt16(context.configuration.port) : hello?.clientPort ?? 0,
+                        ? UInt16(context.configuration.clientPort) : hello?.clientPort ?? 0,
                     storeID: storeID.raw, zone: zone))
         }
         let ranges = SlotRange.even(groups: context.configuration.initialGroups)
         let groups =
             PlacementPlanner.found(
                 ranges, on: founders, replicationFactor: context.configuration.replicationFactor)
+        let settings = ClusterSettings(firstValues(beside: ClusterSettings(), context))
         do throws(DecodeError) {
             let map = try ClusterMap(
                 clusterID: (context.random.next(), context.random.next()),
                 hashSeed: SipHash(key0: context.random.next(), key1: context.random.next()),
                 clusterVersion: version, members: founders, groups: groups,
-                replicationFactor: context.configuration.replicationFactor)
+                replicationFactor: context.configuration.replicationFactor,
+                settings: settings.fits ? settings : ClusterSettings())
             var payload = ByteBuffer()
             map.encode(into: &payload)
             _ = replicas[.system].propose(.genesis, payload.readable, context.moment)
@@ -92,6 +94,7 @@ extension Membership {
             status.bind()
             adopt(map, &context)
             orders.append(.arrangeGroups(former: nil))
+            context.reconcile(at: context.now.boot)
             // Later changes may have been applied together with genesis, so there may be new
             // members.
             if map.epoch > 0 { arrangePeers(&peers, &context) }

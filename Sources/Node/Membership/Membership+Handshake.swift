@@ -88,13 +88,15 @@ extension Membership {
             membership: status.muteReason == nil ? status.membership : .mute,
             cluster0: map?.clusterID.high ?? 0,
             cluster1: map?.clusterID.low ?? 0, clientHost: me.bind[0].address,
-            clientPort: UInt16(me.port), syncMode: me.syncMode,
+            clientPort: UInt16(me.clientPort), syncMode: me.syncMode,
             mayLackEntries: logTrust.mayLackEntries, knownGaps: knownGaps(peers),
             admitted: status.admitted, logSpace: context.capacity.onDisk.rawValue,
             process: identity.process,
             floatBits: identity.floatBits, earlierProcesses: identity.earlierProcesses,
             redirects: context.ownRedirects, versions: roster.versions)
         hello.zone = me.zone
+        hello.tlsPort = UInt16(me.tls.port)
+        hello.settingsVersion = settings.version ?? 0
         hello.maxMemory = me.maxMemory
         hello.processBytes = context.capacity.announcedBytes
         hello.skipList = identity.skipList
@@ -272,11 +274,29 @@ extension Membership {
             "node-name \(hello.name.printable) is that of node \(known.id.raw) at \(known.host):\(known.port): start it with another name, or SKEIN.FORGET that node first"
     }
 
+    /// A second process on a copy of a member's directory must neither replace the running member, nor make it look rolled back.
+    private func objection(
+        toCopy hello: Hello, over index: Int, _ peers: borrowing Peers,
+        _ context: borrowing NodeContext
+    ) -> String? {
+        let node = NodeID(hello.node)
+        guard peers.links[index].dialed == nil, peers.isLinked(node),
+            let known = peers.hello(of: node),
+            known.storeID == hello.storeID, known.process != hello.process,
+            context.liveness.isUp(node, now: context.now.boot),
+            context.liveness.boot(of: node) == known.boot
+        else { return nil }
+        return
+            "\(known.name) is running already: this one was started on a copy of its data directory"
+    }
+
     /// Handles the first hello on a link. Returns false if the peer is not admitted, or not yet.
     mutating func admit(
         _ hello: Hello, link index: Int, _ peers: inout Peers, _ context: inout NodeContext
     ) -> Bool {
-        switch judge(hello, dialed: peers.links[index].dialed, context) {
+        switch objection(toCopy: hello, over: index, peers, context).map(Verdict.refuse)
+            ?? judge(hello, dialed: peers.links[index].dialed, context)
+        {
         case .admit: break
         case .hold:
             peers.links[index].hold(hello)

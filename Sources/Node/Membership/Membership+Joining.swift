@@ -29,6 +29,9 @@ extension Membership {
         _ body: Span<UInt8>, link index: Int, _ peers: inout Peers, _ context: inout NodeContext
     ) throws(DecodeError) {
         if let known = map {
+            guard peers.links[index].peer != nil || peers.links[index].applicant != nil else {
+                throw .invalid("frame before hello")
+            }
             try receiveMap(body, known, &peers, &context)
             return
         }
@@ -96,6 +99,7 @@ extension Membership {
         adopt(map, &context)
         arrangePeers(&peers, &context)
         context.liveness.takePart(true)
+        context.reconcile(at: context.now.boot)
         context.log(.notice, "joined node=\(own.id) name=\(own.name) members=\(map.members.count)")
         orders += [.startSystemGroup(isFounder: false), .arrangeGroups(former: nil)]
         orders += peers.all.map { .addPeer($0.id) }
@@ -133,15 +137,17 @@ extension Membership {
         return isWaiting
     }
 
-    /// Describes an applicant for the map. Its address is the one given to SKEIN.MEET, or else the address of the
-    /// member with the same name; nil if there is neither.
+    /// Describes an applicant for the map. Its address is the one given to SKEIN.MEET, or else that of the
+    /// member with the same name if it was found there; nil if there is neither.
     private func newcomer(_ hello: Hello, over index: Int, _ peers: borrowing Peers) -> NodeChange
         .Newcomer?
     {
-        let pendingJoin = pendingJoins[peers.links[index].dialed]
+        // Only a link that this node has dialed shows where the other end is. Any node may have a member's name by mistake.
+        let dialed = peers.links[index].dialed
+        let namesake = roster.staying(named: hello.name).flatMap { $0.id == dialed ? $0 : nil }
         guard
-            let place = pendingJoin.map({ ($0.host, $0.peerPort) })
-                ?? roster.staying(named: hello.name).map({ ($0.host, UInt16(clamping: $0.port)) })
+            let place = pendingJoins[dialed].map({ ($0.host, $0.peerPort) })
+                ?? namesake.map({ ($0.host, UInt16(clamping: $0.port)) })
         else { return nil }
         return NodeChange.Newcomer(
             name: hello.name, host: place.0, peerPort: place.1, clientPort: hello.clientPort,

@@ -75,6 +75,7 @@ extension Membership {
         if peers.dialMissing(below: id, after: EngineLimits.linkTimeout, now: context.now.boot) {
             isPending = true
         }
+        if offerFirstValues(map, &replicas, &peers, &context) { isPending = true }
         if let factor = roster.wantedFactor {
             submit(.replicate(factor: UInt8(factor)), &replicas, &peers, &context)
             isPending = true
@@ -117,7 +118,7 @@ extension Membership {
         let place = NodeChange.Newcomer(
             name: own.name, host: host,
             peerPort: UInt16(context.configuration.peerPort),
-            clientPort: UInt16(context.configuration.port),
+            clientPort: UInt16(context.configuration.clientPort),
             storeID: own.storeID)
         guard map.applying(.add(place, replacing: nil)) != nil else { return false }
         proposeNodes(.add(place, replacing: nil), &replicas, &peers, &context)

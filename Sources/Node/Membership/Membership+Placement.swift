@@ -21,6 +21,7 @@ extension Membership {
         roster.adopt(map, context.configuration)
         // The configuration file only sets the initial value for a new cluster.
         context.configuration.replicationFactor = map.replicationFactor
+        adoptSettings(of: map, &context)
     }
 
     // MARK: The system group's leader

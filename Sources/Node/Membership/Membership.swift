@@ -36,6 +36,10 @@ public struct Membership: ~Copyable {
         case mute
         /// The replicas may vote again, because they have caught up or this node has stopped waiting to catch up.
         case resumeVoting(isCaughtUp: Bool)
+        /// Cluster-wide directives or users have changed.
+        case settingsChanged
+        /// A peer has confirmed a version of the settings, or this node's have become current: commands that wait for that can go on.
+        case settingsConfirmed
     }
 
     public var identity: Identity { didSet { isViewStale = true } }
@@ -44,6 +48,7 @@ public struct Membership: ~Copyable {
     var logTrust: LogTrust { didSet { isViewStale = true } }
     var loads = LoadBoard() { didSet { isViewStale = true } }
     public internal(set) var pendingJoins = PendingJoins()
+    public internal(set) var settings: SettingsChanges
     var clusterClock = ClusterClock()
     public var firstGrowth = FirstGrowth.notAsked
     /// Leadership may be unbalanced, so `spreadLeaders` must recompute its plan.
@@ -66,6 +71,7 @@ public struct Membership: ~Copyable {
             beginning.me.id, history, machine: machine, isWitness: context.configuration.witness,
             random: &context.random)
         status = MembershipStatus(history)
+        settings = SettingsChanges(file: context.configuration)
         roster = Roster(
             versions: context.cluster.versions, map: beginning.map, members: beginning.members,
             seen: history.seen)
@@ -95,6 +101,7 @@ public struct Membership: ~Copyable {
         context.liveness.takePart(false)
         if id.raw != 0 { context.liveness.join(as: id) }
         arrangePeers(&peers, &context)
+        if let map = map { adoptSettings(of: map, &context) }
         if let expulsion = history.expulsion {
             status.expel(expulsion)
             return becomeMute(expulsion.reason, &context)
@@ -114,7 +121,11 @@ public struct Membership: ~Copyable {
 
     /// Brings the `ClusterView` up to date.
     public mutating func publish(_ peers: inout Peers, _ context: inout NodeContext) {
-        if peers.isSummaryStale { context.cluster.peers = peers.takeSummaries() }
+        if peers.isSummaryStale {
+            context.cluster.peers = peers.takeSummaries()
+            if !settings.pending.isEmpty { orders.append(.settingsConfirmed) }
+        }
+        considerCurrency(&context)
         guard isViewStale else { return }
         isViewStale = false
         context.cluster.origin = identity.origin
@@ -174,6 +185,10 @@ public struct Membership: ~Copyable {
     public mutating func endTurn(
         _ replicas: inout LocalReplicas, _ peers: borrowing Peers, _ context: inout NodeContext
     ) {
+        if !context.access.isCurrent || context.access.confirmedAt + .seconds(1) <= context.now.boot
+        {
+            considerCurrency(&context)
+        }
         watchClocks(&replicas, peers, &context)
         considerGenesis(&replicas, peers, &context)
         considerSpace(&replicas, peers, &context)

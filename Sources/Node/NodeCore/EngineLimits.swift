@@ -62,6 +62,15 @@ public enum EngineLimits {
     /// Bytes of buffered input of a session that cannot continue; beyond it, its socket is not
     /// read.
     public static let heldInputBytesMax = 1 << 20
+    /// The input of a client that has not logged in, beyond which its socket is not read while it waits. Its unsent
+    /// output, beyond which it is closed.
+    public static let unauthenticatedBytesMax = 16 << 10
+    /// What all such clients hold together. Beyond it, one that holds more than a login needs is closed.
+    public static let unauthenticatedTotalBytesMax = 8 << 20
+    public static let loginBytes = 1 << 10
+    /// How long a change of the settings waits for reachable nodes to confirm it, and a node that has started waits for a
+    /// majority to compare its settings with.
+    public static let settingsTime = Interval.seconds(1)
     /// Unsent output of a session; beyond it, its commands wait as long as the client keeps
     /// reading. Otherwise a pipeline of large reads could fill the node's memory.
     public static let heldOutputBytesMax = 1 << 20

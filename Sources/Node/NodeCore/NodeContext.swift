@@ -20,6 +20,7 @@ public struct NodeContext: ~Copyable {
     /// The host's clock reading for the current event.
     public var now: ClockReading
     public var cluster: ClusterView
+    public var access: AccessState
     public var capacity = Capacity()
     public var clientMemory = ClientMemory()
     /// Shared by the interpreters of all groups and of the coordinator.
@@ -46,6 +47,7 @@ public struct NodeContext: ~Copyable {
         random = SeededGenerator(seed: seed)
         diagnostics = Diagnostics(startedAt: now.boot)
         cluster = ClusterView(versions: versions)
+        access = AccessState(confirmedAt: now.boot)
     }
 
     /// 0 until this node belongs to a cluster, unless it is one of the founders.
@@ -95,10 +97,21 @@ public struct NodeContext: ~Copyable {
         Set((cluster.peers.map(\.id) + [id]).filter { reaches($0) })
     }
 
-    /// A member's port for clients.
-    public func clientPort(of member: ClusterMap.Member) -> Int {
-        if member.id == id.raw { return configuration.port }
-        return Int(cluster.hello(of: NodeID(member.id))?.clientPort ?? member.clientPort)
+    /// Whether this node and the peers that it reaches are a majority of the members.
+    public var reachesMajority: Bool {
+        2 * (1 + cluster.peers.count { reaches($0.id) }) > cluster.peers.count + 1
+    }
+
+    /// A member's port for clients; its `tls-port` if `secure` and it has one.
+    public func clientPort(of member: ClusterMap.Member, secure: Bool) -> Int {
+        if member.id == id.raw {
+            return secure && configuration.tls.port != 0
+                ? configuration.tls.port : configuration.clientPort
+        }
+        guard let hello = cluster.hello(of: NodeID(member.id)) else {
+            return Int(member.clientPort)
+        }
+        return Int(secure && hello.tlsPort != 0 ? hello.tlsPort : hello.clientPort)
     }
 
     /// Whether a member is this node, or has a link to it.
@@ -128,10 +141,17 @@ public struct NodeContext: ~Copyable {
     /// The address that this node announces for redirects; empty if it has no redirect port.
     public var ownRedirects: RedirectAddress {
         let announced = configuration.announced
-        guard configuration.redirectPort != 0 else { return RedirectAddress() }
-        return RedirectAddress(
-            port: UInt16(announced.port == 0 ? configuration.redirectPort : announced.port),
+        let port =
+            configuration.redirectPort == 0
+            ? configuration.tls.redirectPort : configuration.redirectPort
+        guard port != 0 else { return RedirectAddress() }
+        var address = RedirectAddress(
+            port: UInt16(announced.port == 0 ? port : announced.port),
             ip: announced.ip, hostname: announced.hostname, busPort: UInt16(announced.busPort))
+        if configuration.redirectPort != 0 {
+            address.tlsPort = UInt16(configuration.tls.redirectPort)
+        }
+        return address
     }
 
     /// The size limit of the next reply, in bytes.

@@ -34,6 +34,10 @@ public struct Outbox: ~Copyable {
     public var sessionsToResume: [SessionID] = []
     /// Lines for the diagnostic log.
     public var lines: [LogLine] = []
+    /// Lines for the audit log, as JSON.
+    public var auditLines: [String] = []
+    /// File work for which a client's command waits.
+    public var hostRequests: [(session: SessionID, request: HostRequest)] = []
     /// DEBUG SLEEP: how long the loop must block after everything was flushed.
     public var sleep: Interval?
     /// Whether to return free memory to the system.

@@ -163,6 +163,7 @@ public struct Peers: ~Copyable {
         all[at].hello?.logSpace = hello.logSpace
         all[at].hello?.redirects = hello.redirects
         all[at].hello?.events = hello.events
+        all[at].hello?.settingsVersion = hello.settingsVersion
         all[at].hello?.maxMemory = hello.maxMemory
         all[at].hello?.processBytes = hello.processBytes
         isSummaryStale = true

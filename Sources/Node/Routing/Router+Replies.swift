@@ -63,9 +63,7 @@ extension Router {
         guard let client = routes[group].blocked[number],
             (try? routes[group].blocked.isCurrent(end)) == true
         else { return nil }
-        if client.end == .unblocked {
-            return BlockedClients.unblockedReply
-        }
+        if let reply = client.end?.reply { return reply }
         return Array((client.isRESP3 ? "_\r\n" : "*-1\r\n").utf8)
     }
 

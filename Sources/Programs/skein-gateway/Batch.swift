@@ -43,7 +43,7 @@ extension Routes {
     /// Either all operations are well-formed, or none is executed.
     func batch(_ request: Request) async throws -> Response {
         let encoding = try Encoding(try Query(request))
-        let client = try clients.client(for: request)
+        let client = try await clients.client(for: request)
         let operations = try Batch.read(try await request.body.collect(upTo: bodyBytesMax))
             .operations
         guard operations.count <= Self.operationsMax else {

@@ -8,6 +8,9 @@ import Hummingbird
 struct BrowserGuard: RouterMiddleware {
     /// The gateway listens for this machine only.
     let isLocal: Bool
+    /// `--allowed-host`, in lower case.
+    let allowedHosts: [String]
+    let door: NodeDoor
 
     func handle(
         _ request: Request, context: RequestInfo,
@@ -16,16 +19,36 @@ struct BrowserGuard: RouterMiddleware {
         if request.headers[.origin] != nil {
             throw Failure(.forbidden, "requests of web pages are refused")
         }
-        if isLocal, let authority = request.head.authority, !Self.isThisMachine(authority) {
+        if let authority = request.head.authority,
+            try await !serves(Self.host(in: authority), path: request.uri.path)
+        {
             throw Failure(
-                .forbidden, "this gateway serves 127.0.0.1 and localhost, not \(authority)")
+                .forbidden,
+                "this gateway does not serve \(authority): name it in http-allowed-hosts")
         }
         return try await next(request, context)
     }
 
-    static func isThisMachine(_ authority: String) -> Bool {
+    private func serves(_ host: String, path: String) async throws -> Bool {
+        if ["127.0.0.1", "localhost", "[::1]"].contains(host) || allowedHosts.contains(host) {
+            return true
+        }
+        guard !isLocal else { return false }
+        // Nobody on the internet controls an address literal, a name without a dot, or a name of Kubernetes.
+        let isAddress = host.hasPrefix("[") || host.allSatisfy { $0.isNumber || $0 == "." }
+        if isAddress || !host.contains(".") || host.hasSuffix(".svc")
+            || host.hasSuffix(".cluster.local")
+        {
+            return true
+        }
+        if ["/livez", "/readyz", "/health"].contains(path) { return true }
+        // A page that does not know the password gets nothing.
+        return try await door.state() == .needsLogin
+    }
+
+    static func host(in authority: String) -> String {
         var host = authority[...]
         if let colon = host.lastIndex(of: ":"), !host.hasSuffix("]") { host = host[..<colon] }
-        return ["127.0.0.1", "localhost", "[::1]"].contains(host.lowercased())
+        return host.lowercased()
     }
 }

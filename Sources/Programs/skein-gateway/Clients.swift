@@ -24,23 +24,32 @@ final class Clients: Service, Sendable {
     /// For callers without credentials.
     let anonymous: Pair
     private let node: String
+    private let settings: SkeinClient.Configuration
+    private let tokens: Tokens?
     private let logger: Logger
-    /// By credentials, the last used at the end.
+    /// By credentials that a node has accepted, the last used at the end.
     private let known = NIOLockedValueBox<[(user: String, password: String, pair: Pair)]>([])
     private static let knownMax = 100
+    /// A longer body is read only after the node has confirmed the caller's login.
+    private static let uncheckedBodyBytes = 16 << 10
 
-    init(node: String, logger: Logger) throws {
-        self.node = node
-        self.logger = logger
-        anonymous = try Self.pair(node, nil, logger)
+    /// - Parameter settings: whether to use TLS and other nodes.
+    init(node: String, _ settings: SkeinClient.Configuration, _ tokens: Tokens?, logger: Logger)
+        throws
+    {
+        (self.node, self.settings, self.tokens, self.logger) = (node, settings, tokens, logger)
+        anonymous = try Self.pair(node, settings, nil, logger)
     }
 
     private static func pair(
-        _ node: String, _ credentials: SkeinClient.Credentials?, _ logger: Logger
+        _ node: String, _ settings: SkeinClient.Configuration,
+        _ credentials: SkeinClient.Credentials?, _ logger: Logger
     ) throws -> Pair {
-        var configuration = SkeinClient.Configuration()
+        var configuration = settings
         configuration.name = "skein-gateway"
         configuration.credentials = credentials
+        // HTTP authenticates each request, so a changed password must not live on in a shared connection.
+        configuration.isLoginStrict = true
         let cluster = try SkeinClient(nodes: [node], configuration: configuration, logger: logger)
         configuration.discoversNodes = false
         configuration.timeout = .seconds(2)
@@ -49,21 +58,48 @@ final class Clients: Service, Sendable {
             node: try SkeinClient(nodes: [node], configuration: configuration, logger: logger))
     }
 
-    func client(for request: Request) throws -> SkeinClient { try pair(for: request).cluster }
+    /// Call it before reading the request's body: it throws if the caller is not logged in.
+    func client(for request: Request) async throws -> SkeinClient {
+        let client = try await pair(for: request).cluster
+        let length =
+            request.headers[.contentLength].flatMap { Int($0) }
+            ?? (request.headers[.transferEncoding] == nil ? 0 : .max)
+        if length > Self.uncheckedBodyBytes { try await client.checkLogin() }
+        return client
+    }
 
-    /// The clients with the credentials of a request: `Basic`, or `Bearer` with the password of the default user.
-    func pair(for request: Request) throws -> Pair {
+    /// The clients with the credentials of a request: `Basic`, or `Bearer` with a JWT or the password of the default user.
+    func pair(for request: Request) async throws -> Pair {
         guard let header = request.headers[.authorization] else { return anonymous }
-        guard let (user, password) = Self.credentials(in: header) else {
+        guard var (user, password) = Self.credentials(in: header) else {
             throw Failure(.badRequest, "the Authorization header is neither Basic nor Bearer")
         }
-        return try known.withLockedValue { known in
-            if let at = known.firstIndex(where: { $0.user == user && $0.password == password }) {
+        if let tokens, header.lowercased().hasPrefix("bearer"), Tokens.isToken(password) {
+            (user, password) = (try await tokens.user(of: password), tokens.nodePassword)
+        }
+        if let pair = remember(user, password, nil) { return pair }
+        // Wrong passwords must not push the right ones out.
+        let new = try Self.pair(node, settings, .init(user: user, password: password), logger)
+        do { try await new.cluster.checkLogin() } catch {
+            await new.close()
+            throw error
+        }
+        let pair = remember(user, password, new) ?? new
+        if pair.cluster !== new.cluster { await new.close() }
+        return pair
+    }
+
+    /// Returns the clients for these credentials. If there are none, `new` becomes them.
+    private func remember(_ user: String, _ password: String, _ new: Pair?) -> Pair? {
+        known.withLockedValue { known in
+            if let at = known.firstIndex(where: {
+                $0.user == user && Self.areEqual($0.password, password)
+            }) {
                 known.append(known.remove(at: at))
                 return known[known.count - 1].pair
             }
-            let pair = try Self.pair(node, .init(user: user, password: password), logger)
-            known.append((user, password, pair))
+            guard let new else { return nil }
+            known.append((user, password, new))
             if known.count > Self.knownMax {
                 let oldest = known.removeFirst().pair
                 Task {
@@ -72,8 +108,15 @@ final class Clients: Service, Sendable {
                     await oldest.close()
                 }
             }
-            return pair
+            return new
         }
+    }
+
+    /// Takes the same time wherever the two differ.
+    private static func areEqual(_ left: String, _ right: String) -> Bool {
+        zip(left.utf8, right.utf8).reduce(left.utf8.count ^ right.utf8.count) {
+            $0 | Int($1.0 ^ $1.1)
+        } == 0
     }
 
     static func credentials(in header: String) -> (user: String, password: String)? {
@@ -96,4 +139,9 @@ final class Clients: Service, Sendable {
         await anonymous.close()
         for (_, _, pair) in known.withLockedValue({ $0 }) { await pair.close() }
     }
+}
+
+extension SkeinClient {
+    /// Throws NOAUTH or WRONGPASS unless the client is logged in. It needs no permission, no leader and no majority.
+    func checkLogin() async throws { try await command("SKEIN.SESSION", "HELP") }
 }

@@ -29,7 +29,7 @@ extension Routes {
         let query = try Query(request)
         let encoding = try Encoding(query)
         let prefix = query.bytes("prefix") ?? []
-        let client = try clients.client(for: request)
+        let client = try await clients.client(for: request)
         // A failure before the first byte still has a status.
         let first = try await client.part(prefix: prefix, cursor: "0")
         let body = ResponseBody { writer in

@@ -1,6 +1,8 @@
 import ArgumentParser
 import Foundation
 import Hummingbird
+import HummingbirdCore
+import HummingbirdTLS
 import Logging
 import NIOCore
 import ServiceLifecycle
@@ -41,7 +43,42 @@ import Skein
             """)
     var idleTimeout = 60
 
+    @Option(
+        help:
+            "A host name under which callers without a password may reach this gateway; may be given several times."
+    )
+    var allowedHost: [String] = []
+
+    @Flag(help: "Serve HTTPS, with --cert and --key.")
+    var https = false
+
+    @Flag(
+        help:
+            "Reach the node over TLS, with --cert and --key as the client certificate. The node must be on this machine."
+    )
+    var nodeTls = false
+
+    @Option(help: "A certificate chain as PEM; read again when it changes.")
+    var cert: String?
+
+    @Option(help: "Its private key as PEM.")
+    var key: String?
+
+    @Flag(help: "Send all commands to --node, and none directly to the nodes that lead.")
+    var ownNodeOnly = false
+
+    @Flag(
+        help:
+            "Assume protected-mode no if the node does not let its default user read that directive."
+    )
+    var unprotected = false
+
+    @OptionGroup(title: "JSON Web Tokens") var tokens: TokenOptions
+
     func validate() throws {
+        if https || nodeTls, cert == nil || key == nil {
+            throw ValidationError("--https and --node-tls need --cert and --key")
+        }
         for port in port where !(1...65535).contains(port) {
             throw ValidationError("\(port) is no port")
         }
@@ -56,23 +93,34 @@ import Skein
     func run() async throws {
         var logger = Logger(label: "skein-gateway")
         logger.logLevel = .notice
-        let clients = try Clients(node: node, logger: logger)
+        let certificate =
+            https || nodeTls ? try Certificate(chain: cert ?? "", key: key ?? "", logger) : nil
+        var settings = SkeinClient.Configuration()
+        settings.tls = nodeTls ? certificate?.client : nil
+        settings.discoversNodes = !ownNodeOnly && !nodeTls
+        let clients = try Clients(node: node, settings, Tokens(tokens, logger), logger: logger)
+        let door = NodeDoor(node: clients.anonymous.node, isUnprotected: unprotected)
         let router = Router(context: RequestInfo.self, options: .autoGenerateHeadEndpoints)
         router.add(middleware: ErrorReplies())
         router.add(
             middleware: BrowserGuard(
-                isLocal: bind.allSatisfy { ["127.0.0.1", "localhost", "::1"].contains($0) }))
+                isLocal: bind.allSatisfy { ["127.0.0.1", "localhost", "::1"].contains($0) },
+                allowedHosts: allowedHost.map { $0.lowercased() }, door: door))
         router.add(middleware: AddressGuard(addresses: bind))
-        router.add(middleware: ProtectedMode(node: clients.anonymous.node))
+        router.add(middleware: ProtectedMode(door: door))
         Routes(clients: clients, bodyBytesMax: maxBody).add(to: router)
         router.add(middleware: OtherMethods(router))
         var services: [any Service] = [clients]
         for (host, port) in AddressGuard.sockets(for: bind)
             .flatMap({ host in port.map { (host, $0) } })
         {
+            var server = HTTPServerBuilder.http1(idleTimeout: .seconds(Int64(idleTimeout)))
+            if https, let certificate {
+                server = try .tls(server, tlsConfiguration: certificate.server)
+            }
             services.append(
                 Application(
-                    router: router, server: .http1(idleTimeout: .seconds(Int64(idleTimeout))),
+                    router: router, server: server,
                     configuration: .init(
                         address: .hostname(host, port: port),
                         availableConnectionsDelegate: .maximum(maxConnections, logger: logger)),

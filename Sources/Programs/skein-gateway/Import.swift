@@ -7,7 +7,7 @@ extension Routes {
     /// The reply comes at the end: many clients read nothing before they have sent everything.
     func importPairs(_ request: Request) async throws -> Response {
         let encoding = try Encoding(try Query(request))
-        var upload = Upload(client: try clients.client(for: request))
+        var upload = Upload(client: try await clients.client(for: request))
         var number = 0
         // The limit also counts what has arrived behind a line.
         let lines = request.body.splitLines(

@@ -12,13 +12,15 @@ struct Metrics {
 
     /// Scrapes the node. If it does not answer, the result says so with `redis_up 0`; the request itself succeeds.
     ///
-    /// - Throws: `SkeinError.refused` if the node wants another password.
+    /// - Throws: `SkeinError.refused` if the caller may not run INFO.
     static func response(from client: SkeinClient) async throws -> Response {
         let begun = ContinuousClock.now
         var (info, problem) = ("", "")
         do {
             info = try await client.command("INFO", "everything").string ?? ""
-        } catch SkeinError.refused(let error) where ["NOAUTH", "WRONGPASS"].contains(error.code) {
+        } catch SkeinError.refused(let error)
+            where ["NOAUTH", "WRONGPASS", "NOPERM"].contains(error.code)
+        {
             throw SkeinError.refused(error)
         } catch {
             problem = "\(error)"

@@ -4,16 +4,13 @@ import Skein
 
 /// Applies the node's `protected-mode` to the gateway's callers. To the node, all of them are on its own machine.
 struct ProtectedMode: RouterMiddleware {
-    private let setting: Setting
-
-    /// - Parameter node: a client of the gateway's own node, without credentials.
-    init(node: SkeinClient) { setting = Setting(node: node) }
+    let door: NodeDoor
 
     func handle(
         _ request: Request, context: RequestInfo,
         next: (Request, RequestInfo) async throws -> Response
     ) async throws -> Response {
-        if !Self.isThisMachine(context.peer), try await setting.isOn() {
+        if !Self.isThisMachine(context.peer), try await door.state() == .protected {
             throw Failure(
                 .forbidden,
                 "Skein is running in protected mode: it has no password, so only clients on this machine are served. "
@@ -28,27 +25,34 @@ struct ProtectedMode: RouterMiddleware {
         guard let address = peer?.ipAddress else { return false }
         return address == "::1" || address.hasPrefix("127.") || address.hasPrefix("::ffff:127.")
     }
+}
 
-    /// Asks the node at most once a second, for all callers.
-    private actor Setting {
-        private let node: SkeinClient
-        private var reply: (at: ContinuousClock.Instant, isOn: Task<Bool, any Error>)?
+/// Whom the node serves without a login. It is asked at most once a second, for all callers.
+actor NodeDoor {
+    enum State { case needsLogin, protected, open }
 
-        init(node: SkeinClient) { self.node = node }
+    private let node: SkeinClient
+    private let fallback: State
+    private var reply: (at: ContinuousClock.Instant, state: Task<State, any Error>)?
 
-        func isOn() async throws -> Bool {
-            if let reply, reply.at + .seconds(1) > .now { return try await reply.isOn.value }
-            let isOn = Task { [node] in
-                do {
-                    return try await node.command("CONFIG", "GET", "protected-mode")[
-                        "protected-mode"]?.string != "no"
-                } catch SkeinError.refused(let error) where error.code == "NOAUTH" {
-                    // There is a password, and the node asks every caller for it.
-                    return false
-                }
+    /// - Parameters:
+    ///   - node: a client of the gateway's own node, without credentials.
+    ///   - isUnprotected: what to assume if the default user may not read `protected-mode`.
+    init(node: SkeinClient, isUnprotected: Bool) {
+        (self.node, fallback) = (node, isUnprotected ? .open : .protected)
+    }
+
+    func state() async throws -> State {
+        if let reply, reply.at + .seconds(1) > .now { return try await reply.state.value }
+        let state = Task { [node, fallback] () -> State in
+            do {
+                let reply = try await node.command("CONFIG", "GET", "protected-mode")
+                return reply["protected-mode"]?.string == "no" ? .open : .protected
+            } catch SkeinError.refused(let error) where ["NOAUTH", "NOPERM"].contains(error.code) {
+                return error.code == "NOAUTH" ? .needsLogin : fallback
             }
-            reply = (.now, isOn)
-            return try await isOn.value
         }
+        reply = (.now, state)
+        return try await state.value
     }
 }

@@ -39,7 +39,7 @@ struct Routes: Sendable {
 
     private func write(_ request: Request) async throws {
         let encoding = try Encoding(try Query(request))
-        let client = try clients.client(for: request)
+        let client = try await clients.client(for: request)
         let body = try await request.body.collect(upTo: bodyBytesMax)
         try await client.command(try Pair.read(body).command(encoding).command)
     }
@@ -107,7 +107,7 @@ struct Routes: Sendable {
             throw Failure(.badRequest, "\"cursor\" is not from an earlier answer")
         }
         let prefix = query.bytes("prefix") ?? []
-        let client = try clients.client(for: request)
+        let client = try await clients.client(for: request)
         var pairs: [Page.Pair] = []
         var next: String?
         var bytesLeft = Self.valueBytesMax
@@ -175,7 +175,7 @@ struct Routes: Sendable {
     private func plainSet(_ request: Request) async throws -> Response {
         let encoding = try Encoding(try Query(request))
         let key = try key(in: request, after: "/set/")
-        let client = try clients.client(for: request)
+        let client = try await clients.client(for: request)
         let value = try String.read(try await request.body.collect(upTo: bodyBytesMax))
         try await client.set(key, to: try encoding.decode(value))
         return .json(["success": true])

@@ -24,6 +24,11 @@ struct Backup: ParsableCommand {
 
         @OptionGroup var member: Node.Member
 
+        @OptionGroup var encryption: Encryption
+
+        @Flag(help: "Write the backup unencrypted although the node encrypts its data.")
+        var plaintext = false
+
         @Option(help: "Keep only this many backups in DIR.")
         var keep: Int?
 
@@ -37,8 +42,17 @@ struct Backup: ParsableCommand {
         func run() throws {
             yieldToOthers()
             do {
+                let keys = try encryption.keys
+                if keys == nil, !plaintext,
+                    try member.connect().call(["INFO", "server"]).string.contains(
+                        "encryption_at_rest:1")
+                {
+                    throw ConnectionError(
+                        "the node encrypts its data: name --encryption-key-file, or say --plaintext"
+                    )
+                }
                 let folder = try BackupFolder(directory)
-                let writer = try folder.begin()
+                let writer = try folder.begin(keys: keys)
                 let (path, manifest) = try take(into: writer, of: folder)
                 print(
                     "\(path): \(manifest.keys) keys, \(FileSize(manifest.fileBytes)), of \(manifest.source)"
@@ -81,6 +95,8 @@ struct Backup: ParsableCommand {
         @Flag(help: "Of several backups in DIR, check the newest only.")
         var newest = false
 
+        @OptionGroup var encryption: Encryption
+
         @Argument(help: "A backup, or a directory of backups.")
         var directory: String
 
@@ -97,13 +113,13 @@ struct Backup: ParsableCommand {
             }
             var code: Int32 = 0
             for backup in newest ? Array(backups.prefix(1)) : backups {
-                code = max(code, check(backup))
+                code = max(code, check(backup, try encryption.keys))
             }
             if code != 0 { throw ExitCode(code) }
         }
 
-        private func check(_ path: String) -> Int32 {
-            let check = BackupCheck(path)
+        private func check(_ path: String, _ keys: KeyFile?) -> Int32 {
+            let check = BackupCheck(path, keys: keys)
             for problem in check.problems { print("\(path): \(problem)") }
             if let manifest = check.manifest, check.problems.isEmpty {
                 print("\(path): whole, \(manifest.keys) keys, \(FileSize(manifest.fileBytes))")
@@ -136,6 +152,10 @@ struct Restore: ParsableCommand {
     @Option(help: "The configuration file of the new cluster's first node.")
     var config: String
 
+    @Option(
+        help: "The file with the backup's key, if that is not in the node's encryption-key-file.")
+    var encryptionKeyFile = ""
+
     @Argument(help: "A backup, or a directory of backups, of which the newest is taken.")
     var directory: String
 
@@ -145,7 +165,9 @@ struct Restore: ParsableCommand {
                 throw ConnectionError("there is no backup in \(directory)")
             }
             print("restoring \(backup)")
-            tell(try DirectoryRestoration(backup, configuration: config))
+            tell(
+                try DirectoryRestoration(
+                    backup, configuration: config, backupKeys: KeyFile(named: encryptionKeyFile)))
         } catch let problem as BackupProblem {
             complain("skein: nothing is restored: \(problem)")
             if case .damaged = problem { throw ExitCode(1) }

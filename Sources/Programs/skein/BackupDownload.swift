@@ -70,8 +70,7 @@ struct BackupDownload {
                     // Reach the node that was asked under the address that the operator gave.
                     line.link == "myself"
                         ? try member.connect()
-                        : try NodeConnection(
-                            host: line.host, port: line.port, password: member.password)
+                        : try member.login.connect(host: line.host, port: line.port)
                 }
             }
     }

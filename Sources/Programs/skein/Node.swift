@@ -14,14 +14,13 @@ struct Node: ParsableCommand {
 
     /// The member to connect to.
     struct Member: ParsableArguments {
-        @Option(help: "A member's address: HOST, or HOST:PORT.")
-        var host = "127.0.0.1"
+        @Option(help: "A member's address: HOST, or HOST:PORT; 127.0.0.1 if it is not given.")
+        var host: String?
 
         @Option(name: .shortAndLong, help: "Its port for clients; 6379 if it is not given.")
         var port: Int?
 
-        @Option(name: [.customShort("a"), .long], help: "The password, if one is set.")
-        var password: String?
+        @OptionGroup(title: "Login") var login: Login
 
         func validate() throws {
             guard (1...65535).contains(port ?? 1) else {
@@ -30,19 +29,20 @@ struct Node: ParsableCommand {
         }
 
         func connect(seconds: Int = 15) throws -> NodeConnection {
-            let place = NodePlace(host)
+            let place = host.flatMap(NodePlace.init)
             if let port, let other = place?.port, port != other {
                 throw ConnectionError("--host says port \(other), --port \(port)")
             }
-            return try NodeConnection(
-                host: place?.host ?? host, port: place?.port ?? port ?? 6379, password: password,
-                seconds: seconds)
+            let location = try login.location
+            return try login.connect(
+                host: place?.host ?? host ?? location?.host ?? "127.0.0.1",
+                port: place?.port ?? port ?? location?.port ?? 6379, seconds: seconds)
         }
 
         /// Connects to another member at the address that the cluster reports; nil if it does not
         /// answer soon.
         func connect(to node: NodeLine) -> NodeConnection? {
-            try? NodeConnection(host: node.host, port: node.port, password: password, seconds: 2)
+            try? login.connect(host: node.host, port: node.port, seconds: 2)
         }
 
         /// Runs `body` with a connection. Prints an error as one line and exits with code 1.

@@ -1,5 +1,7 @@
+import Bytes
 import Glibc
 import RESP
+import UV
 
 /// Why a node could not be queried; one line for the operator.
 struct ConnectionError: Error, CustomStringConvertible {
@@ -8,7 +10,7 @@ struct ConnectionError: Error, CustomStringConvertible {
 
     /// Whether the node refused the password, or its absence. Trying again would not help.
     var isAboutPassword: Bool {
-        ["NOAUTH", "WRONGPASS", "AUTH"].contains(where: description.hasPrefix)
+        ["NOAUTH", "WRONGPASS", "AUTH", "NOPERM"].contains(where: description.hasPrefix)
     }
 }
 
@@ -67,10 +69,25 @@ final class NodeConnection {
     private let descriptor: Int32
     private var parser = ReplyParser()
 
-    /// Connects, and sends the password if there is one. Each reply may take `seconds` at most.
-    init(host: String, port: Int, password: String?, seconds: Int = 15) throws {
+    private let tls: TLSSession?
+
+    /// Each reply may take `seconds` at most.
+    init(host: String, port: Int, _ tls: TLSSession?, seconds: Int) throws {
         descriptor = try Self.connect(host, port, seconds: seconds)
-        if let password { _ = try call(["AUTH", password]) }
+        self.tls = tls
+        guard let tls else { return }
+        try tls.handshake()
+        while !tls.isEstablished {
+            try send(tls.output.take().copyBytes())
+            try receive().withUnsafeBytes {
+                tls.input = $0
+                do { try tls.handshake() } catch {
+                    // The alert tells the node why.
+                    try? send(tls.output.take().copyBytes())
+                    throw error
+                }
+            }
+        }
     }
 
     deinit { close(descriptor) }
@@ -108,20 +125,28 @@ final class NodeConnection {
     func call(_ words: [String]) throws -> NodeReply {
         var bytes = Array("*\(words.count)\r\n".utf8)
         for word in words { bytes += Array("$\(word.utf8.count)\r\n\(word)\r\n".utf8) }
+        guard let tls else {
+            try send(bytes)
+            return try reply()
+        }
+        try tls.write(bytes.span)
+        try send(tls.output.take().copyBytes())
+        return try reply()
+    }
+
+    private func send(_ bytes: [UInt8]) throws {
         var sent = 0
         while sent < bytes.count {
             let count = bytes[sent...].withUnsafeBytes {
-                send(descriptor, $0.baseAddress, $0.count, Int32(MSG_NOSIGNAL))
+                Glibc.send(descriptor, $0.baseAddress, $0.count, Int32(MSG_NOSIGNAL))
             }
             if count < 0, errno == EINTR { continue }
             guard count > 0 else { throw ConnectionError("the connection broke") }
             sent += count
         }
-        return try reply()
     }
 
     private func reply() throws -> NodeReply {
-        var chunk = [UInt8](repeating: 0, count: 65536)
         while true {
             let parsed: ParsedReply?
             do { parsed = try parser.next() } catch {
@@ -131,13 +156,39 @@ final class NodeConnection {
             guard parser.pendingBytes <= Self.replyBytesMax else {
                 throw ConnectionError("a reply too large")
             }
-            let count = recv(descriptor, &chunk, chunk.count, 0)
-            if count < 0, errno == EINTR { continue }
-            guard count > 0 else {
-                throw ConnectionError(
-                    count == 0 ? "the node closed the connection" : "the node does not answer")
+            let bytes = try receive()
+            guard let tls else {
+                parser.append(bytes[...])
+                continue
             }
-            parser.append(chunk[..<count])
+            try bytes.withUnsafeBytes {
+                tls.input = $0
+                var chunk = [UInt8](repeating: 0, count: 16 << 10)
+                while tls.hasInput {
+                    let count: Int?
+                    do { count = try chunk.withUnsafeMutableBytes(tls.read) } catch {
+                        throw ConnectionError("\(error)")
+                    }
+                    guard let count else { return }
+                    parser.append(chunk[..<count])
+                }
+            }
         }
+    }
+
+    /// The next bytes from the socket.
+    private func receive() throws -> [UInt8] {
+        var chunk = [UInt8](repeating: 0, count: 65536)
+        var count: Int
+        repeat {
+            count = recv(descriptor, &chunk, chunk.count, 0)
+        } while count < 0 && errno == EINTR
+        guard count > 0 else {
+            throw ConnectionError(
+                count == 0 || errno == ECONNRESET
+                    ? "the node closed the connection" : "the node does not answer")
+        }
+        chunk.removeLast(chunk.count - count)
+        return chunk
     }
 }

@@ -31,6 +31,8 @@ struct Recover: ParsableCommand {
     @Argument(help: "The directories: what 'dir' says in the nodes' configurations.")
     var directories: [String]
 
+    @OptionGroup var encryption: Encryption
+
     @Option(help: "An empty or new directory for the new cluster's node.")
     var into: String?
 
@@ -61,10 +63,13 @@ struct Recover: ParsableCommand {
         do {
             recovery =
                 try into.map {
-                    try DirectoryRecovery(merging: directories, into: $0, nodeName: nodeName)
+                    try DirectoryRecovery(
+                        merging: directories, into: $0, nodeName: nodeName, keys: encryption.keys)
                 }
-                ?? skipCommand.map { try DirectoryRecovery(directories[0], skipping: $0) }
-                ?? DirectoryRecovery(directories[0], nodeName: nodeName)
+                ?? skipCommand.map {
+                    try DirectoryRecovery(directories[0], skipping: $0, keys: encryption.keys)
+                }
+                ?? DirectoryRecovery(directories[0], nodeName: nodeName, keys: encryption.keys)
         } catch {
             complain("skein: \(error)")
             throw ExitCode(2)

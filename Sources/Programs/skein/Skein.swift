@@ -9,7 +9,7 @@ struct Skein: ParsableCommand {
         commandName: "skein", abstract: "Administers Skein nodes and their data directories.",
         subcommands: [
             Status.self, Node.self, Group.self, Balance.self, Backup.self, Restore.self, Check.self,
-            Recover.self,
+            Recover.self, Config.self, Secret.self,
         ])
 
     static func main() { main(processArguments()) }
@@ -35,10 +35,12 @@ struct Check: ParsableCommand {
     @Flag(help: "Repair what can be repaired without a loss.")
     var repair = false
 
+    @OptionGroup var encryption: Encryption
+
     func run() throws {
         if repair { try runRepair() }
         let check: DirectoryCheck
-        do { check = try DirectoryCheck(directory) } catch {
+        do { check = try DirectoryCheck(directory, keys: encryption.keys) } catch {
             complain("skein: \(error)")
             throw ExitCode(2)
         }
@@ -51,7 +53,7 @@ struct Check: ParsableCommand {
     /// Repairs the directory and prints what was done; the check of the result follows.
     private func runRepair() throws {
         do {
-            let repair = try DirectoryRepair(directory)
+            let repair = try DirectoryRepair(directory, keys: encryption.keys)
             for line in repair.lines { print("repair: \(line)") }
             for loss in repair.losses { print("given up: \(loss)") }
             for refusal in repair.refusals { print("not repaired: \(refusal)") }

@@ -86,8 +86,8 @@ struct Status: ParsableCommand {
         while let next = pending.first(where: { !$0.isHeard }) ?? pending.first {
             pending.removeAll { $0.number == next.number }
             guard asked.insert(next.number).inserted,
-                let other = try? NodeConnection(
-                    host: next.host, port: next.port, password: member.password,
+                let other = try? member.login.connect(
+                    host: next.host, port: next.port,
                     seconds: Self.replySeconds),
                 let reply = try? NodeStatus(asking: other),
                 // Another node may have taken its address.
@@ -138,11 +138,17 @@ struct Status: ParsableCommand {
             status.nodes.map { node in
                 [
                     node.member.name, node.member.address,
-                    ([node.state] + node.member.flags + node.relayed.map { "relayed-to-\($0)" })
+                    ([node.state] + node.member.flags + node.relayed.map { "relayed-to-\($0)" }
+                        + (node.hasOldSettings ? ["old-settings"] : []))
                         .joined(separator: ","), "\(node.replicas)",
                     node.state == "unreachable" ? "?" : "\(node.leaders)",
                 ]
             })
+        for node in status.nodes where !node.fileDiffers.isEmpty {
+            lines.append(
+                "\(node.member.name): its file differs from the cluster in \(node.fileDiffers.joined(separator: ", ")) (skein config diff)"
+            )
+        }
         let groups = needingAttention(status)
         guard !groups.isEmpty else { return lines.joined(separator: "\n") }
         lines.append("")
@@ -182,7 +188,9 @@ struct Status: ParsableCommand {
                 "name": quoted(node.member.name), "number": "\(node.member.number)",
                 "address": quoted(node.member.address), "state": quoted(node.state),
                 "flags": array(node.member.flags.map(quoted)),
-                "relayed_to": array(node.relayed.map(quoted)), "replicas": "\(node.replicas)",
+                "relayed_to": array(node.relayed.map(quoted)),
+                "old_settings": "\(node.hasOldSettings)",
+                "file_differs": array(node.fileDiffers.map(quoted)), "replicas": "\(node.replicas)",
                 "leads": node.state == "unreachable" ? "null" : "\(node.leaders)",
             ])
         }

@@ -91,6 +91,9 @@ def main():
 def in_namespace():
     members = ",".join("n%d=127.0.0.1%d:%d" % (node, node, PORT + 10000) for node in NODES)
     with tempfile.TemporaryDirectory(prefix="skein-partition-") as directory, contextlib.ExitStack() as cleanup:
+        # With a secret, a relay authenticates its caller, and the two ends each other.
+        with open(os.path.join(directory, "cluster.secret"), "w", encoding="utf-8") as file:
+            file.write(os.urandom(32).hex())
         processes = {node: spawn_node(cleanup, directory, "n%d" % node, PORT, "--bind", "127.0.0.1%d" % node,
                                       "--initial-cluster", members, "--leader-priority", "200" if node == 2 else "100")
                      for node in NODES}

@@ -50,7 +50,7 @@ import Testing
         #expect(configuration.warnings.isEmpty)
     }
 
-    @Test func `the manual says of every directive whether it can change at run time`() throws {
+    @Test func `the manual gives the scope of every directive`() throws {
         var comment = ""
         for line in try Self.text("skein.conf").split(
             separator: "\n", omittingEmptySubsequences: false)
@@ -61,6 +61,9 @@ import Testing
             let name = String(line.split(separator: " ")[0])
             let directive = try #require(Directive.named(name))
             switch directive.change {
+            // The cluster stores it in its own way, with the placement of groups.
+            case .atRunTime where name == "replication-factor", .clusterWide:
+                #expect(comment.hasSuffix("Cluster-wide."), "\(name)")
             case .atRunTime: #expect(comment.contains("At run time"), "\(name)")
             case .atStart: #expect(comment.hasSuffix("Restart."), "\(name)")
             case .never: Issue.record("\(name) can have one value, so its line is a comment")

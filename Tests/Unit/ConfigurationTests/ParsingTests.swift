@@ -18,6 +18,7 @@ import Testing
 
             initial-groups 4
             bind 10.0.0.2 -::1 '*'
+            cluster-secret-file secret
             port 6390
             protected-mode No
             maxclients 5
@@ -186,7 +187,7 @@ import Testing
                 error.description.contains("'n1' is at 10.0.0.1, but it listens on 127.0.0.1 only"))
         }
         for bind in ["10.0.0.1", "127.0.0.1 10.0.0.1", "*"] {
-            _ = try Self.parse(members + "\nbind " + bind)
+            _ = try Self.parse(members + "\ncluster-insecure yes\nbind " + bind)
         }
         // A joining node may list its own address, but no other nodes.
         let joining = try Self.parse("join yes\ninitial-cluster n1=10.0.0.1:16379")

@@ -1,10 +1,12 @@
 import Bytes
+import Cluster
 import Configuration
-import Engine
+import Membership
 import PeerProtocol
 import Raft
 import Testing
 
+@testable import Engine
 @testable import NodeCore
 @testable import Simulator
 
@@ -148,6 +150,22 @@ import Testing
             engine.engine.endTurn(now: cluster.now)
             if kind != 2 { #expect(engine.engine.outbox.linksToClose.contains(link)) }
         }
+    }
+
+    @Test func `a map before the hello is refused`() throws {
+        let cluster = try EngineCluster.formed()
+        cluster.isolate(2)
+        #expect(
+            cluster.expect("+OK\r\n", to: "CONFIG SET auto-split no\r\n", try cluster.open(0))
+                == nil)
+        var newer = ByteBuffer()
+        cluster.nodes[0].process!.engine.membership.map?.encode(into: &newer)
+        let (process, bytes) = (cluster.nodes[2].process!, frame(.welcome, newer.copyBytes()))
+        process.engine.linkOpened(LinkID(900), dialed: nil, now: cluster.now)
+        process.engine.receive(bytes.span, link: LinkID(900), now: cluster.now)
+        process.engine.endTurn(now: cluster.now)
+        #expect(process.engine.outbox.linksToClose.contains(LinkID(900)))
+        #expect(process.engine.configuration.autoSplit)
     }
 
     @Test func `silent connections are closed, and their number is limited`() throws {

@@ -137,7 +137,8 @@ private final class TestNode {
             else { return }
             listener.onConnection = { stream in
                 _ = GreetingReader(stream, within: .seconds(1)) { _, stream, greeting in
-                    if greeting == .liveness, let copy = try? stream.duplicateDescriptor() {
+                    if greeting?.purpose == .liveness, let copy = try? stream.duplicateDescriptor()
+                    {
                         post(copy)
                     }
                     stream.close()

@@ -1,4 +1,5 @@
 import Bytes
+import Cryptography
 import Glibc
 import Raft
 import Testing
@@ -21,6 +22,12 @@ import WAL
             try History(seed: UInt64(block * 1_000_000 + i)).run()
         }
     }
+
+    @Test func `so does an encrypted log`() throws {
+        for i in 0..<150 * Self.effort {
+            try History(seed: UInt64(9_000_000 + i), isEncrypted: true).run()
+        }
+    }
 }
 
 private final class History {
@@ -33,9 +40,10 @@ private final class History {
     let segmentBytes: Int
     let groupCount: UInt32
     let largestPayload: UInt64
+    let isEncrypted: Bool
 
-    init(seed: UInt64) {
-        self.seed = seed
+    init(seed: UInt64, isEncrypted: Bool = false) {
+        (self.seed, self.isEncrypted) = (seed, isEncrypted)
         random = SeededGenerator(seed: seed)
         segmentBytes = [4096, 8192, 64 << 10][Int(random.below(3))]
         groupCount = UInt32(1 + random.below(4))
@@ -53,6 +61,10 @@ private final class History {
     /// Recovers, compares with the model, and does what a start of the server does.
     func recover() throws -> (UInt64, WriterBox, [UInt64]) {
         disk.syncAll()
+        if isEncrypted {
+            disk.cipher = RecordCipher(
+                rootKey: Digest.sha256([1]), seed: Digest.sha256(Array("\(random.next())".utf8)))
+        }
         var parameters = WALParameters(saltSeed: random.next())
         parameters.segmentBytes = segmentBytes
         parameters.tailBytesMax = Int(random.below(20_000))

@@ -187,7 +187,9 @@ func readEntries(
         while done == nil {
             var bytes = ByteBuffer()
             try disk.read(fetch.read.position, count: fetch.read.count, into: &bytes)
-            if case .finished(let index) = try fetch.take(bytes.readable, into: &records) {
+            if case .finished(let index) = try fetch.take(
+                bytes.readable, into: &records, cipher: writer.cipher)
+            {
                 done = index
             }
         }

@@ -1,3 +1,4 @@
+internal import Access
 internal import Bytes
 internal import Cluster
 internal import Commands
@@ -12,6 +13,7 @@ final class ScriptRunner {
     fileprivate var effects = ScriptEffects()
     var slots = SlotRange.all
     var isMonitored = false
+    var user: User?
     var seeds = SeededGenerator(seed: 0)
 
     init(memory: ScriptMemory) { machine = ScriptMachine(memory: memory) }
@@ -163,7 +165,7 @@ extension Planner {
         call.isReadOnly = command.spec.flags.contains(.readonly)
         (call.version, call.database) = (command.version, command.database)
         (call.slots, call.remote) = (runner.slots, remote)
-        call.isMonitored = runner.isMonitored
+        (call.isMonitored, call.user) = (runner.isMonitored, runner.user)
         call.clusterVersion = environment.map.clusterVersion
         call.time = environment.date * 1000
         let packed = PackedRequest(command.words)

@@ -1,3 +1,4 @@
+internal import Access
 internal import Bytes
 internal import Commands
 internal import Raft
@@ -26,6 +27,8 @@ struct Proposals: ~Copyable {
     var events: KeyspaceEvents?
     /// The reply to the script that was killed meanwhile.
     var killedReply: String?
+    /// This node's ACL users, for the scripts that it runs as leader.
+    var users = UserTable.initial
     /// Why nothing may grow now, for scripts.
     var refusal: GrowthRefusal?
     /// How many records were too long for an entry.

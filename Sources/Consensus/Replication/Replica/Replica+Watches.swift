@@ -64,7 +64,7 @@ extension Replica {
             invariantFailed("a checked run cannot be read: \(error)")
         }
         for place in unchanged where isDecided {
-            let flags = runs.readable[place] | LoggedCommand.Flags.unchanged.rawValue
+            let flags = runs.readable[place] | LoggedCommand.Flags.unchanged.byte
             runs.overwrite(littleEndian: flags, at: place)
         }
         proposals.runs = runs

@@ -1,3 +1,4 @@
+internal import Access
 internal import Bytes
 internal import Cluster
 internal import Commands
@@ -170,6 +171,7 @@ extension Replica {
         let isFull = state.context.allocation.isBeyondSoftCeiling
         call.growthError = (proposals.refusal ?? (isFull ? .memory : nil))?.error
         call.isMonitored = task.flags.contains(.monitored)
+        if task.flags.user != 0 { call.user = proposals.users.user(numbered: task.flags.user) }
         if task.isTransaction { task.effects.place = task.next - 1 - task.first }
         do {
             try start(script, request, call, &task)

@@ -1,3 +1,4 @@
+public import Access
 internal import Bytes
 internal import Commands
 internal import PeerProtocol
@@ -13,6 +14,9 @@ enum RunsOutcome { case proposed, refused, waiting }
 extension Replica {
     /// Whether scripts wait, or one runs. The leader proposes nothing else then.
     public var isHeldByScripts: Bool { proposals.hasScripts || proposals.hasBatch }
+
+    /// Sets the users whose permissions scripts have. Call it when the replica is created, and when they change.
+    public mutating func adopt(_ users: UserTable) { proposals.users = users }
 
     /// Everything that may have changed keys is applied.
     var isSettled: Bool {

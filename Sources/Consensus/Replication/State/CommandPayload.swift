@@ -9,13 +9,15 @@ internal import Store
 ///     ceilings: term | soft | hard                                   (`AllocationBudget`; only in version 4)
 ///     run:      origin node | origin boot | answered | first number | count | command ...
 ///     answered: floor | count of ranges | (gap | length) ...         (`NumberSet`)
-///     command:  u8 kind | u8 flags | u8 database | slots | after | length | arguments
+///     command:  u8 kind | u8 flags | u8 database | [user] | slots | after | length | arguments
 ///
 /// Numbers without a type are LEB128. A run consists of commands from one origin with consecutive
 /// numbers. A forward frame carries one run, and the leader copies it into the entry unchanged.
 ///
 /// `replied` are the commands that the origin needs no reply to: all below its oldest unanswered
 /// one, the floor, and some above it. Replicas need not keep the replies to these.
+///
+/// `user` follows if 128 is added to the database: see `Flags.user`. Only the leader reads it, never apply.
 ///
 /// `slots` is 0, or the end of the group's slots as the client's node knows them (the last one plus one), for a command
 /// that concerns all keys of the group. If they are others by now, the command is not executed.
@@ -147,8 +149,17 @@ public struct RunHeader: Equatable {
 /// One command of a run. It borrows the payload.
 public struct LoggedCommand: ~Escapable {
     public struct Flags: OptionSet, Sendable {
-        public let rawValue: UInt8
-        public init(rawValue: UInt8) { self.rawValue = rawValue }
+        /// The flags in the low byte, and `user` above it: it travels wherever they do.
+        public let rawValue: UInt64
+
+        public init(rawValue: UInt64) { self.rawValue = rawValue }
+        public init(byte: UInt8) { rawValue = UInt64(byte) }
+        public init(user: UInt64) { rawValue = user << 8 }
+
+        /// The flags as they are encoded.
+        public var byte: UInt8 { UInt8(truncatingIfNeeded: rawValue) }
+        /// For a command that runs scripts, the `User.number` whose permissions they have; 0 if they have all.
+        public var user: UInt64 { rawValue >> 8 }
         public static let resp3 = Flags(rawValue: 1)
         public static let large = Flags(rawValue: 2)
         /// The read is a WAIT.
@@ -171,10 +182,6 @@ public struct LoggedCommand: ~Escapable {
         public static let scripted = Flags(rawValue: 128)
         /// What only leaders set.
         public static let decisions: Flags = [.growthRefused, .unchanged]
-        public static let all: Flags = [
-            .resp3, .large, .abandoned, .growthRefused, .noTouch, .watches, .unchanged,
-            .scripted,
-        ]
     }
 
     public let kind: CommandKind
@@ -186,6 +193,7 @@ public struct LoggedCommand: ~Escapable {
     public let arguments: Span<UInt8>
 
     static let encodedBytesMin = 6
+    private static let hasUser: UInt8 = 0x80
     /// Where the flags are in an encoded command.
     public static let flagsOffset = 1
 
@@ -195,9 +203,10 @@ public struct LoggedCommand: ~Escapable {
             throw .invalid("command kind")
         }
         self.kind = kind
-        flags = Flags(rawValue: try reader.read())
-        guard flags.isSubset(of: .all) else { throw .invalid("command flags") }
-        database = try reader.read()
+        let (byte, place): (UInt8, UInt8) = (try reader.read(), try reader.read())
+        flags = Flags(byte: byte).union(
+            Flags(user: place & Self.hasUser == 0 ? 0 : try reader.readVarint()))
+        database = place & ~Self.hasUser
         guard database < 16 else { throw .invalid("database") }
         guard let end = UInt16(exactly: try reader.readVarint()), end <= HashSlot.count else {
             throw .invalid("slots")
@@ -216,8 +225,9 @@ public struct LoggedCommand: ~Escapable {
         invariant(
             database >= 0 && database < Keyspace.databaseCount, "a command for no database")
         bytes.append(kind.rawValue)
-        bytes.append(flags.rawValue)
-        bytes.append(UInt8(database))
+        bytes.append(flags.byte)
+        bytes.append(UInt8(database) | (flags.user == 0 ? 0 : hasUser))
+        if flags.user != 0 { bytes.append(varint: flags.user) }
         bytes.append(varint: UInt64(slotsEnd))
         bytes.append(varint: after)
         bytes.append(varint: UInt64(argumentBytes))

@@ -65,7 +65,7 @@ extension Replica {
                 )
                 .encode(into: &run)
                 run.append(command.bytes)
-                let flags = LoggedCommand.Flags(rawValue: command.bytes[LoggedCommand.flagsOffset])
+                let flags = LoggedCommand.Flags(byte: command.bytes[LoggedCommand.flagsOffset])
                 guard
                     add(
                         run: run.readable, queuedAt: nil, refusing: refusal, entryBytes: entryBytes,

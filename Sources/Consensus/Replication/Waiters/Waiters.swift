@@ -42,7 +42,7 @@ struct Waiters: ~Copyable {
         /// It was due while its node was silent, and is due again when the node returns.
         var isDeferred = false
         var hasWaited: Bool {
-            command[LoggedCommand.flagsOffset] & LoggedCommand.Flags.hasWaited.rawValue != 0
+            command[LoggedCommand.flagsOffset] & LoggedCommand.Flags.hasWaited.byte != 0
         }
     }
 
@@ -216,7 +216,7 @@ struct Waiters: ~Copyable {
     }
 
     mutating func hasWaited(_ id: WaiterID) {
-        waiters[id]?.command[LoggedCommand.flagsOffset] |= LoggedCommand.Flags.hasWaited.rawValue
+        waiters[id]?.command[LoggedCommand.flagsOffset] |= LoggedCommand.Flags.hasWaited.byte
     }
 
     /// The waiter goes on with this command.

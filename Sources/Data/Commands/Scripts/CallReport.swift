@@ -60,6 +60,15 @@ public struct CallReport: Sendable {
         lines += encoded.copyBytes()
     }
 
+    /// Keeps a denial for ACL LOG and the audit log, among the lines: a zero byte, its kind, and its object.
+    public mutating func deny(kind: UInt8, object: [UInt8]) {
+        guard lines.count < Self.traceBytesMax else { return }
+        var encoded = ByteBuffer()
+        let line = [0, kind] + object.prefix(256)
+        encoded.append(lengthPrefixed: line.span)
+        lines += encoded.copyBytes()
+    }
+
     /// Appends the report, with its length in 4 bytes in front.
     public func encode(into bytes: inout ByteBuffer) {
         let start = bytes.count

@@ -12,17 +12,33 @@ public struct BackupCheck {
     private(set) var map: BackupMap?
     private(set) var snapshots: [SnapshotSummary] = []
 
-    public init(_ path: String) {
+    private(set) var directory: DataDirectory?
+
+    /// - Parameter keys: ignored if the backup is not encrypted.
+    public init(_ path: String, keys: KeyFile? = nil) {
         do throws(BackupProblem) {
             let manifest = try Self.readManifest(path)
             self.manifest = manifest
-            for group in manifest.groups { check(group, in: path) }
+            let directory = try Self.open(path, keys)
+            self.directory = directory
+            for group in manifest.groups { check(group, in: directory) }
             guard let map else { return }
             let missing = Set([0] + map.groups).subtracting(manifest.groups.map(\.id.group.raw))
             for group in missing.sorted() {
                 problems.append(.damaged("group \(group) is missing"))
             }
         } catch { problems.append(error) }
+    }
+
+    private static func open(_ path: String, _ keys: KeyFile?) throws(BackupProblem)
+        -> DataDirectory
+    {
+        do {
+            let directory = try DataDirectory(unlocked: path)
+            try directory.unlock(
+                with: DirectoryKey.fileNames.contains(where: directory.contains) ? keys : nil)
+            return directory
+        } catch { throw .failed("\(error)") }
     }
 
     private static func readManifest(_ path: String) throws(BackupProblem) -> BackupManifest {
@@ -35,9 +51,9 @@ public struct BackupCheck {
         }
     }
 
-    private mutating func check(_ group: BackupManifest.Group, in path: String) {
+    private mutating func check(_ group: BackupManifest.Group, in directory: DataDirectory) {
         do throws(BackupProblem) {
-            let file = try BackupFile(group.id, at: "\(path)/\(group.id.fileName)", in: map)
+            let file = try BackupFile(group.id, in: directory, of: map)
             map = file.map ?? map
             let found = BackupManifest.Group(file, slots: map?.slots(of: group.id.group.raw))
             guard found == group else {

@@ -32,9 +32,10 @@ struct BackupFile {
 
     private static let pieceBytes = 1 << 20
 
-    init(_ id: SnapshotID, at path: String, in known: BackupMap?) throws(BackupProblem) {
+    init(_ id: SnapshotID, in directory: DataDirectory, of known: BackupMap?) throws(BackupProblem)
+    {
         let contents = Contents(SnapshotContents(of: id.group, in: known))
-        summary = try Self.forEachChunk(of: id, at: path) { chunk throws(BackupProblem) in
+        summary = try Self.forEachChunk(of: id, in: directory) { chunk throws(BackupProblem) in
             do throws(SnapshotContents.Failure) {
                 try contents.contents.load(chunk.readable)
             } catch { throw .damaged("\(id.fileName) cannot be loaded: \(error)") }
@@ -56,9 +57,11 @@ struct BackupFile {
     /// Reads a whole file and passes each verified chunk of its stream to `body`.
     @discardableResult
     static func forEachChunk(
-        of id: SnapshotID, at path: String,
+        of id: SnapshotID, in directory: DataDirectory,
         _ body: (inout ByteBuffer) throws(BackupProblem) -> Void
     ) throws(BackupProblem) -> SnapshotSummary {
+        let path = directory.path(of: id.fileName)
+        let read = directory.key.map(EncryptedFile.init)?.read ?? readFully
         let descriptor = open(path, O_RDONLY | O_CLOEXEC)
         guard descriptor >= 0 else {
             let error = currentError("open", path)
@@ -82,7 +85,7 @@ struct BackupFile {
             }
             // Also read past the end of the snapshot: nothing may follow it.
             var piece = ByteBuffer()
-            guard readFully(descriptor, at: offset, count: Self.pieceBytes, into: &piece) else {
+            guard read(descriptor, offset, Self.pieceBytes, &piece) else {
                 throw BackupProblem(currentError("read", path))
             }
             if step == .end, piece.isEmpty, let summary = reader.summary { return summary }

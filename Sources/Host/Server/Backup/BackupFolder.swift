@@ -34,7 +34,8 @@ public final class BackupFolder {
         } catch { throw BackupProblem(error) }
     }
 
-    public func begin() throws(BackupProblem) -> BackupWriter {
+    /// - Parameter keys: nil for a backup that is not encrypted.
+    public func begin(keys: KeyFile? = nil) throws(BackupProblem) -> BackupWriter {
         var began = SystemClock.wallMilliseconds() / 1000
         // A second backup within the same second waits for a name of its own.
         while directory.contains(Self.name(began)) {
@@ -43,8 +44,10 @@ public final class BackupFolder {
         }
         let folder = directory.path(of: Self.unfinished + Self.name(began))
         guard mkdir(folder, 0o750) == 0 else { throw BackupProblem(currentError("create", folder)) }
-        do throws(DataDirectoryError) {
-            return BackupWriter(try DataDirectory(unlocked: folder), began: began)
+        do {
+            let backup = try DataDirectory(unlocked: folder)
+            try backup.unlock(with: keys)
+            return BackupWriter(backup, began: began)
         } catch { throw .failed("\(error)") }
     }
 

@@ -76,7 +76,7 @@ public final class BackupWriter {
     /// Verifies the file just received by loading it as a restore would, and adds it to the
     /// manifest. It replaces an older file of the same group.
     private func note(_ id: SnapshotID) throws(BackupProblem) {
-        let file = try BackupFile(id, at: directory.path(of: id.fileName), in: map)
+        let file = try BackupFile(id, in: directory, of: map)
         if let found = file.map {
             if let map, map.cluster != found.cluster {
                 throw .failed("the nodes that were asked belong to two clusters")

@@ -26,8 +26,10 @@ public struct DirectoryRestoration {
 
     /// Verifies the whole backup, then restores it.
     ///
-    /// - Parameter configuration: the path of the node's configuration file.
-    public init(_ backup: String, configuration file: String) throws {
+    /// - Parameters:
+    ///   - file: the path of the node's configuration file.
+    ///   - backupKeys: for an encrypted backup; nil for those of the node's `encryption-key-file`.
+    public init(_ backup: String, configuration file: String, backupKeys: KeyFile? = nil) throws {
         let configuration = try ServerCommand.configuration([file]).0
         let members = configuration.members
         // Restoring on two nodes would create two clusters that both serve.
@@ -36,29 +38,34 @@ public struct DirectoryRestoration {
                 "restore on \(members[0].name), the first by name in initial-cluster, and on no other node: \(configuration.nodeName) gets the data from it"
             )
         }
-        let check = BackupCheck(backup)
+        let keys = try KeyFile(named: configuration.encryptionKeyFile)
+        let check = BackupCheck(backup, keys: backupKeys ?? keys)
         if let problem = check.problems.first { throw problem }
-        guard let manifest = check.manifest, let map = check.map else {
+        guard let manifest = check.manifest, let map = check.map, let source = check.directory
+        else {
             invariantFailed("a backup without a problem and without a manifest")
         }
         self.manifest = manifest
         (nodeName, path) = (configuration.nodeName, configuration.dir)
-        (host, port) = (me.host, configuration.port)
+        (host, port) = (me.host, configuration.clientPort)
         others = members.dropFirst().map { ($0.name, $0.host, $0.port) }
 
         let node = FirstNode(
             name: me.name, host: me.host, peerPort: UInt16(me.port),
-            clientPort: UInt16(configuration.port))
-        try Self.fill(configuration.dir) {
-            try Self.found(map, check.snapshots, from: backup, node, in: $0)
+            clientPort: UInt16(configuration.clientPort))
+        try Self.fill(configuration.dir, keys) {
+            try Self.found(map, check.snapshots, from: source, node, in: $0)
         }
     }
 
     /// Lets `write` fill an empty directory, which is marked as unfinished until then.
-    static func fill(_ path: String, _ write: (DataDirectory) throws -> Void) throws {
+    static func fill(_ path: String, _ keys: KeyFile?, _ write: (DataDirectory) throws -> Void)
+        throws
+    {
         let directory = try DataDirectory(path: path)
         try clear(directory)
         try directory.write([], to: marker)
+        try directory.unlock(with: keys)
         try write(directory)
         try giveToOwner(directory)
         try directory.remove(marker)
@@ -83,7 +90,8 @@ public struct DirectoryRestoration {
     }
 
     private static func found(
-        _ map: BackupMap, _ snapshots: [SnapshotSummary], from backup: String, _ node: FirstNode,
+        _ map: BackupMap, _ snapshots: [SnapshotSummary], from backup: DataDirectory,
+        _ node: FirstNode,
         in directory: DataDirectory
     ) throws {
         var random = SystemRandomNumberGenerator()
@@ -93,7 +101,7 @@ public struct DirectoryRestoration {
             restoring: map, snapshots, as: node, in: &log, random: random.next())
         for snapshot in snapshots {
             try copy(
-                snapshot, from: "\(backup)/\(snapshot.id.fileName)",
+                snapshot, from: backup,
                 as: recovery.header(of: snapshot), to: directory)
         }
         try directory.appendToLog(recovery.batch())
@@ -101,17 +109,18 @@ public struct DirectoryRestoration {
 
     /// Copies a snapshot under a new header, and verifies again what it reads.
     static func copy(
-        _ snapshot: SnapshotSummary, from path: String, as header: SnapshotHeader,
+        _ snapshot: SnapshotSummary, from source: DataDirectory, as header: SnapshotHeader,
         to directory: DataDirectory
     ) throws {
         let files = SnapshotWritingFiles(directory)
         try files.execute(.begin(header))
-        try BackupFile.forEachChunk(of: snapshot.id, at: path) { chunk throws(BackupProblem) in
+        try BackupFile.forEachChunk(of: snapshot.id, in: source) { chunk throws(BackupProblem) in
             try files.execute(.chunk(snapshot.id, SharedBytes(chunk.take())))
         }
         let copy = try files.execute(.finish(snapshot.id))
         guard copy?.rawChecksum == snapshot.rawChecksum else {
-            throw BackupProblem.damaged("\(path) has changed while it was copied")
+            throw BackupProblem.damaged(
+                "\(source.path(of: snapshot.id.fileName)) has changed while it was copied")
         }
     }
 

@@ -4,50 +4,90 @@ internal import Engine
 internal import NodeCore
 internal import UV
 
+/// A port for clients.
+struct ClientPort {
+    let number: Int
+    let isInClusterMode, isSecure: Bool
+
+    /// Those that are set.
+    static func all(of configuration: Configuration) -> [ClientPort] {
+        [
+            ClientPort(number: configuration.port, isInClusterMode: false, isSecure: false),
+            ClientPort(number: configuration.redirectPort, isInClusterMode: true, isSecure: false),
+            ClientPort(number: configuration.tls.port, isInClusterMode: false, isSecure: true),
+            ClientPort(
+                number: configuration.tls.redirectPort, isInClusterMode: true, isSecure: true),
+        ].filter { $0.number != 0 }
+    }
+}
+
 /// Accepts clients and finds their connections by session. Loop thread only.
 final class ClientListener {
     private unowned let host: NodeHost
-    private let listeners: [TCPListener]
-    /// Those of `redirect-port`.
-    private let redirectListeners: [TCPListener]
+    private let listeners: [(port: ClientPort, listener: TCPListener)]
+    /// Connections in their TLS handshake, oldest first.
+    private var handshaking: [TCPStream] = []
+    private var refusals = RepeatedLines()
     /// Indexed by `SessionID.index`. Invariant: each connection's session has the index of its
     /// slot.
     private var connections: [ClientConnection?] = []
 
-    init(_ host: NodeHost, _ listeners: [TCPListener], redirects: [TCPListener]) {
+    init(_ host: NodeHost, _ listeners: [(port: ClientPort, listener: TCPListener)]) {
         self.host = host
         self.listeners = listeners
-        redirectListeners = redirects
-        for listener in listeners {
-            listener.onConnection = { [unowned self] in accept($0, isInClusterMode: false) }
-        }
-        for listener in redirects {
-            listener.onConnection = { [unowned self] in accept($0, isInClusterMode: true) }
-        }
-        for listener in listeners + redirects {
+        for (port, listener) in listeners {
+            listener.onConnection = { [unowned self] in
+                if port.isSecure { shakeHands($0, at: port) } else { accept($0, at: port) }
+            }
             listener.onFailure = { [unowned self] error in
                 self.host.say(.warning, "client-not-accepted error=\"\(error)\"")
             }
         }
     }
 
-    /// The addresses on which clients are accepted.
-    var addresses: [Address] { listeners.map(\.address) }
+    /// The addresses of `port` or `tls-port`.
+    func addresses(secure: Bool) -> [Address] {
+        listeners.filter { !$0.port.isInClusterMode && $0.port.isSecure == secure }.map(
+            \.listener.address)
+    }
 
-    private func accept(_ stream: TCPStream, isInClusterMode: Bool) {
+    private func shakeHands(_ stream: TCPStream, at port: ClientPort) {
+        guard let security = host.credentials.clients, let address = stream.peerAddress else {
+            return stream.close()
+        }
+        // They need descriptors like clients, and must leave some.
+        let limit = min(
+            ServerLimits.clientHandshakesMax, max(1, host.engine.configuration.maxclients / 2))
+        if handshaking.count >= limit { handshaking.removeFirst().close() }
+        handshaking.append(stream)
+        stream.setNoDelay()
+        stream.startTLS(security, as: .server, within: ServerLimits.clientHandshakeTime) {
+            [unowned self] error in
+            handshaking.removeAll { $0 === stream }
+            guard let error else { return accept(stream, at: port) }
+            let line = "client-not-authenticated addr=\(address.host) reason=\"\(error.reason)\""
+            if refusals.admits(line, now: bootInstant()) { host.say(.notice, line) }
+        }
+    }
+
+    private func accept(_ stream: TCPStream, at port: ClientPort) {
         guard let address = stream.peerAddress else { return stream.close() }
         // The engine's copy, because CONFIG SET may have changed it.
         let configuration = host.engine.configuration
-        let isOpen = !configuration.protectedMode || !configuration.requirepass.isEmpty
+        let isOpen = !configuration.protectedMode || !host.engine.admitsAnonymous
         guard isOpen || address.isLoopback else {
             return refuse(stream, Self.protectedModeText)
         }
         let session = host.engine.open(
             address: address.description, local: stream.localAddress?.description ?? "",
-            descriptor: stream.descriptor, isInClusterMode: isInClusterMode,
+            descriptor: stream.descriptor, isInClusterMode: port.isInClusterMode,
+            isSecure: port.isSecure,
             now: SystemClock.reading())
         guard let session else {
             return refuse(stream, "-ERR max number of clients reached\r\n")
+        }
+        if configuration.tls.userField == .cn, let name = stream.tls?.peerName {
+            host.engine.logIn(session, byCertificate: name)
         }
         stream.setNoDelay()
         stream.readBytesPerTurn = ServerLimits.readBytesPerTurn
@@ -117,7 +157,7 @@ final class ClientListener {
 
     /// Closes all listeners and connections at the end of the process.
     func closeAll() {
-        for listener in listeners + redirectListeners { listener.close() }
+        for (_, listener) in listeners { listener.close() }
         for connection in connections { connection?.end() }
         connections = []
     }

@@ -1,5 +1,6 @@
 internal import Bytes
 internal import Glibc
+internal import UV
 internal import WAL
 
 /// A failed system call on a file.
@@ -58,6 +59,7 @@ public final class DataDirectory: Sendable {
     private let descriptor: Int32
     /// The file LOCK. The kernel releases the lock when the process ends, however it ends.
     private let lock: Int32
+    private let unlocked = Monitor<DirectoryKey?>(nil)
 
     /// Opens the directory and creates it if necessary. Writing the lock file also proves that the
     /// directory is writable.
@@ -89,6 +91,15 @@ public final class DataDirectory: Sendable {
     deinit {
         close(lock)
         close(descriptor)
+    }
+
+    /// Nil if the directory is not encrypted.
+    var key: DirectoryKey? { unlocked.withLock { $0 } }
+
+    /// Finds the directory's key, or checks that it needs none. Call it before any data is read or written.
+    func unlock(with keys: KeyFile?) throws(NodeStartError) {
+        let key = try DirectoryKey.of(self, keys)
+        unlocked.withLock { $0 = key }
     }
 
     public func path(of name: String) -> String { "\(path)/\(name)" }
@@ -166,7 +177,7 @@ public final class DataDirectory: Sendable {
         return slash == rest.startIndex ? "/" : String(rest[..<slash])
     }
 
-    private static func sync(_ path: String) throws(FileError) {
+    static func sync(_ path: String) throws(FileError) {
         let descriptor = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
         guard descriptor >= 0 else { throw currentError("open", path) }
         defer { close(descriptor) }

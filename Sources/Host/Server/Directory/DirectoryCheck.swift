@@ -16,8 +16,8 @@ public struct DirectoryCheck {
     public private(set) var problems: [String] = []
 
     /// - Throws: `DataDirectoryError` if the directory does not exist or is in use.
-    public init(_ path: String) throws {
-        let directory = try DataDirectory(existing: path)
+    public init(_ path: String, keys: KeyFile? = nil) throws {
+        let directory = try DataDirectory(existing: path, keys)
         let report = WALCheck.check(try LogFileSource(directory))
         lines.append("directory \(path)")
         tell(report)

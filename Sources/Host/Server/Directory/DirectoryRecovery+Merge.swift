@@ -13,16 +13,17 @@ extension DirectoryRecovery {
     /// - Parameter target: the path of the new directory, which `carryOut` creates unless it is there and empty.
     /// - Throws: `DataDirectoryError`, `FileError` or `BackupProblem` if a directory does not exist, is in use, or
     ///   cannot be read.
-    public convenience init(merging paths: [String], into target: String, nodeName: String?) throws
-    {
+    public convenience init(
+        merging paths: [String], into target: String, nodeName: String?, keys: KeyFile? = nil
+    ) throws {
         var random = SystemRandomNumberGenerator()
         var lines: [String] = []
         do {
-            let sources = try paths.map { try DataDirectory(existing: $0) }
+            let sources = try paths.map { try DataDirectory(existing: $0, keys) }
             let remaining = try sources.map { try Self.read($0, mayRepair: true, &lines) }
             let merge = try DirectoryMerge(remaining, nodeName: nodeName, random: random.next())
             self.init(lines + merge.account, .ready(merge.name)) {
-                try DirectoryRestoration.fill(target) {
+                try DirectoryRestoration.fill(target, keys) {
                     try Self.write(merge, from: sources, to: $0)
                 }
             }
@@ -41,7 +42,7 @@ extension DirectoryRecovery {
         var log = try directory.readLog(source, logParameters(), mayRepair: mayRepair)
         if let damage = log.damage { lines.append("  log: \(damage)") }
         return try RemainingDirectory(&log, in: source, snapshots: snapshots) { id, map in
-            try BackupFile(id, at: directory.path(of: id.fileName), in: map).lastSlot
+            try BackupFile(id, in: directory, of: map).lastSlot
         }
     }
 
@@ -51,7 +52,7 @@ extension DirectoryRecovery {
         var log = try target.readLog(try LogFileSource(target), logParameters(), mayRepair: false)
         for (source, snapshot) in merge.snapshots {
             try DirectoryRestoration.copy(
-                snapshot, from: sources[source].path(of: snapshot.id.fileName), as: snapshot.header,
+                snapshot, from: sources[source], as: snapshot.header,
                 to: target)
         }
         let appender = try LogAppender(target)

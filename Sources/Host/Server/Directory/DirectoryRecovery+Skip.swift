@@ -9,8 +9,8 @@ extension DirectoryRecovery {
     ///
     /// - Parameter command: `GROUP:INDEX:N`.
     /// - Throws: `DataDirectoryError` or `FileError` if the directory does not exist, is in use, or cannot be read.
-    public convenience init(_ path: String, skipping command: String) throws {
-        let directory = try DataDirectory(existing: path)
+    public convenience init(_ path: String, skipping command: String, keys: KeyFile? = nil) throws {
+        let directory = try DataDirectory(existing: path, keys)
         var lines: [String] = []
         do {
             let skip = try CommandSkip(

@@ -43,8 +43,8 @@ public final class DirectoryRecovery {
     ///
     /// - Throws: `DataDirectoryError` or `FileError` if the directory does not exist, is in use, or
     ///   cannot be read.
-    public convenience init(_ path: String, nodeName: String?) throws {
-        let directory = try DataDirectory(existing: path)
+    public convenience init(_ path: String, nodeName: String?, keys: KeyFile? = nil) throws {
+        let directory = try DataDirectory(existing: path, keys)
         let source = try LogFileSource(directory)
         var lines: [String] = []
         let snapshots = try Self.examine(directory, source, &lines)

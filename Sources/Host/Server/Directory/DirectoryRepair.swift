@@ -17,8 +17,8 @@ public struct DirectoryRepair {
     public private(set) var refusals: [String] = []
 
     /// - Throws: if the directory does not exist or is in use, or if a file cannot be written.
-    public init(_ path: String) throws {
-        let directory = try DataDirectory(existing: path)
+    public init(_ path: String, keys: KeyFile? = nil) throws {
+        let directory = try DataDirectory(existing: path, keys)
         let report = WALCheck.check(try LogFileSource(directory))
         let members = Engine.memberCount(in: report.nodeRecords)
         let groups = try cutLog(in: directory, report, hasPeers: members > 1)
@@ -101,7 +101,7 @@ extension WALReport {
 
 extension DataDirectory {
     /// Opens a directory only if it holds a node's data, and writes nothing to any other.
-    convenience init(existing path: String) throws {
+    convenience init(existing path: String, _ keys: KeyFile?) throws {
         guard access(path, F_OK) == 0 else {
             throw DataDirectoryError.failed(currentError("open", path))
         }
@@ -110,5 +110,6 @@ extension DataDirectory {
             throw DataDirectoryError.noData(path)
         }
         try self.init(path: path)
+        try unlock(with: keys)
     }
 }

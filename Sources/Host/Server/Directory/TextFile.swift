@@ -2,11 +2,15 @@ internal import Bytes
 internal import Glibc
 
 /// Text files, for the configuration.
-enum TextFile {
+public enum TextFile {
     /// No configuration is longer; a longer file is the wrong one.
     private static let bytesMax = 16 << 20
 
-    static func read(_ path: String) throws(FileError) -> String {
+    public static func read(_ path: String) throws(FileError) -> String {
+        String(decoding: try bytes(path), as: UTF8.self)
+    }
+
+    static func bytes(_ path: String) throws(FileError) -> [UInt8] {
         let descriptor = open(path, O_RDONLY | O_CLOEXEC)
         guard descriptor >= 0 else { throw currentError("open", path) }
         defer { close(descriptor) }
@@ -14,14 +18,14 @@ enum TextFile {
     }
 
     /// Reads to the end of an open file or pipe.
-    static func readAll(_ descriptor: Int32, name: String) throws(FileError) -> String {
+    static func readAll(_ descriptor: Int32, name: String) throws(FileError) -> [UInt8] {
         var text: [UInt8] = []
         var piece = [UInt8](repeating: 0, count: 64 * 1024)
         while true {
             let count = Glibc.read(descriptor, &piece, piece.count)
             if count < 0, errno == EINTR { continue }
             guard count >= 0 else { throw currentError("read", name) }
-            guard count > 0 else { return String(decoding: text, as: UTF8.self) }
+            guard count > 0 else { return text }
             text += piece[..<count]
             guard text.count <= bytesMax else {
                 throw FileError(operation: "read", path: name, errno: EFBIG)
@@ -45,6 +49,31 @@ enum TextFile {
             _ = ftruncate(descriptor, end)
             throw error
         }
+    }
+
+    /// Replaces or creates a file atomically; durable on return. It keeps its owner and mode; a new one gets mode 600.
+    static func replace(_ name: String, with bytes: [UInt8]) throws(FileError) {
+        let path = absolute(name)
+        let new = "\(path).new"
+        unlink(new)
+        let descriptor = open(new, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
+        guard descriptor >= 0 else { throw currentError("create", new) }
+        defer { close(descriptor) }
+        var old = stat()
+        if stat(path, &old) == 0 {
+            // Only root can give a file away; anybody else owns it already, or was allowed to replace it.
+            _ = fchown(descriptor, old.st_uid, old.st_gid)
+            fchmod(descriptor, old.st_mode & 0o777)
+        }
+        errno = ENOSPC
+        guard write(descriptor, bytes, bytes.count) == bytes.count, fsync(descriptor) == 0,
+            rename(new, path) == 0
+        else {
+            let error = currentError("write", path)
+            unlink(new)
+            throw error
+        }
+        try DataDirectory.sync(DataDirectory.parent(of: path))
     }
 
     /// The absolute path, with symbolic links resolved; `path` itself if it does not exist.

@@ -7,6 +7,8 @@ final class LivenessConnection: TCPStreamOwner {
     let stream: TCPStream
     /// The node at the other end; nil before its hello.
     private(set) var peer: NodeID?
+    /// A random number of the process at the other end; 0 before its hello.
+    private(set) var process: UInt32 = 0
     /// When bytes last arrived.
     private(set) var heardAt: Instant
     private var input = ByteBuffer()
@@ -50,8 +52,9 @@ final class LivenessConnection: TCPStreamOwner {
 
     private func take(_ frame: LivenessFrame) {
         switch frame {
-        case .hello(let node, let token):
+        case .hello(let node, let process, let token):
             guard peer == nil else { return exchange.lost(self, reason: "a second hello") }
+            self.process = process
             if exchange.admit(self, node: node, token: token) { peer = node }
         case .message(let message):
             guard let peer else { return exchange.lost(self, reason: "a message before hello") }
@@ -60,7 +63,9 @@ final class LivenessConnection: TCPStreamOwner {
     }
 
     /// Sends this node's hello. It is the first frame, so it is written even if bytes are queued.
-    func sendHello(_ node: NodeID, token: UInt64) { write(.hello(node: node, token: token)) }
+    func sendHello(_ node: NodeID, process: UInt32, token: UInt64) {
+        write(.hello(node: node, process: process, token: token))
+    }
 
     /// Sends a message only if nothing is queued: see rule 1 of the protocol.
     func send(_ message: LivenessMessage) {

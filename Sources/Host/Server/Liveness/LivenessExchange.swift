@@ -23,6 +23,10 @@ final class LivenessExchange {
     private var peers: [Peer]
     /// Pending connections, whose hello has not arrived.
     private var pendingConnections: [LivenessConnection] = []
+    /// Connections in their TLS handshake, oldest first.
+    private var unauthenticated: [TCPStream] = []
+    /// Tells this process from another one that claims to be the same node.
+    private let process = UInt32.random(in: 1...UInt32.max)
     private var heartbeat: Timer?
     private var nextWarningAt = Instant(nanoseconds: .min)
 
@@ -40,6 +44,12 @@ final class LivenessExchange {
     /// got a new id: then all connections are made anew.
     func change(to next: LivenessSettings) {
         let isRenamed = next.node != settings.node
+        if let security = next.security, security !== settings.security {
+            for connection in peers.compactMap(\.connection)
+            where connection.stream.tls.map(security.accepts) != true {
+                lost(connection, reason: "its secret or certificate is no longer accepted")
+            }
+        }
         settings = next
         for peer in peers
         where isRenamed || !next.peers.contains(where: { $0.node == peer.settings.node }) {
@@ -57,6 +67,20 @@ final class LivenessExchange {
     /// Takes over a connection that a peer opened.
     func adopt(descriptor: Int32) {
         guard let stream = try? TCPStream(loop, adopting: descriptor) else { return }
+        guard let security = settings.security else { return accept(stream) }
+        if unauthenticated.count == ServerLimits.greetingsMax {
+            unauthenticated.removeFirst().close()
+        }
+        unauthenticated.append(stream)
+        // The peer's link fails for the same reason, and the node's loop logs that.
+        stream.startTLS(security, as: .server, within: ServerLimits.greetingTime) {
+            [unowned self] error in
+            unauthenticated.removeAll { $0 === stream }
+            if error == nil { accept(stream) }
+        }
+    }
+
+    private func accept(_ stream: TCPStream) {
         if pendingConnections.count >= ServerLimits.greetingsMax {
             lost(pendingConnections[0], reason: "too many")
         }
@@ -65,7 +89,7 @@ final class LivenessExchange {
 
     private func greet(_ connection: LivenessConnection) {
         pendingConnections.append(connection)
-        connection.sendHello(settings.node, token: settings.token)
+        connection.sendHello(settings.node, process: process, token: settings.token)
     }
 
     private func beat() {
@@ -105,15 +129,14 @@ final class LivenessExchange {
             ? nil
             : peers[at].relayChoice.next(to: peer.node, among: settings.peers, liveness, now: now)
         peers[at].dial = RelayedDial(
-            loop, to: peer.node, host: peer.host, port: peer.port, through: relay,
-            from: settings.bind, within: settings.silence
+            loop, to: peer.node, host: peer.host, port: peer.port, for: .liveness, through: relay,
+            from: settings.bind, settings.security, within: settings.silence
         ) { [unowned self] result in
             // The peer list may have changed during the attempt.
             if let at = peers.firstIndex(where: { $0.settings.node == peer.node }) {
                 peers[at].dial = nil
             }
             guard case .success(let opened) = result else { return }
-            opened.stream.write(ConnectionGreeting.liveness.bytes)
             let connection = LivenessConnection(self, opened.stream, dialed: peer.node)
             connection.isRelayed = opened.relay != nil
             greet(connection)
@@ -133,6 +156,14 @@ final class LivenessExchange {
                     "liveness-refused addr=\(address) node=\(node.raw) reason=\"another cluster, or no member\""
                 )
             }
+            lost(connection, reason: "refused")
+            return false
+        }
+        // A copy of a running member's directory was started elsewhere. A member that has restarted is silent on its old connection.
+        if let known = peers[at].connection, known.process != connection.process,
+            connection.dialed == nil,
+            liveness.isUp(node, now: bootInstant())
+        {
             lost(connection, reason: "refused")
             return false
         }

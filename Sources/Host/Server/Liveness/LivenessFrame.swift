@@ -3,14 +3,14 @@ internal import Raft
 
 // The liveness protocol: one TCP connection for each pair of nodes.
 //
-//      dialer (the lower id): "SKEINLV1"
-//      both, once:            u32 16 | u8 3 | u8 version | u16 node | u32 zero | u64 cluster token
+//      dialer (the lower id): "SKEINLV1", or "skeinLV1" and a TLS handshake
+//      both, once:            u32 16 | u8 3 | u8 version | u16 node | u32 process | u64 cluster token
 //      both, each heartbeat:  u32 32 | ping              (Raft/LivenessMessages.swift)
 //      both, for each ping:   u32 80 | pong
 //
 // The cluster token is the cluster's id, or at first a checksum of `initial-cluster`: nodes of
-// different clusters do not vouch for each other. It guards against mistakes; the peer protocol
-// guards the data.
+// different clusters do not vouch for each other. It guards against mistakes; TLS guards against
+// attackers.
 //
 // 1. A ping is sent only when nothing is queued, so a stalled connection accumulates no outdated
 //    pings.
@@ -19,7 +19,7 @@ internal import Raft
 
 /// A frame of the liveness protocol.
 enum LivenessFrame: Equatable {
-    case hello(node: NodeID, token: UInt64)
+    case hello(node: NodeID, process: UInt32 = 0, token: UInt64)
     case message(LivenessMessage)
 
     private static let helloType: UInt8 = 3
@@ -30,12 +30,12 @@ enum LivenessFrame: Equatable {
     /// Appends the frame, preceded by its length.
     func encode(into buffer: inout ByteBuffer) {
         switch self {
-        case .hello(let node, let token):
+        case .hello(let node, let process, let token):
             buffer.append(littleEndian: UInt32(Self.helloBytes))
             buffer.append(Self.helloType)
             buffer.append(LivenessMessage.formatVersion)
             buffer.append(littleEndian: node.raw)
-            buffer.append(littleEndian: UInt32(0))
+            buffer.append(littleEndian: process)
             buffer.append(littleEndian: token)
         case .message(.ping(let ping)):
             buffer.append(littleEndian: UInt32(LivenessPing.encodedBytes))
@@ -65,7 +65,6 @@ enum LivenessFrame: Equatable {
         }
         var reader = ByteReader(body.extracting(2...))
         let node = NodeID(try reader.read())
-        _ = try reader.read(UInt32.self)
-        return .hello(node: node, token: try reader.read())
+        return .hello(node: node, process: try reader.read(), token: try reader.read())
     }
 }

@@ -19,6 +19,8 @@ struct LivenessSettings: Sendable {
     /// once the membership, or its own `initial-cluster`, has changed.
     var token: UInt64
     var tokens: [UInt64]
+    /// Nil if connections are in plaintext.
+    var security: TLSContext?
 }
 
 /// Runs the liveness exchange on its own thread and loop, so that neither a long command nor a full

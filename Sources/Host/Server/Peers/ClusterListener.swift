@@ -10,6 +10,9 @@ final class ClusterListener {
     private var listeners: [TCPListener] = []
     /// Connections whose greeting has not arrived, oldest first.
     private var unidentified: [GreetingReader] = []
+    /// Connections in their TLS handshake, oldest first.
+    private var unauthenticated: [TCPStream] = []
+    private var refusals = RepeatedLines()
 
     init(_ host: NodeHost, _ listeners: [TCPListener]) {
         self.host = host
@@ -41,7 +44,49 @@ final class ClusterListener {
     }
 
     private func identified(_ stream: TCPStream, as greeting: ConnectionGreeting?) {
-        switch greeting {
+        let address = stream.peerAddress?.host ?? "unknown"
+        let security = host.credentials.peers
+        guard let greeting else {
+            host.say(
+                .notice,
+                "unknown-protocol-at-cluster-port addr=\(stream.peerAddress?.description ?? address)"
+            )
+            return stream.close()
+        }
+        guard greeting.isSecure == (security != nil) else {
+            let who = greeting.isSecure ? "this node" : "it"
+            refuse(
+                address, "\(who) has neither cluster-secret-file nor tls-cluster, and the other has"
+            )
+            return stream.close()
+        }
+        // The liveness thread runs its own handshakes: a busy loop here must not keep peers from it.
+        guard let security, greeting.purpose != .liveness else {
+            return passOn(stream, for: greeting.purpose)
+        }
+        if unauthenticated.count == ServerLimits.greetingsMax {
+            unauthenticated.removeFirst().close()
+        }
+        unauthenticated.append(stream)
+        stream.startTLS(security, as: .server, within: ServerLimits.greetingTime) {
+            [unowned self] error in
+            unauthenticated.removeAll { $0 === stream }
+            if let error {
+                refuse(address, error.reason)
+            } else {
+                passOn(stream, for: greeting.purpose)
+            }
+        }
+    }
+
+    private func refuse(_ address: String, _ reason: String) {
+        let line = "peer-not-authenticated addr=\(address) reason=\"\(reason)\""
+        guard refusals.admits(line, now: bootInstant()) else { return }
+        host.say(.warning, line)
+    }
+
+    private func passOn(_ stream: TCPStream, for purpose: ConnectionGreeting.Purpose) {
+        switch purpose {
         case .peerLink:
             host.links.open(stream, dialed: nil)
         case .liveness:
@@ -53,11 +98,9 @@ final class ClusterListener {
             // Closes only this loop's descriptor; the liveness thread has a duplicate.
             stream.close()
         case .relay(let node):
+            // The two ends run their own handshake through the relay.
+            stream.stopTLS()
             host.relays.open(stream, to: node)
-        case nil:
-            let address = stream.peerAddress?.description ?? "unknown"
-            host.say(.notice, "unknown-protocol-at-cluster-port addr=\(address)")
-            stream.close()
         }
     }
 

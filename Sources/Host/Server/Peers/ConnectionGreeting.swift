@@ -2,25 +2,35 @@ internal import Bytes
 internal import Raft
 internal import UV
 
-/// The first eight bytes of a connection to the cluster port; they say what it is for. Nothing more
-/// is read at first, so that the rest is still in the socket when another thread takes it over.
-enum ConnectionGreeting: Equatable {
-    /// Frames of the peer protocol; handled by the node's loop.
-    case peerLink
-    /// Pings and pongs; handled by the liveness thread.
-    case liveness
-    /// A connection to be passed on to another member (`PeerRelays`). The relay echoes this once it has reached it.
-    case relay(to: NodeID)
+/// The first eight bytes of a connection to the cluster port; they say what it is for, and whether a TLS handshake follows.
+/// Nothing more is read at first, so that the rest is still in the socket when another thread takes it over.
+struct ConnectionGreeting: Equatable {
+    enum Purpose: Equatable {
+        /// Frames of the peer protocol; handled by the node's loop.
+        case peerLink
+        /// Pings and pongs; handled by the liveness thread.
+        case liveness
+        /// A connection to be passed on to another member (`PeerRelays`). The relay echoes this once it has reached it.
+        case relay(to: NodeID)
+    }
 
     static let length = 8
 
+    let purpose: Purpose
+    let isSecure: Bool
+
+    init(_ purpose: Purpose, isSecure: Bool = false) {
+        (self.purpose, self.isSecure) = (purpose, isSecure)
+    }
+
     var bytes: ByteBuffer {
         var bytes = ByteBuffer(minimumCapacity: Self.length)
-        switch self {
-        case .peerLink: bytes.append("SKEINPR1" as StaticString)
-        case .liveness: bytes.append("SKEINLV1" as StaticString)
+        bytes.append(isSecure ? "skein" : "SKEIN" as StaticString)
+        switch purpose {
+        case .peerLink: bytes.append("PR1" as StaticString)
+        case .liveness: bytes.append("LV1" as StaticString)
         case .relay(let node):
-            bytes.append("SKEINR" as StaticString)
+            bytes.append("R" as StaticString)
             bytes.append(littleEndian: node.raw)
         }
         return bytes
@@ -29,10 +39,30 @@ enum ConnectionGreeting: Equatable {
     /// Nil if the bytes are no known greeting.
     init?(_ bytes: [UInt8]) {
         guard bytes.count == Self.length else { return nil }
-        let relay = Self.relay(to: NodeID(UInt16(bytes[6]) | UInt16(bytes[7]) << 8))
-        let greeting = [.peerLink, .liveness, relay].first { $0.bytes.copyBytes() == bytes }
-        guard let greeting else { return nil }
+        let relay = Purpose.relay(to: NodeID(UInt16(bytes[6]) | UInt16(bytes[7]) << 8))
+        let candidates = [.peerLink, .liveness, relay].map {
+            Self($0, isSecure: bytes[0] == UInt8(ascii: "s"))
+        }
+        guard let greeting = candidates.first(where: { $0.bytes.copyBytes() == bytes }) else {
+            return nil
+        }
         self = greeting
+    }
+}
+
+extension TCPStream {
+    /// Opens a connection that this node has dialed: sends the greeting, and authenticates if there is a `security`. Without
+    /// one, `onResult` is called at once. Otherwise the rules of `startTLS` apply.
+    func greet(
+        for purpose: ConnectionGreeting.Purpose, _ security: TLSContext?,
+        onResult: @escaping (UVError?) -> Void
+    ) {
+        setNoDelay()
+        write(ConnectionGreeting(purpose, isSecure: security != nil).bytes)
+        guard let security else { return onResult(nil) }
+        // Any certificate of the cluster's CA will do. The hello says which member it is.
+        startTLS(
+            security, as: .client(host: nil), within: ServerLimits.greetingTime, onResult: onResult)
     }
 }
 

@@ -69,10 +69,41 @@ final class JoinRequest: TCPStreamOwner {
         ) { [unowned self] result in
             dial = nil
             switch result {
-            case .success(let stream): send(over: stream)
+            case .success(let stream): secure(stream, to: place)
             case .failure(let error): if !wasMember { tell("\(error)") }
             }
         }
+    }
+
+    private func secure(_ stream: TCPStream, to place: Endpoint) {
+        let configuration = host.engine.configuration
+        guard configuration.tls.isForJoining || configuration.port == 0,
+            let security = host.credentials.clients
+        else {
+            return send(over: stream)
+        }
+        self.stream = stream
+        // With the system's authorities, only the name tells a member from any other server.
+        let name = configuration.tls.files.authorities.isEmpty ? place.host : nil
+        stream.startTLS(security, as: .client(host: name), within: Self.dialTime) {
+            [unowned self] error in
+            if let error { tell("\(error)") } else { send(over: stream) }
+        }
+    }
+
+    /// The arguments of AUTH; nil if this node has nothing to log in with.
+    private var login: [String]? {
+        let configuration = host.engine.configuration
+        if let token = host.credentials.joinTokens.first { return [HostSecrets.joinUser, token] }
+        let password =
+            configuration.access.joinPassword.isEmpty
+            ? configuration.requirepass : configuration.access.joinPassword
+        return password.isEmpty
+            ? nil
+            : [
+                configuration.access.joinUser.isEmpty ? "default" : configuration.access.joinUser,
+                password,
+            ]
     }
 
     private func send(over stream: TCPStream) {
@@ -82,10 +113,10 @@ final class JoinRequest: TCPStreamOwner {
         count = 0
         stream.owner = self
         var request = ByteBuffer()
-        if !configuration.requirepass.isEmpty {
-            Self.append(["AUTH", configuration.requirepass], to: &request)
-        }
-        let meet = ["SKEIN.MEET", own.host, "\(configuration.port)", "\(configuration.peerPort)"]
+        if let login { Self.append(["AUTH"] + login, to: &request) }
+        let meet = [
+            "SKEIN.MEET", own.host, "\(configuration.clientPort)", "\(configuration.peerPort)",
+        ]
         // The list says why the last attempt has failed.
         for words in wasMember ? [["INFO", "replication"]] : [["SKEIN.NODES"], meet] {
             Self.append(words, to: &request)
@@ -151,6 +182,9 @@ final class JoinRequest: TCPStreamOwner {
         if wasMember {
             // The last line may be incomplete.
             lines.dropLast().forEach(compareCluster)
+        } else if lines.first?.hasPrefix("-WRONGPASS") == true, !host.credentials.joinTokens.isEmpty
+        {
+            tell("the member does not accept this node's cluster secret")
         } else if let problem = lines.last, problem.hasPrefix("-"), problem.count > 1 {
             // AUTH may fail because no password is needed; what counts is the last reply.
             tell(String(problem.dropFirst()))

@@ -15,10 +15,11 @@ final class PeerLinks {
     private var dials: [UInt16: RelayedDial] = [:]
     private var relayChoices: [UInt16: RelayChoice] = [:]
     /// Attempts to replace a relayed link by a direct one.
-    private var probes: [UInt16: PeerDial] = [:]
+    private var probes: [UInt16: RelayedDial] = [:]
     private var probeAt = Instant(nanoseconds: .min)
     /// The last failure logged for each peer; the same failure is not logged twice in a row.
     private var toldFailures: [UInt16: String] = [:]
+    private var refusals = RepeatedLines()
     private var nextLink: UInt64 = 1
     /// One buffer for all links: the engine takes each read's bytes before the next read begins.
     let readBuffer = UnsafeMutableRawBufferPointer.allocate(
@@ -48,7 +49,8 @@ final class PeerLinks {
                 to: peer, among: peers, host.liveness, now: bootInstant())
         }
         dials[peer.raw] = RelayedDial(
-            host.loop, to: peer, host: dial.host, port: port, through: relay, from: bind,
+            host.loop, to: peer, host: dial.host, port: port, for: .peerLink, through: relay,
+            from: bind, host.credentials.peers,
             within: relay == nil ? ServerLimits.connectTime : ServerLimits.connectTimeWithRelay
         ) { [unowned self] result in
             dials[peer.raw] = nil
@@ -58,7 +60,6 @@ final class PeerLinks {
                 if let relay = connection.relay, let target {
                     host.say(.warning, "peer-relayed peer=\(target.name) through=\(relay.name)")
                 }
-                connection.stream.write(ConnectionGreeting.peerLink.bytes)
                 open(connection.stream, dialed: peer, isRelayed: connection.relay != nil)
             case .failure(let error):
                 tell(error, of: peer)
@@ -77,15 +78,15 @@ final class PeerLinks {
         probeAt = bootInstant() + ServerLimits.directProbeInterval
         for peer in PeerEndpoint.all(of: host.engine)
         where relayed.contains(peer.node) && probes[peer.node.raw] == nil {
-            probes[peer.node.raw] = PeerDial(
-                host.loop, host: peer.host, port: peer.port, from: bind,
+            probes[peer.node.raw] = RelayedDial(
+                host.loop, to: peer.node, host: peer.host, port: peer.port, for: .peerLink,
+                through: nil, from: bind, host.credentials.peers,
                 within: ServerLimits.connectTime
             ) { [unowned self] result in
                 probes[peer.node.raw] = nil
-                guard case .success(let stream) = result else { return }
+                guard case .success(let connection) = result else { return }
                 host.say(.notice, "peer-direct peer=\(peer.name)")
-                stream.write(ConnectionGreeting.peerLink.bytes)
-                open(stream, dialed: peer.node)
+                open(connection.stream, dialed: peer.node)
             }
         }
     }
@@ -93,7 +94,9 @@ final class PeerLinks {
     private func tell(_ error: UVError, of peer: NodeID) {
         guard toldFailures.updateValue(error.description, forKey: peer.raw) != error.description
         else { return }
-        host.say(.notice, "peer-unreachable peer=\(peer.raw) error=\"\(error)\"")
+        host.say(
+            error.name == "EPROTO" ? .warning : .notice,
+            "peer-unreachable peer=\(peer.raw) error=\"\(error)\"")
     }
 
     /// Takes over a connection for the peer protocol.
@@ -108,6 +111,16 @@ final class PeerLinks {
         stream.owner = connection
         host.engine.linkOpened(link, dialed: dialed, now: SystemClock.reading())
         stream.startReading()
+    }
+
+    /// Closes the links whose secret or certificate is no longer accepted.
+    func closeRevoked(by security: TLSContext) {
+        for connection in connections.values
+        where connection.stream.tls.map(security.accepts) != true {
+            lost(
+                connection.link,
+                UVError("TLS", because: "its secret or certificate is no longer accepted"))
+        }
     }
 
     /// Writes the link's output.
@@ -126,7 +139,13 @@ final class PeerLinks {
     /// The connection ended or broke.
     func lost(_ link: LinkID, _ error: UVError?) {
         guard let connection = connections[link.raw] else { return }
-        if let error { host.say(.notice, "peer-link-lost link=\(link.raw) error=\"\(error)\"") }
+        // In TLS 1.3 a client learns only after its handshake that its certificate is refused.
+        if let error, error.name == "EPROTO", let peer = connection.dialed {
+            let line = "peer-link-lost peer=\(peer.raw) error=\"\(error)\""
+            if refusals.admits(line, now: bootInstant()) { host.say(.warning, line) }
+        } else if let error {
+            host.say(.notice, "peer-link-lost link=\(link.raw) error=\"\(error)\"")
+        }
         forget(connection)
     }
 

@@ -46,7 +46,7 @@ final class PeerRelays {
                 stream.readBytesPerTurn = ServerLimits.readBytesPerTurn
                 stream.owner = RelayEnd(self, key, other: other)
             }
-            caller.write(ConnectionGreeting.relay(to: target).bytes)
+            caller.write(ConnectionGreeting(.relay(to: target)).bytes)
             caller.startReading()
             callee.startReading()
         }

@@ -38,7 +38,7 @@ struct RelayChoice {
 }
 
 /// One attempt to reach a peer: directly, and if that fails, through another member (`PeerRelays`). Either way the result is
-/// a byte stream to the peer's cluster port, so a partial partition is hidden from everything above. Loop thread only.
+/// a greeted and authenticated stream to the peer, so a partial partition is hidden from everything above. Loop thread only.
 final class RelayedDial {
     struct Connection {
         let stream: TCPStream
@@ -49,29 +49,37 @@ final class RelayedDial {
     private let loop: Loop
     private let bind: BindAddresses
     private let target: NodeID
+    private let purpose: ConnectionGreeting.Purpose
+    private let security: TLSContext?
     private let limit: Interval
     private var dial: PeerDial?
+    /// From the moment it is connected until it is handed over.
+    private var stream: TCPStream?
     private var reader: GreetingReader?
     private var onResult: ((Result<Connection, UVError>) -> Void)?
 
-    /// `onResult` is called exactly once, in a later turn, unless `cancel` is called. A failure is that of the direct attempt.
+    /// `onResult` is called exactly once, in a later turn, unless `cancel` is called. It must give the stream an owner. If the
+    /// relay fails too, the error is that of the direct attempt.
     ///
     /// - Parameters:
     ///   - relay: nil to try only the direct way.
     ///   - limit: for each step: connecting directly, connecting to the relay, and its reply.
     init(
-        _ loop: Loop, to target: NodeID, host: String, port: UInt16, through relay: PeerEndpoint?,
-        from bind: BindAddresses, within limit: Interval,
+        _ loop: Loop, to target: NodeID, host: String, port: UInt16,
+        for purpose: ConnectionGreeting.Purpose,
+        through relay: PeerEndpoint?, from bind: BindAddresses, _ security: TLSContext?,
+        within limit: Interval,
         onResult: @escaping (Result<Connection, UVError>) -> Void
     ) {
         (self.loop, self.bind, self.target, self.limit) = (loop, bind, target, limit)
-        self.onResult = onResult
+        (self.purpose, self.security, self.onResult) = (purpose, security, onResult)
         dial = PeerDial(loop, host: host, port: port, from: bind, within: limit) {
             [unowned self] result in
-            guard case .failure(let error) = result, let relay else {
-                return finish(result.map { Connection(stream: $0, relay: nil) })
+            switch result {
+            case .success(let stream): greet(stream, through: nil)
+            case .failure(let error):
+                if let relay { ask(relay, after: error) } else { finish(.failure(error)) }
             }
-            ask(relay, after: error)
         }
     }
 
@@ -80,22 +88,37 @@ final class RelayedDial {
         onResult = nil
         dial?.cancel()
         reader?.giveUp()
+        stream?.close()
     }
 
     private func ask(_ relay: PeerEndpoint, after error: UVError) {
         dial = PeerDial(loop, host: relay.host, port: relay.port, from: bind, within: limit) {
             [unowned self] result in
             guard case .success(let stream) = result else { return finish(.failure(error)) }
-            stream.write(ConnectionGreeting.relay(to: target).bytes)
-            reader = GreetingReader(stream, within: limit) { [unowned self] _, stream, reply in
-                guard reply == .relay(to: target) else {
-                    stream.close()
-                    return finish(.failure(error))
+            self.stream = stream
+            stream.greet(for: .relay(to: target), security) { [unowned self] failure in
+                guard failure == nil else { return finish(.failure(error)) }
+                stream.stopTLS()
+                reader = GreetingReader(stream, within: limit) { [unowned self] _, stream, reply in
+                    guard reply?.purpose == .relay(to: target) else {
+                        stream.close()
+                        return finish(.failure(error))
+                    }
+                    greet(stream, through: relay)
                 }
-                finish(.success(Connection(stream: stream, relay: relay)))
             }
         }
     }
 
-    private func finish(_ result: Result<Connection, UVError>) { onResult.take()?(result) }
+    private func greet(_ stream: TCPStream, through relay: PeerEndpoint?) {
+        self.stream = stream
+        stream.greet(for: purpose, security) { [unowned self] error in
+            finish(error.map { .failure($0) } ?? .success(Connection(stream: stream, relay: relay)))
+        }
+    }
+
+    private func finish(_ result: Result<Connection, UVError>) {
+        stream = nil
+        onResult.take()?(result)
+    }
 }

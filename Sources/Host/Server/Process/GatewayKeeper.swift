@@ -1,4 +1,5 @@
 internal import Bytes
+internal import Configuration
 internal import Glibc
 internal import Logging
 internal import UV
@@ -14,13 +15,16 @@ final class GatewayKeeper {
     private let lifeline: Int32
 
     /// Throws if the thread cannot be started.
-    init(program: String, arguments: [String], _ log: Logger) throws(UVError) {
+    ///
+    /// - Parameter token: see `HostSecrets.gatewayToken`. It is passed in the environment, which other users cannot read.
+    init(program: String, arguments: [String], token: String = "", _ log: Logger) throws(UVError) {
         var ends: [Int32] = [-1, -1]
         guard pipe(&ends) == 0 else { throw UVError(code: -errno, operation: "create a pipe") }
         // The gateway must not hold its own lifeline.
         for end in ends { _ = fcntl(end, F_SETFD, FD_CLOEXEC) }
         lifeline = ends[1]
-        let run = GatewayRun(program: program, arguments: arguments, input: ends[0], log: log)
+        let run = GatewayRun(
+            program: program, arguments: arguments, token: token, input: ends[0], log: log)
         do throws(UVError) {
             try Thread(name: "skein-gateway") { run.keep() }.detach()
         } catch {
@@ -40,6 +44,29 @@ final class GatewayKeeper {
             + addresses.flatMap { ["--bind", $0.host] } + ports.flatMap { ["--port", "\($0)"] }
     }
 
+    /// The gateway's options for the directives about security.
+    static func arguments(_ configuration: Configuration) -> [String] {
+        let (gateway, files) = (configuration.gateway, configuration.tls.files)
+        let flags = [
+            ("--https", gateway.usesTLS), ("--node-tls", configuration.port == 0),
+            ("--own-node-only", configuration.tls.isOn),
+            ("--unprotected", !configuration.protectedMode),
+        ]
+        var options =
+            [("--cert", files.certificate), ("--key", files.key)]
+            + gateway.hosts.map { ("--allowed-host", $0) }
+        if gateway.algorithm != .none {
+            options += [
+                ("--jwt-algorithm", gateway.algorithm.rawValue),
+                ("--jwt-key-file", gateway.keyFile),
+                ("--jwt-jwks-file", gateway.keySetFile), ("--jwt-issuer", gateway.issuer),
+                ("--jwt-audience", gateway.audience),
+                ("--jwt-user-claim", gateway.userClaim),
+            ]
+        }
+        return flags.filter(\.1).map(\.0) + options.filter { !$1.isEmpty }.map { "\($0)=\($1)" }
+    }
+
     /// Tells the gateway to end, and does not wait for it. Call it once.
     func stop() { close(lifeline) }
 }
@@ -48,6 +75,7 @@ final class GatewayKeeper {
 private struct GatewayRun: Sendable {
     let program: String
     let arguments: [String]
+    let token: String
     /// The reading end of the pipe; the gateway's standard input.
     let input: Int32
     let log: Logger
@@ -88,7 +116,12 @@ private struct GatewayRun: Sendable {
         var words = ([program] + arguments).map { strdup($0) }
         words.append(nil)
         defer { for word in words { free(word) } }
-        let code = posix_spawn(&process, program, &actions, nil, words, environ)
+        let variable = strdup("SKEIN_GATEWAY_TOKEN=\(token)")
+        defer { free(variable) }
+        let inherited = sequence(first: environ) { $0 + 1 }.prefix { $0.pointee != nil }.map(
+            \.pointee)
+        let code = posix_spawn(
+            &process, program, &actions, nil, words, [variable] + inherited + [nil])
         return code == 0
             ? .success(process) : .failure(UVError(code: -code, operation: "start a process"))
     }

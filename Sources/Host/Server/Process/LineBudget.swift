@@ -27,3 +27,17 @@ struct LineBudget {
         return true
     }
 }
+
+/// Admits each distinct line once a minute: a refused peer or client tries again several times a second.
+struct RepeatedLines {
+    /// Further distinct lines in one minute are left out.
+    private static let linesMax = 256
+
+    private var seen: Set<String> = []
+    private var forgetAt = Instant(nanoseconds: .min)
+
+    mutating func admits(_ line: String, now: Instant) -> Bool {
+        if now >= forgetAt { (seen, forgetAt) = ([], now + .seconds(60)) }
+        return seen.count < Self.linesMax && seen.insert(line).inserted
+    }
+}

@@ -9,6 +9,8 @@ struct SnapshotDirectory: SnapshotFiles, ~Copyable {
     private let reserve: DiskReserve?
     /// The few files being written.
     private var writing: [SnapshotWriteback] = []
+    /// By descriptor, all open files if the directory is encrypted.
+    private var encrypted: [Int32: EncryptedFile] = [:]
 
     /// - Parameters:
     ///   - reservedBytes: free disk space that snapshots must leave.
@@ -38,6 +40,7 @@ struct SnapshotDirectory: SnapshotFiles, ~Copyable {
             SnapshotWriteback(
                 descriptor: descriptor, path: path, isReadSoon: isReadSoon,
                 reservedBytes: reservedBytes, reserve: reserve))
+        encrypted[descriptor] = directory.key.map(EncryptedFile.init)
         return SnapshotFileHandle(descriptor)
     }
 
@@ -46,11 +49,13 @@ struct SnapshotDirectory: SnapshotFiles, ~Copyable {
         let descriptor = Glibc.open(path, O_RDONLY | O_CLOEXEC)
         guard descriptor >= 0 else { throw .init(currentError("open", path)) }
         posix_fadvise(descriptor, 0, 0, POSIX_FADV_SEQUENTIAL)
+        encrypted[descriptor] = directory.key.map(EncryptedFile.init)
         return SnapshotFileHandle(descriptor)
     }
 
     mutating func close(_ file: SnapshotFileHandle) {
         Glibc.close(file.raw)
+        encrypted[file.raw] = nil
         writing.removeAll { $0.descriptor == file.raw }
     }
 
@@ -59,27 +64,38 @@ struct SnapshotDirectory: SnapshotFiles, ~Copyable {
         guard fstat(file.raw, &status) == 0 else {
             throw .init(currentError("look at", "a snapshot"))
         }
-        return Int(status.st_size)
+        return encrypted[file.raw] == nil
+            ? Int(status.st_size) : EncryptedFile.size(ofStored: Int(status.st_size))
     }
 
     mutating func append(_ bytes: borrowing ByteBuffer, to file: SnapshotFileHandle)
         throws(SnapshotFileError)
     {
         let at = place(of: file)
-        do throws(FileError) { try writing[at].append(bytes) } catch { throw .init(error) }
+        do throws(FileError) {
+            guard let file = encrypted[file.raw] else { return try writing[at].append(bytes) }
+            try writing[at].append(file.seal(bytes.readable, isLast: false))
+        } catch { throw .init(error) }
     }
 
     mutating func read(
         _ file: SnapshotFileHandle, at offset: Int, count: Int, into bytes: inout ByteBuffer
     ) throws(SnapshotFileError) {
-        guard readFully(file.raw, at: offset, count: count, into: &bytes) else {
+        let read = encrypted[file.raw]?.read ?? readFully
+        guard read(file.raw, offset, count, &bytes) else {
             throw .init(currentError("read", "a snapshot at offset \(offset)"))
         }
     }
 
     mutating func sync(_ file: SnapshotFileHandle) throws(SnapshotFileError) {
         let at = place(of: file)
-        do throws(FileError) { try writing[at].sync() } catch { throw .init(error) }
+        do throws(FileError) {
+            // The executor syncs a file once, when it is complete.
+            if let file = encrypted[file.raw] {
+                try writing[at].append(file.seal(Span(), isLast: true))
+            }
+            try writing[at].sync()
+        } catch { throw .init(error) }
     }
 
     mutating func rename(_ name: String, to other: String) throws(SnapshotFileError) {

@@ -1,4 +1,5 @@
 internal import Bytes
+internal import Cryptography
 internal import Glibc
 internal import Snapshot
 public import WAL
@@ -10,12 +11,14 @@ final class LogFileSource: WALSource {
     let mark: WALMark?
     let writtenMark: WALMark?
     let stateCopies: WALStateCopies
+    let cipher: RecordCipher?
     /// The last file read stays open: recovery reads the segments in order.
     private var open: (segment: UInt64, descriptor: Int32)?
 
     /// Lists the segments and syncs whatever the last run left unsynced (R1 of the format).
     init(_ directory: DataDirectory) throws(FileError) {
         self.directory = directory
+        cipher = directory.key?.cipher
         segments = try directory.names().compactMap(segmentNumber(ofFile:)).sorted()
         for segment in segments {
             let path = directory.path(of: segmentFileName(segment))
@@ -37,7 +40,8 @@ final class LogFileSource: WALSource {
         }
         var copies: [[UInt8]?] = []
         for slot in 0..<WALStateCopy.slots {
-            copies.append(try Self.readSynced(WALStateCopy.fileName(slot), in: directory))
+            let file = try Self.readSynced(WALStateCopy.fileName(slot), in: directory)
+            copies.append(file.map { directory.key?.opened($0) ?? $0 })
         }
         stateCopies = WALStateCopies { copies[$0].map { ByteBuffer(copying: $0.span) } }
         try directory.sync()

@@ -6,6 +6,7 @@ internal import WAL
 struct LogStateFiles: ~Copyable {
     private let paths: [String]
     private let descriptors: [Int32]
+    private let key: DirectoryKey?
 
     /// More than almost any copy needs, so that a full disk cannot prevent a vote.
     private static let allocatedBytes = 64 << 10
@@ -29,6 +30,7 @@ struct LogStateFiles: ~Copyable {
             for descriptor in descriptors { close(descriptor) }
             throw error
         }
+        key = directory.key
         self.paths = paths
         self.descriptors = descriptors
     }
@@ -44,20 +46,23 @@ struct LogStateFiles: ~Copyable {
         let descriptor = open(new, O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0o640)
         guard descriptor >= 0 else { throw currentError("create", new) }
         defer { close(descriptor) }
-        try write(copy, to: descriptor, new)
+        try write(copy, directory.key, to: descriptor, new)
         guard rename(new, path) == 0 else { throw currentError("rename", new) }
         try directory.sync()
     }
 
     /// Overwrites the copy's file and syncs it.
     func write(_ copy: WALStateCopy) throws(FileError) {
-        try Self.write(copy, to: descriptors[copy.slot], paths[copy.slot])
+        try Self.write(copy, key, to: descriptors[copy.slot], paths[copy.slot])
     }
 
-    private static func write(_ copy: WALStateCopy, to descriptor: Int32, _ path: String)
+    private static func write(
+        _ copy: WALStateCopy, _ key: DirectoryKey?, to descriptor: Int32, _ path: String
+    )
         throws(FileError)
     {
-        let bytes = copy.encode()
+        var bytes = copy.encode()
+        if let key { bytes = key.sealed(bytes.readable) }
         var done = 0
         while done < bytes.count {
             let count = bytes.unsafeReadable.count - done

@@ -1,6 +1,7 @@
 internal import Bytes
 internal import Cluster
 public import Commands
+internal import Configuration
 public import NodeCore
 internal import RESP
 internal import Raft
@@ -11,7 +12,13 @@ extension Clients {
     public mutating func announceMaster(
         _ replicas: borrowing LocalReplicas, _ context: borrowing NodeContext
     ) {
-        guard let view = SentinelView(replicas, context) else { return }
+        // All subscribers get the same message.
+        let secure =
+            context.configuration.tls.port != 0
+            && sessions.openIndices.contains {
+                sessions[$0].subscriptions != nil && sessions[$0].info.isSecure
+            }
+        guard let view = SentinelView(secure: secure, replicas, context) else { return }
         let (old, new) = (announcedMaster ?? view.master, view.master)
         announcedMaster = new
         guard old.id != new.id else { return }
@@ -29,7 +36,9 @@ extension Clients {
             return reply(index, &context) { NodeReplies.help(Self.sentinelHelp, to: &$0) }
         }
         // A node outside the cluster knows no master, so that clients ask the next Sentinel.
-        let view = !context.cluster.isExpelled ? SentinelView(replicas, context) : nil
+        let view =
+            !context.cluster.isExpelled
+            ? SentinelView(secure: sessions[index].info.isSecure, replicas, context) : nil
         guard let view, request.count != 3 || request.text(2) == view.name else {
             if case .masters = command { return reply(index, &context) { $0.emptyArray() } }
             if case .address = command { return reply(index, &context) { $0.nullArray() } }
@@ -99,7 +108,9 @@ extension Clients {
     public mutating func role(
         _ index: Int, _ replicas: borrowing LocalReplicas, _ context: inout NodeContext
     ) -> NodeCommandStep? {
-        let others = SentinelView(replicas, context)?.sentinels.filter(\.isUp) ?? []
+        let others =
+            SentinelView(secure: sessions[index].info.isSecure, replicas, context)?.sentinels
+            .filter(\.isUp) ?? []
         let offset = replicas.ids.data.first.map { replicas[$0].state.applied } ?? 0
         return reply(index, &context) {
             $0.array(3)

@@ -39,7 +39,10 @@ public struct ClusterTopology {
     public private(set) var ledSlots = 0
     public let preferred: EndpointType
 
-    public init(_ replicas: borrowing LocalReplicas, _ context: borrowing NodeContext) {
+    /// - Parameter secure: whether to name TLS ports.
+    public init(
+        secure: Bool = false, _ replicas: borrowing LocalReplicas, _ context: borrowing NodeContext
+    ) {
         preferred = context.configuration.preferredEndpoint
         let members = context.map?.members ?? []
         for member in members {
@@ -47,7 +50,7 @@ public struct ClusterTopology {
             nodes.append(
                 Node(
                     number: number, id: PublicID.id(of: member, context.map!),
-                    address: Redirects.redirects(of: number, context),
+                    address: Redirects.redirects(of: number, secure: secure, context),
                     isLinked: context.isLinked(to: member)))
         }
         guard !context.cluster.isExpelled,
@@ -58,7 +61,8 @@ public struct ClusterTopology {
                 Node(
                     number: context.id,
                     id: PublicID.id(of: context.cluster.storeID.raw, context.id.raw, nil),
-                    address: Redirects.redirects(of: context.id, context), isLinked: true)
+                    address: Redirects.redirects(of: context.id, secure: secure, context),
+                    isLinked: true)
             ]
             self.own = 0
             return

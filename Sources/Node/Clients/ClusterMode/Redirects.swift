@@ -43,7 +43,7 @@ enum Redirects {
         if !readsHere, let leader = replicas.leader(of: group, context), leader != context.id,
             isNamed(leader, context)
         {
-            return .refused(redirect(slot, to: leader, context))
+            return .refused(redirect(slot, to: leader, secure: session.info.isSecure, context))
         }
         if let refusal = refusalOfDatabase(request) { return .refused("\(refusal)") }
         return .here(group)
@@ -52,7 +52,7 @@ enum Redirects {
     /// The MOVED error with which a removed node redirects a client to one of the group's last known replicas. Nil if
     /// it knows none, as after a restart.
     static func lastRedirect(
-        of request: Request, _ spec: CommandSpec, _ router: borrowing Router,
+        of request: Request, _ spec: CommandSpec, secure: Bool, _ router: borrowing Router,
         _ replicas: borrowing LocalReplicas, _ context: borrowing NodeContext
     ) -> String? {
         guard context.cluster.isExpelled, router.hasDataGroups, let slot = slot(of: request, spec).0
@@ -60,16 +60,16 @@ enum Redirects {
             return nil
         }
         for node in replicas.holders(of: context.cluster.group(of: slot), context)
-        where node != context.id && redirects(of: node, context).port != 0 {
-            return redirect(slot, to: node, context)
+        where node != context.id && redirects(of: node, secure: secure, context).port != 0 {
+            return redirect(slot, to: node, secure: secure, context)
         }
         return nil
     }
 
     private static func redirect(
-        _ slot: HashSlot, to node: NodeID, _ context: borrowing NodeContext
+        _ slot: HashSlot, to node: NodeID, secure: Bool, _ context: borrowing NodeContext
     ) -> String {
-        let address = redirects(of: node, context)
+        let address = redirects(of: node, secure: secure, context)
         return
             "MOVED \(slot.raw) \(address.endpoint(context.configuration.preferredEndpoint)):\(address.port)"
     }
@@ -138,10 +138,13 @@ enum Redirects {
     }
 
     /// The address at which clients reach a node, with missing fields filled in from the map where possible.
-    static func redirects(of node: NodeID, _ context: borrowing NodeContext) -> RedirectAddress {
+    static func redirects(of node: NodeID, secure: Bool, _ context: borrowing NodeContext)
+        -> RedirectAddress
+    {
         var address =
             node == context.id
             ? context.ownRedirects : context.cluster.hello(of: node)?.redirects ?? RedirectAddress()
+        if secure, address.tlsPort != 0 { address.port = address.tlsPort }
         let member = context.map?.member(node.raw)
         // A wildcard address is useless to clients.
         if address.ip.isEmpty, let host = member?.host, host != "0.0.0.0", host != "::" {

@@ -22,7 +22,9 @@ struct SentinelView {
     private let places: [Place]
 
     /// Nil while the node belongs to no cluster.
-    init?(_ replicas: borrowing LocalReplicas, _ context: borrowing NodeContext) {
+    ///
+    /// - Parameter secure: whether to name TLS ports.
+    init?(secure: Bool, _ replicas: borrowing LocalReplicas, _ context: borrowing NodeContext) {
         guard let map = context.map,
             let own = map.members.firstIndex(where: { $0.id == context.id.raw })
         else { return nil }
@@ -30,7 +32,7 @@ struct SentinelView {
         places = map.members.map {
             Place(
                 id: PublicID.id(of: $0, map), host: $0.host,
-                port: context.clientPort(of: $0), isUp: context.isLinked(to: $0))
+                port: context.clientPort(of: $0, secure: secure), isUp: context.isLinked(to: $0))
         }
         ownAt = own
         let leader = map.groups.map(\.id).min().flatMap {

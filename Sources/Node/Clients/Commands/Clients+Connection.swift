@@ -1,3 +1,4 @@
+internal import Access
 internal import Bytes
 public import Commands
 internal import Configuration
@@ -45,7 +46,9 @@ extension Clients {
             dispatcher.show(
                 PackedRequest(command.request.arguments).request, of: &sessions[index], context)
         }
-        sessions[index].pipeline.blockedSince = nil
+        audit(index, command.request, command.spec, step, context)
+        sessions[index].pipeline.endNodeCommand()
+        if sessions[index].pipeline.closesAfterCommand { sessions[index].isClosing = true }
         // CLIENT KILL and QUIT may have closed the session or dropped its input.
         if !sessions[index].isGone, sessions[index].input.isParsed {
             sessions[index].input.isParsed = false
@@ -59,6 +62,47 @@ extension Clients {
         }
         context.diagnostics.commands.servedInPlace(command.spec.id, kind)
         return true
+    }
+
+    mutating func audit(
+        _ index: Int, _ request: NodeRequest, _ spec: CommandSpec, _ step: NodeCommandStep,
+        _ context: borrowing NodeContext
+    ) {
+        guard dispatcher.gate.audit.isOn else { return }
+        let result =
+            if case .done(let kind) = step { kind == .success ? "ok" : "error" } else { "accepted" }
+        let packed = PackedRequest(request.arguments)
+        dispatcher.gate.audit.record(
+            packed.request, spec, result: result, of: sessions[index].audited, context)
+    }
+
+    /// Asks the host once for the current command. Returns its reply when that is there; until then the command must
+    /// `retryLater`.
+    public mutating func askHost(_ index: Int, _ request: @autoclosure () -> HostRequest)
+        -> HostReply?
+    {
+        if !sessions[index].pipeline.hasAskedHost {
+            hostRequests.append((sessions[index].id, request()))
+        }
+        sessions[index].pipeline.hasAskedHost = true
+        return sessions[index].pipeline.hostReply
+    }
+
+    public mutating func hostReplied(_ reply: HostReply, to session: SessionID) {
+        guard let index = sessions.index(of: session), sessions[index].pipeline.hasAskedHost else {
+            return
+        }
+        sessions[index].pipeline.hostReply = reply
+        sessions.markReady(index)
+    }
+
+    /// Like `retryLater`, for a command whose change of the settings is in progress. It gets its reply even if that change
+    /// takes away its permission, or its user.
+    public mutating func awaitSettings(_ index: Int, _ context: borrowing NodeContext)
+        -> NodeCommandStep?
+    {
+        sessions[index].pipeline.changesSettings = true
+        return retryLater(index, context)
     }
 
     /// Sends the reply that `body` writes.
@@ -149,9 +193,8 @@ extension Clients {
     public mutating func configurationChanged(_ context: borrowing NodeContext) {
         for index in sessions.openIndices {
             sessions[index].input.parser.limits = context.respLimits
-            // Once the password is removed, clients that never logged in get the normal parser limits.
             sessions[index].input.parser.limits.isUnauthenticated =
-                !sessions[index].isLoggedIn && !context.configuration.requirepass.isEmpty
+                sessions[index].input.isUnauthenticated
         }
     }
 
@@ -202,17 +245,23 @@ extension Clients {
             }
             version = known
         }
-        var at = 2
+        var (at, hasLoggedIn) = (2, false)
         while at < request.count {
             let left = request.count - at - 1
             switch request.word(at) {
             case "auth" where left >= 2:
-                guard
-                    dispatcher.accepts(
-                        user: request.arguments[at + 1], request.arguments[at + 2], context)
-                else { return reply(index, &context) { $0.error(Login.refused) } }
-                // As in Redis, the login stands even if a later option is invalid.
-                sessions[index].isLoggedIn = true
+                // As in Redis, the login stands even if a later option is invalid. One login, or they could wait in turn for ever.
+                guard !hasLoggedIn else {
+                    return reply(index, "ERR Syntax error in HELLO option 'AUTH'", &context)
+                }
+                switch attempt(
+                    index, request.arguments[at + 1], request.arguments[at + 2],
+                    command: request.arguments[0], &context)
+                {
+                case .accepted: hasLoggedIn = true
+                case .refused(let error): return reply(index, error, &context)
+                case .waits: return retryLater(index, context)
+                }
                 at += 3
             case "setname" where left >= 1:
                 guard ClientName.isValid(request.arguments[at + 1]) else {
@@ -228,7 +277,7 @@ extension Clients {
                 }
             }
         }
-        guard sessions[index].isLoggedIn || context.configuration.requirepass.isEmpty else {
+        guard sessions[index].login.user != nil else {
             return reply(index, &context) { $0.error(Login.helloRefused) }
         }
         if let version { sessions[index].resp = version }
@@ -237,27 +286,6 @@ extension Clients {
         return reply(index, &context) {
             NodeReplies.hello(id: id, version: resp, mode: mode, to: &$0)
         }
-    }
-
-    /// Makes the client log in again, if there is a password.
-    mutating func forgetLogin(_ index: Int, _ context: borrowing NodeContext) {
-        sessions[index].isLoggedIn = context.configuration.requirepass.isEmpty
-    }
-
-    /// Executes `AUTH [user] password`.
-    public mutating func logIn(_ index: Int, _ request: NodeRequest, _ context: inout NodeContext)
-        -> NodeCommandStep?
-    {
-        guard request.count <= 3 else { return reply(index, "ERR syntax error", &context) }
-        if request.count == 2, context.configuration.requirepass.isEmpty {
-            return reply(index, &context) { $0.error(Login.noPassword) }
-        }
-        let user = request.count == 3 ? request.arguments[1] : Array("default".utf8)
-        guard dispatcher.accepts(user: user, request.arguments[request.count - 1], context) else {
-            return reply(index, &context) { $0.error(Login.refused) }
-        }
-        sessions[index].isLoggedIn = true
-        return reply(index, nil, &context)
     }
 
     /// Waits until this node's replica has caught up, by running a linearizable follower read (DBSIZE) on it.
@@ -305,7 +333,7 @@ extension Clients {
         case .setInfo:
             error = setLibrary(index, request)
         case .info:
-            let line = describe(index, context) + "\n"
+            let line = dispatcher.describe(sessions[index], context) + "\n"
             return reply(index, &context) { $0.verbatim(Array(line.utf8).span) }
         case .list:
             return list(index, request, &context)
@@ -381,32 +409,6 @@ extension Clients {
 
     // MARK: Listing
 
-    /// One line of CLIENT LIST.
-    private func describe(_ index: Int, _ context: borrowing NodeContext) -> String {
-        let age = (context.now.boot - sessions[index].info.openedAt).milliseconds / 1000
-        let idle = (context.now.boot - sessions[index].info.lastActive).milliseconds / 1000
-        let letters = [
-            (dispatcher.monitors.clients.contains(sessions[index].id), "O"),
-            (sessions[index].subscriptions != nil, "P"), (sessions[index].pipeline.isBlocked, "b"),
-            (sessions[index].isClosing, "c"),
-            (sessions[index].info.noEvict, "e"),
-        ]
-        let flags = letters.contains { $0.0 } ? letters.map { $0 ? $1 : "" }.joined() : "N"
-        let held = sessions[index].input.bytes.count
-        let output = sessions[index].output.count + sessions[index].flow.queuedInHost
-        let last = sessions[index].info.lastCommand.flatMap { id in
-            CommandTable.all.first { $0.id == id }
-        }
-        let command = last?.name.description ?? "NULL"
-        let subscriptions = sessions[index].subscriptions
-        let (channels, patterns, shards) = (
-            subscriptions?.count(.channel) ?? 0, subscriptions?.count(.pattern) ?? 0,
-            subscriptions?.count(.shardChannel) ?? 0
-        )
-        return
-            "id=\(sessions[index].info.id) addr=\(sessions[index].info.address) laddr=\(sessions[index].info.localAddress) fd=\(sessions[index].info.descriptor) name=\(sessions[index].info.name) age=\(age) idle=\(idle) flags=\(flags) db=\(sessions[index].database) sub=\(channels) psub=\(patterns) ssub=\(shards) multi=-1 qbuf=\(held) qbuf-free=\(sessions[index].input.bytes.capacity - held) argv-mem=0 multi-mem=0 rbs=\(sessions[index].output.capacity) rbp=0 obl=\(output) oll=0 omem=0 tot-mem=\(sessions[index].input.bytes.capacity + sessions[index].output.capacity) events=r cmd=\(command) user=default redir=-1 resp=\(sessions[index].resp.rawValue) lib-name=\(sessions[index].info.libraryName) lib-ver=\(sessions[index].info.libraryVersion)"
-    }
-
     private mutating func list(_ index: Int, _ request: NodeRequest, _ context: inout NodeContext)
         -> NodeCommandStep?
     {
@@ -435,7 +437,7 @@ extension Clients {
         var text = ""
         for other in sessions.openIndices where type?.includes(sessions[other]) ?? true {
             if let wanted, !wanted.contains(sessions[other].info.id) { continue }
-            text += describe(other, context) + "\n"
+            text += dispatcher.describe(sessions[other], context) + "\n"
         }
         return reply(index, &context) { $0.verbatim(Array(text.utf8).span) }
     }
@@ -469,10 +471,11 @@ extension Clients {
         var address: String?
         var localAddress: String?
         var type: ClientType?
+        var user: [UInt8]?
         var skipsMe = true
         var error: String?
 
-        init(_ request: NodeRequest) {
+        init(_ request: NodeRequest, _ users: UserTable) {
             var at = 2
             while at < request.count {
                 guard at + 1 < request.count else {
@@ -490,7 +493,8 @@ extension Clients {
                 case "addr": address = value
                 case "laddr": localAddress = value
                 case "user":
-                    guard value == "default" else {
+                    user = users[request.arguments[at + 1]]?.name
+                    guard user != nil else {
                         error = "ERR No such user '\(value)'"
                         return
                     }
@@ -531,11 +535,12 @@ extension Clients {
             cutOff(victim, by: index)
             return step
         }
-        let filter = KillFilter(request)
+        let filter = KillFilter(request, context.access.users)
         if let error = filter.error { return reply(index, &context) { $0.error(text: error) } }
         let victims = sessions.openIndices.filter { other in
             if filter.skipsMe && other == index { return false }
             if let type = filter.type, !type.includes(sessions[other]) { return false }
+            if let user = filter.user, sessions[other].login.name != user { return false }
             if let id = filter.id, sessions[other].info.id != id { return false }
             if let address = filter.address, sessions[other].info.address != address {
                 return false
@@ -556,5 +561,34 @@ extension Clients {
         if victim != index { sessions[victim].output.removeAll(keepingCapacityUpTo: 0) }
         sessions[victim].isClosing = true
         sessions.markFlushing(victim)
+    }
+}
+
+extension Dispatcher {
+    /// One line of CLIENT LIST.
+    func describe(_ session: borrowing Session, _ context: borrowing NodeContext) -> String {
+        let age = (context.now.boot - session.info.openedAt).milliseconds / 1000
+        let idle = (context.now.boot - session.info.lastActive).milliseconds / 1000
+        let letters = [
+            (monitors.clients.contains(session.id), "O"),
+            (session.subscriptions != nil, "P"), (session.pipeline.isBlocked, "b"),
+            (session.transaction != nil, "x"), (session.isClosing, "c"),
+            (session.info.noEvict, "e"),
+        ]
+        let flags = letters.contains { $0.0 } ? letters.map { $0 ? $1 : "" }.joined() : "N"
+        let held = session.input.bytes.count
+        let output = session.output.count + session.flow.queuedInHost
+        let last = session.info.lastCommand.flatMap { id in
+            CommandTable.all.first { $0.id == id }
+        }
+        let command = last?.name.description ?? "NULL"
+        let subscriptions = session.subscriptions
+        let (channels, patterns, shards) = (
+            subscriptions?.count(.channel) ?? 0, subscriptions?.count(.pattern) ?? 0,
+            subscriptions?.count(.shardChannel) ?? 0
+        )
+        let user = String(decoding: session.login.name, as: UTF8.self)
+        return
+            "id=\(session.info.id) addr=\(session.info.address) laddr=\(session.info.localAddress) fd=\(session.info.descriptor) name=\(session.info.name) age=\(age) idle=\(idle) flags=\(flags) db=\(session.database) sub=\(channels) psub=\(patterns) ssub=\(shards) multi=\(session.transaction?.commands.count ?? -1) qbuf=\(held) qbuf-free=\(session.input.bytes.capacity - held) argv-mem=0 multi-mem=0 rbs=\(session.output.capacity) rbp=0 obl=\(output) oll=0 omem=0 tot-mem=\(session.input.bytes.capacity + session.output.capacity) events=r cmd=\(command) user=\(user) redir=-1 resp=\(session.resp.rawValue) lib-name=\(session.info.libraryName) lib-ver=\(session.info.libraryVersion)"
     }
 }

@@ -1,4 +1,4 @@
-public import Bytes
+internal import Bytes
 internal import Cluster
 public import Commands
 internal import Configuration
@@ -66,6 +66,15 @@ extension Clients {
         if transaction.commands.isEmpty, watched.isEmpty {
             sessions[index].endTransaction()
             return reply(index, &context) { $0.emptyArray() }
+        }
+        if !context.access.isCurrent, context.cluster.muteReason == nil, !transaction.isOwnAlone {
+            return retryLater(index, context)
+        }
+        dispatcher.recheck(transaction, of: &sessions[index], &context)
+        // The stored reply could not hold the error.
+        if !once.isEmpty, let error = transaction.refusals.min(by: { $0.key < $1.key })?.value {
+            sessions[index].endTransaction()
+            return reply(index, "EXECABORT Transaction discarded because of: \(error)", &context)
         }
         if !once.isEmpty, let command = transaction.commandOfNodeAlone {
             sessions[index].endTransaction()
@@ -152,7 +161,8 @@ extension Clients {
             coordinateTransaction(index, arguments, kind, &router, &context)
             return .started
         }
-        let flags: LoggedCommand.Flags = transaction.runsScript ? dispatcher.scriptFlags : []
+        let flags: LoggedCommand.Flags =
+            transaction.runsScript ? dispatcher.scriptFlags(of: sessions[index]) : []
         if transaction.byteCount + watched.byteCount > context.limits.inlineCommandBytes {
             sessions[index].pipeline.beginLargeCommand(to: group)
             sessions[index].pipeline.startedAt = context.now.boot
@@ -181,37 +191,55 @@ extension Clients {
             &router, &context)
     }
 
-    /// Takes the session's transaction and the group's reply to it, if its node-local commands must now run.
-    public mutating func takeRepliedTransaction(_ index: Int) -> (
-        transaction: TransactionQueue, reply: [UInt8]
-    )? {
+    /// The session's transaction and the group's reply to it, if its node-local commands must now run.
+    public func repliedTransaction(_ index: Int) -> (transaction: TransactionQueue, reply: [UInt8])?
+    {
         guard let transaction = sessions[index].pipeline.completing,
             let reply = transaction.groupReply
         else { return nil }
-        sessions[index].pipeline.completing = nil
         return (transaction, reply)
     }
 
-    /// Sends the client the complete reply to the transaction from `takeRepliedTransaction`.
-    public mutating func finishTransaction(_ index: Int, with reply: Span<UInt8>) {
-        sessions[index].respond(reply, to: sessions[index].pipeline.order.next)
+    /// Sends the client the complete reply to the transaction from `repliedTransaction`.
+    public mutating func finishTransaction(_ index: Int) {
+        guard let reply = sessions[index].pipeline.completing.take()?.assembled.take() else {
+            invariantFailed("no transaction to finish")
+        }
+        sessions[index].respond(reply.readable, to: sessions[index].pipeline.order.next)
+        if sessions[index].pipeline.closesAfterCommand { sessions[index].isClosing = true }
         sessions.markFlushing(index)
     }
 
-    /// A session's output and reply mode, set aside while the reply to its transaction is assembled.
-    public struct SavedOutput: ~Copyable {
-        fileprivate var bytes: ByteBuffer
-        fileprivate let mode: Session.ReplyMode
+    /// Sends the reply to a transaction that had only node-local commands.
+    public mutating func reply(
+        _ index: Int, to transaction: TransactionQueue, _ context: inout NodeContext
+    ) -> NodeCommandStep? {
+        let whole = transaction.assembled.take()
+        return reply(index, &context) { $0.raw(whole.readable) }
     }
 
-    /// Begins the reply to a transaction. Node-local commands write their elements like any reply, and CLIENT REPLY
-    /// does not suppress them.
-    public mutating func beginReply(to transaction: TransactionQueue, _ index: Int) -> SavedOutput {
-        let saved = SavedOutput(
-            bytes: sessions[index].output.take(), mode: sessions[index].replyMode)
-        sessions[index].replyMode = .on
-        sessions[index].output.append("*\(transaction.commands.count)\r\n")
-        return saved
+    /// A session's reply mode, set aside while the reply to its transaction is assembled.
+    public struct SavedMode { fileprivate let mode: Session.ReplyMode }
+
+    /// Begins or continues the reply to a transaction. Until `endReply`, node-local commands write their elements like any
+    /// reply, and CLIENT REPLY does not suppress them.
+    public mutating func beginReply(to transaction: TransactionQueue, _ index: Int) -> SavedMode {
+        if transaction.assembled.isEmpty {
+            transaction.assembled.append("*\(transaction.commands.count)\r\n")
+        }
+        swap(&transaction.assembled, &sessions[index].output)
+        defer { sessions[index].replyMode = .on }
+        return SavedMode(mode: sessions[index].replyMode)
+    }
+
+    /// A node-local command of the transaction has its element.
+    public mutating func endElement(
+        _ index: Int, _ request: NodeRequest, _ spec: CommandSpec, _ kind: ReplyKind,
+        _ context: inout NodeContext
+    ) {
+        sessions[index].pipeline.endNodeCommand()
+        audit(index, request, spec, .done(kind), context)
+        context.diagnostics.commands.repliedWithin(UInt16(spec.id), kind)
     }
 
     /// Publishes the messages of the transaction's scripts, up to and including the command at `position`.
@@ -226,11 +254,12 @@ extension Clients {
         sessions[index].output.append(element)
     }
 
-    /// Restores the output saved by `beginReply`, and returns the assembled reply.
-    public mutating func endReply(_ index: Int, _ saved: consuming SavedOutput) -> ByteBuffer {
+    /// Gives the session its own output back.
+    public mutating func endReply(
+        to transaction: TransactionQueue, _ index: Int, _ saved: SavedMode
+    ) {
         sessions[index].replyMode = saved.mode
-        swap(&saved.bytes, &sessions[index].output)
-        return saved.bytes.take()
+        swap(&transaction.assembled, &sessions[index].output)
     }
 
     /// Sends a command that the engine has composed, and that is too large for one log entry.

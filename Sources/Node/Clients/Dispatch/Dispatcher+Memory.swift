@@ -3,6 +3,7 @@ internal import NodeCore
 
 /// Why a client's connection is closed at once.
 enum DropReason: String {
+    case noLogin = "no login"
     case clientMemory = "maxmemory-clients"
     case outputLimit = "client-output-buffer-limit"
     case longReply = "the answer is longer than what clients may still hold"
@@ -34,11 +35,13 @@ extension Dispatcher {
     mutating func drop(_ session: inout Session, reason: DropReason, _ context: inout NodeContext) {
         guard !session.isClosing else { return }
         context.log(
-            .warning,
+            reason == .noLogin ? .verbose : .warning,
             "client-closed addr=\(session.info.address) reason=\"\(reason.rawValue)\" bytes=\(session.heldBytes) all-clients=\(context.clientMemory.bytes)"
         )
         context.diagnostics.count(
-            reason == .clientMemory ? .clientsEvicted : .outputLimitDisconnections)
+            reason == .noLogin
+                ? .connectionsRejected
+                : reason == .clientMemory ? .clientsEvicted : .outputLimitDisconnections)
         session.isClosing = true
         session.output.removeAll(keepingCapacityUpTo: 0)
         session.endTransaction()

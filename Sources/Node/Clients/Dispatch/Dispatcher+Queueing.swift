@@ -183,7 +183,7 @@ extension Dispatcher {
         }
         let write = router.routes[group].append(
             request, to: .writes, spec.id == CommandTable.onceID ? .once : .command,
-            flags: runsScript ? session.flags.union(scriptFlags) : session.flags,
+            flags: runsScript ? session.flags.union(scriptFlags(of: session)) : session.flags,
             database: session.database,
             session: session.id, ticket: session.pipeline.nextTicket,
             after: session.pipeline.inProgress.last(in: .writes, of: group),
@@ -221,7 +221,8 @@ extension Dispatcher {
         router.routes[group].addLargeCommand(
             SharedBytes(rest), command == CommandTable.onceID ? .once : .command,
             session: session.id, ticket: session.pipeline.order.next,
-            flags: session.pipeline.sendsScript ? session.flags.union(scriptFlags) : session.flags,
+            flags: session.pipeline.sendsScript
+                ? session.flags.union(scriptFlags(of: session)) : session.flags,
             database: session.database, tableID: UInt16(command), limits: context.limits,
             now: context.now.boot)
     }
@@ -266,6 +267,7 @@ extension Dispatcher {
             }
         }
         let timeout = Self.timeout(of: request, spec)
+        session.login.blockedIn = request.copied
         let number = router.routes[group].block(
             request, flags: session.flags, database: session.database, session: session.id,
             ticket: session.pipeline.nextTicket, command: UInt16(spec.id),

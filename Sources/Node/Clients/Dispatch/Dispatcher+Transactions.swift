@@ -140,6 +140,7 @@ extension Dispatcher {
         var waitsUntil: Instant?
         if spec.mayWait(request) {
             if let refused = refuseLongWaiter(&session, request, spec, &context) { return refused }
+            session.login.blockedIn = request.copied
             waitsUntil =
                 session.input.hasEnded
                 ? context.now.boot
@@ -167,7 +168,7 @@ extension Dispatcher {
         let job = router.beginJob(
             request, kind, item, flags: flags, database: database, waitsUntil: waitsUntil,
             scriptSlots: scriptSlots,
-            isMonitored: !monitors.isEmpty, &context)
+            isMonitored: !monitors.isEmpty, user: session.login.scriptUser, &context)
         session.pipeline.coordinated(as: job, isBlocking: waitsUntil != nil)
     }
 }

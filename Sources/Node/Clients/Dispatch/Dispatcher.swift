@@ -25,11 +25,15 @@ struct Dispatcher: ~Copyable {
     var waiting = WaitingSessions()
     var monitors = Monitors()
     var bus: MessageBus
+    var gate: Gatekeeper
     /// Sessions that were closed for exceeding a per-client or total memory limit.
     var dropped: [SessionID] = []
     private let addressOnly = AddressOnly()
 
-    init(order: SipHash) { bus = MessageBus(order: order) }
+    init(order: SipHash, _ access: AccessDirectives) {
+        bus = MessageBus(order: order)
+        gate = Gatekeeper(audit: AuditTrail(access))
+    }
 
     /// Executes what the session has sent, as far as program order allows.
     ///
@@ -50,6 +54,12 @@ struct Dispatcher: ~Copyable {
         }
         var shared = 0
         while !session.isClosing {
+            // `Clients.boundAnonymous` closes it.
+            if session.input.isUnauthenticated,
+                session.unsentBytes > EngineLimits.unauthenticatedBytesMax
+            {
+                return .waiting
+            }
             if session.unsentBytes > session.flow.allowance {
                 waiting.holdOutput(&session, now: context.now.boot)
                 return .waiting
@@ -90,16 +100,17 @@ struct Dispatcher: ~Copyable {
                     &session, parser, input.readable.extracting(session.input.cursor..<input.count),
                     group: group, &router, &replicas, &context)
             }
-            if !monitors.isEmpty, session.transaction == nil {
+            if !monitors.isEmpty || gate.audit.isOn {
                 switch step {
                 case .done, .taken:
                     let rest = input.readable.extracting(session.input.cursor..<input.count)
-                    show(parser.request(over: rest), of: &session, context)
+                    observe(parser.request(over: rest), of: &session, context)
                 case .wait, .node, .held, .placeable: break
                 }
             }
             switch step {
             case .done:
+                session.login.wasRefused = false
                 session.pipeline.blockedSince = nil
                 session.info.commands += 1
                 skip(&session, &input, &parser)
@@ -123,6 +134,19 @@ struct Dispatcher: ~Copyable {
             }
         }
         return .waiting
+    }
+
+    /// Shows a command that was accepted to the monitors and the audit log.
+    private mutating func observe(
+        _ request: Request, of session: inout Session, _ context: borrowing NodeContext
+    ) {
+        guard !session.login.wasRefused else { return }
+        if !monitors.isEmpty, session.transaction == nil { show(request, of: &session, context) }
+        if gate.audit.isOn, case .found(let spec) = CommandTable.resolve(request) {
+            gate.audit.record(
+                request, spec, result: session.transaction == nil ? "accepted" : "queued",
+                of: session.audited, context)
+        }
     }
 
     /// Moves past the executed request. Its bytes stay in the input while lease reads are
@@ -171,7 +195,9 @@ struct Dispatcher: ~Copyable {
         }
         session.info.lastActive = context.now.boot
         session.info.lastCommand = spec.id
-        if !session.isLoggedIn, let refused = refuseUnauthenticated(&session, spec, &context) {
+        if session.login.needsCheck || gate.isStale, !session.pipeline.changesSettings,
+            let refused = refuseUnauthorized(&session, request, spec, &context)
+        {
             return refused
         }
         if session.subscriptions != nil, session.resp == .two, !Self.isForSubscribers(spec) {
@@ -227,6 +253,11 @@ struct Dispatcher: ~Copyable {
                 &replicas, &context)
         case .everyGroup:
             guard session.pipeline.wait == .nothing, session.leaseMark == nil else { return .wait }
+            if !context.access.isCurrent, context.cluster.muteReason == nil,
+                session.pipeline.refusal == nil
+            {
+                return blocked(&session, context)
+            }
             if let refused = refuseForCapacity(
                 &session, spec, isWrite: spec.isWrite, in: nil, &context)
             {
@@ -279,12 +310,16 @@ struct Dispatcher: ~Copyable {
         if let reason = context.cluster.muteReason {
             let moved =
                 session.isInClusterMode
-                ? Redirects.lastRedirect(of: command, carried, router, replicas, context) : nil
+                ? Redirects.lastRedirect(
+                    of: command, carried, secure: session.info.isSecure, router, replicas, context)
+                : nil
             return replyInPlace(&session, spec, &context) {
                 $0.error(text: moved ?? "CLUSTERDOWN \(reason)")
             }
         }
-        guard router.hasDataGroups else { return blocked(&session, context) }
+        guard router.hasDataGroups, context.access.isCurrent else {
+            return blocked(&session, context)
+        }
         let owner: GroupID?
         if session.isInClusterMode {
             switch Redirects.direct(command, carried, of: session, router, replicas, context) {

@@ -1,3 +1,4 @@
+internal import Access
 internal import Bytes
 internal import Commands
 internal import NodeCore
@@ -50,16 +51,27 @@ extension Dispatcher {
         bus.pushes.push(to: receivers) { $0.append(line.readable) }
     }
 
-    /// The flags of a command that runs scripts.
-    var scriptFlags: LoggedCommand.Flags { monitors.isEmpty ? .scripted : [.scripted, .monitored] }
+    /// The flags of a client's command that runs scripts.
+    func scriptFlags(of session: borrowing Session) -> LoggedCommand.Flags {
+        [
+            .scripted, monitors.isEmpty ? [] : .monitored,
+            LoggedCommand.Flags(user: session.login.scriptUser?.number ?? 0),
+        ]
+    }
 
     /// Counts the commands that a client's scripts have called, and shows them to the monitors.
     mutating func report(scriptCalls encoded: Span<UInt8>, _ context: inout NodeContext) {
         var reader = ByteReader(encoded)
         do throws(DecodeError) {
             try CallReport.readCounts(from: &reader) { context.diagnostics.commands.add($0) }
-            while reader.remaining > 0, !monitors.isEmpty {
-                show(try reader.readLengthPrefixed(), context)
+            while reader.remaining > 0 {
+                let line = try reader.readLengthPrefixed()
+                if line.count >= 2, line[0] == 0, let kind = Denial.Kind(rawValue: line[1]) {
+                    gate.scriptDenials.append(
+                        Denial(kind, line.extracting(droppingFirst: 2).copied))
+                } else if !monitors.isEmpty {
+                    show(line, context)
+                }
             }
         } catch {
             context.fail("the calls of a script cannot be read: \(error)")
@@ -70,16 +82,10 @@ extension Dispatcher {
     mutating func show(
         _ transaction: TransactionQueue, of session: inout Session, _ context: borrowing NodeContext
     ) {
-        var decoder = ArgumentDecoder()
-        for (position, command) in transaction.commands.enumerated() {
-            if let own = transaction.ownCommands[position] {
-                show(PackedRequest(own.arguments).request, of: &session, context)
-                continue
+        for position in transaction.commands.indices where transaction.refusals[position] == nil {
+            transaction.withRequest(at: position) { request, _ in
+                show(request, of: &session, context)
             }
-            guard (try? decoder.decode(command.span)) != nil else {
-                invariantFailed("a queued command that cannot be read")
-            }
-            show(decoder.request(over: command.span), of: &session, context)
         }
     }
 

@@ -59,7 +59,7 @@ struct ReplicaWait {
     }
 
     var reply: [UInt8] {
-        end == .unblocked ? BlockedClients.unblockedReply : Array(":\(count)\r\n".utf8)
+        end?.reply ?? Array(":\(count)\r\n".utf8)
     }
 }
 

@@ -9,6 +9,8 @@ public struct ClientInfo {
     let descriptor: Int32
     let openedAt: Instant
 
+    /// Whether the client came to a TLS port, and must be told the TLS ports of other nodes.
+    public internal(set) var isSecure = false
     var name = ""
     var libraryName = ""
     var libraryVersion = ""

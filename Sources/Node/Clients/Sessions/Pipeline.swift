@@ -1,4 +1,5 @@
 public import Bytes
+internal import NodeCore
 internal import Raft
 internal import Replication
 internal import Routing
@@ -53,6 +54,11 @@ public struct Pipeline: ~Copyable {
     var refusal: String?
     /// The large command in progress runs a script.
     var sendsScript = false
+    /// The current command waits for its change of the cluster's settings, and the connection closes after its reply.
+    var changesSettings = false, closesAfterCommand = false
+    /// The current command has asked the host for something, and what the host has replied.
+    var hasAskedHost = false
+    var hostReply: HostReply?
 
     /// Whether the client waits in a blocking command.
     var isBlocked: Bool {
@@ -61,6 +67,11 @@ public struct Pipeline: ~Copyable {
         case .gather: gather?.merge == .replicas
         default: false
         }
+    }
+
+    /// A node command has its reply, and waits no more.
+    mutating func endNodeCommand() {
+        (blockedSince, changesSettings, hasAskedHost, hostReply) = (nil, false, false, nil)
     }
 
     /// Records one more command in flight to a group.

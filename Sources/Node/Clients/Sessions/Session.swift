@@ -34,11 +34,7 @@ public struct Session: ~Copyable {
     var subscriptions: ClientSubscriptions?
     var leaseMark: LeaseMark?
 
-    /// Whether the client has logged in, or needed no password when it connected. Parsers of
-    /// requests have smaller limits until then.
-    var isLoggedIn = true {
-        didSet { input.parser.limits.isUnauthenticated = !isLoggedIn }
-    }
+    var login: Login
     public internal(set) var resp = RESPVersion.two
     /// READONLY: this node's own replicas serve reads, which remain linearizable.
     var wantsFollowerReads = false
@@ -81,6 +77,7 @@ public struct Session: ~Copyable {
             id: clientID, address: address, localAddress: localAddress, descriptor: descriptor,
             openedAt: now, lastActive: now)
         input = SessionInput(parser: RequestParser(limits: limits))
+        login = Login(now: now)
     }
 
     /// Whether every complete command has its reply and all output is written.

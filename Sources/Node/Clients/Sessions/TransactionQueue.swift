@@ -22,6 +22,12 @@ public final class TransactionQueue {
     public private(set) var tableIDs: [UInt16] = []
     /// The node-local commands, by their positions in `commands`.
     public private(set) var ownCommands: [Int: NodeRequest] = [:]
+    /// The errors of commands that EXEC found no longer permitted. A PING is logged in their place.
+    public private(set) var refusals: [Int: String] = [:]
+    /// The reply, as far as the node has put it together, and the position of the next command. A node-local command may
+    /// have to wait.
+    var assembled = ByteBuffer()
+    public var next = 0
     private var ownBytes = 0
     private(set) var byteCount = 0
     /// A command was refused, so EXEC will refuse the whole transaction.
@@ -71,6 +77,35 @@ public final class TransactionQueue {
         return true
     }
 
+    /// Calls `body` with a queued command as the client sent it.
+    func withRequest<R>(at position: Int, _ body: (Request, CommandSpec) -> R) -> R {
+        let spec = CommandTable.all[Int(tableIDs[position])]
+        if let own = ownCommands[position] {
+            let packed = PackedRequest(own.arguments)
+            return body(packed.request, spec)
+        }
+        var decoder = ArgumentDecoder()
+        let command = commands[position]
+        guard (try? decoder.decode(command.span)) != nil else {
+            invariantFailed("a queued command that cannot be read")
+        }
+        return body(decoder.request(over: command.span), spec)
+    }
+
+    /// Replaces a command by its error.
+    func refuse(_ position: Int, _ error: String) {
+        let placeholder = PackedRequest([Array("PING".utf8)])
+        var encoded = ByteBuffer()
+        encodeArguments(of: placeholder.request, into: &encoded)
+        byteCount += encoded.count - commands[position].count
+        commands[position] = encoded.copyBytes()
+        tableIDs[position] = Self.pingID
+        ownCommands[position] = NodeRequest(placeholder.request)
+        refusals[position] = error
+    }
+
+    private static let pingID = UInt16(CommandTable.all.first { $0.name.description == "ping" }!.id)
+
     /// Records the slot of a key that a cluster-mode client has queued.
     func note(_ slot: HashSlot) {
         if self.slot == nil { self.slot = slot }
@@ -82,8 +117,17 @@ public final class TransactionQueue {
         spec.handler == nil && !LoggedTransaction.isServable(spec)
     }
 
-    /// Whether all commands are node-local, so that there is nothing to log.
-    var isOwnAlone: Bool { ownCommands.count == commands.count }
+    /// Whether all commands are node-local and none can wait, so that EXEC can reply at once.
+    var isOwnAlone: Bool {
+        ownCommands.count == commands.count
+            && !tableIDs.contains {
+                if case .node(let command) = CommandTable.all[Int($0)].scope {
+                    command.mayWait
+                } else {
+                    false
+                }
+            }
+    }
 
     /// The first command that no replica runs, if there is one. SKEIN.ONCE cannot keep the reply of
     /// such a command.

@@ -21,7 +21,8 @@ extension Engine {
         guard clients.sessions[index].isInClusterMode else {
             return reply(index, Self.noClusterMode)
         }
-        let view = ClusterTopology(groups.replicas, context)
+        let view = ClusterTopology(
+            secure: clients.sessions[index].info.isSecure, groups.replicas, context)
         switch command {
         case .help: return reply(index) { NodeReplies.help(Self.clusterHelp, to: &$0) }
         case .id: return reply(index) { $0.bulk(view.nodes[view.own].id) }

@@ -1,5 +1,7 @@
+internal import Access
 internal import Bytes
 internal import Clients
+internal import Cluster
 internal import Commands
 internal import Configuration
 internal import Groups
@@ -59,16 +61,13 @@ extension Engine {
         case .resetStatistics:
             context.diagnostics.reset(replicas: groups.replicaCounts)
             return reply(index) { $0.ok() }
-        case .rewrite:
-            return reply(index) {
-                $0.error("ERR Rewriting the configuration file is not supported; edit it")
-            }
+        case .rewrite: return rewriteConfiguration(index)
         case .help:
             return reply(index) {
                 NodeReplies.help(
                     [
                         "CONFIG <subcommand>:", "GET <pattern> [<pattern> ...]",
-                        "SET <directive> <value> [<directive> <value> ...]", "RESETSTAT",
+                        "SET <directive> <value> [<directive> <value> ...]", "RESETSTAT", "REWRITE",
                     ], to: &$0)
             }
         }
@@ -80,18 +79,10 @@ extension Engine {
         guard request.count % 2 == 0 else {
             return reply(index, "ERR wrong number of arguments for 'config|set' command")
         }
+        var changed = context.configuration
         do throws(ConfigSetError) {
-            var changed = context.configuration
             try changed.set((2..<request.count).map { request.text($0) })
             try checkCapacity(for: changed)
-            requestFactor(of: changed)
-            let hello = membership.hello(peers, context)
-            context.configuration = changed
-            if membership.hello(peers, context) != hello {
-                membership.sendHelloAgain(&peers, context)
-            }
-            // `node-replace-after` or `maxmemory` may have been lowered.
-            context.reconcile(at: Instant(nanoseconds: .min))
         } catch {
             guard case .unknown(let name) = error,
                 let at = (2..<request.count).first(where: { request.text($0) == name })
@@ -105,8 +96,75 @@ extension Engine {
                 $0.closeError()
             }
         }
+        let directives = stride(from: 2, to: request.count, by: 2).compactMap {
+            Directive.named(request.text($0))
+        }
+        let own = context.configuration
+        if changed.tls != own.tls || changed.peerSecurity != own.peerSecurity,
+            own.tls.isOn || own.peerSecurity.usesCertificates
+        {
+            guard let result = clients.askHost(index, .loadCredentials(changed)) else {
+                return clients.retryLater(index, context)
+            }
+            if case .failed(let reason) = result {
+                let name = directives.first { $0.name.hasPrefix("tls-") }?.name ?? ""
+                return reply(
+                    index,
+                    ConfigSetError.failed(
+                        directive: name, reason: "Unable to update TLS configuration. \(reason)"
+                    ).reply)
+            }
+        }
+        let shared = directives.filter { $0.change == .clusterWide }
+        if !shared.isEmpty {
+            let outcome = changeSettings(index) { users in
+                var values: [String: [UInt8]] = [:]
+                for directive in shared {
+                    values[directive.mainName] = Array(directive.value(in: changed).utf8)
+                }
+                if values["requirepass"] != nil {
+                    users.setDefaultPassword(changed.requirepass)
+                    values[Membership.usersKey] = users.encoded
+                }
+                return .success((values, 0))
+            }
+            guard let outcome else { return nil }
+            if case .failure(let refusal) = outcome { return reply(index, refusal.error) }
+        }
+        // The cluster's values are in force already, and another change may have replaced them since.
+        let local = directives.filter { $0.change == .atRunTime }.flatMap {
+            [$0.name, $0.value(in: changed)]
+        }
+        changed = context.configuration
+        do { try changed.set(local) } catch { return reply(index, error.reply) }
+        requestFactor(of: changed)
+        let hello = membership.hello(peers, context)
+        context.configuration = changed
+        if membership.hello(peers, context) != hello { membership.sendHelloAgain(&peers, context) }
+        // `maxmemory` may have been lowered.
+        context.reconcile(at: Instant(nanoseconds: .min))
         clients.configurationChanged(context)
         return reply(index) { $0.ok() }
+    }
+
+    private mutating func rewriteConfiguration(_ index: Int) -> NodeCommandStep? {
+        guard !context.diagnostics.host.configurationFile.isEmpty else {
+            return reply(index, "ERR The server is running without a config file")
+        }
+        let configuration = context.configuration
+        var plain = UserTable.initial
+        plain.setDefaultPassword(configuration.requirepass)
+        let users =
+            !configuration.access.file.isEmpty
+            ? nil : context.access.users.encoded == plain.encoded ? [] : context.access.users.lines
+        switch clients.askHost(index, .rewriteConfiguration(users: users)) {
+        case nil: return clients.retryLater(index, context)
+        case .failed(let reason): return reply(index, "ERR Rewriting config file: \(reason)")
+        case .done:
+            _ = clients.takeRefusal(index)
+            membership.filesWritten(users: users != nil, directives: true, context)
+            return reply(index, nil)
+        }
     }
 
     /// `replication-factor` is cluster-wide, so a new value is requested from the system group's leader.
@@ -127,6 +185,127 @@ extension Engine {
             reason:
                 "The operating system is not able to handle the specified number of clients, try with \(headroom)"
         )
+    }
+}
+
+/// Commands that change the cluster's settings. Each stays in its client's input and runs again until its change is through.
+extension Engine {
+    struct SettingsRefusal: Error { let error: String }
+
+    /// Advances the client's change. Returns nil while the command must wait, and then the number that `compute` returned.
+    ///
+    /// - Parameter compute: gets a copy of the current users, and returns the new values. It is called again if another
+    ///   change comes first.
+    mutating func changeSettings(
+        _ index: Int,
+        _ compute: (inout UserTable) -> Result<
+            (values: [String: [UInt8]], result: Int), SettingsRefusal
+        >
+    ) -> Result<Int, SettingsRefusal>? {
+        let session = clients.sessions[index].id
+        let uncertain = SettingsRefusal(
+            error: "UNCERTAIN No leader confirmed the change, it may still take effect")
+        let isLate = clients.takeRefusal(index) != nil
+        if let reason = context.cluster.muteReason {
+            return .failure(SettingsRefusal(error: "CLUSTERDOWN \(reason)"))
+        }
+        switch membership.progress(of: session, &groups.replicas, &peers, &context) {
+        case .done(let result): return .success(result)
+        case .unknown: return .failure(uncertain)
+        case .mayBegin where !isLate && context.access.isCurrent:
+            var users = context.access.users
+            switch compute(&users) {
+            case .failure(let refusal): return .failure(refusal)
+            case .success(let (values, result)):
+                guard
+                    membership.change(
+                        values, for: session, result: result, &groups.replicas, &peers, &context)
+                else {
+                    let error =
+                        "ERR The cluster's users and settings must not exceed \(ClusterSettings.bytesMax) bytes"
+                    return .failure(SettingsRefusal(error: error))
+                }
+            }
+        case .mayBegin, .pending:
+            guard isLate else { break }
+            let (result, wasSent) = membership.endChange(of: session)
+            let down = SettingsRefusal(
+                error: "CLUSTERDOWN The system group has no leader, nothing was changed")
+            return result.map { .success($0) } ?? .failure(wasSent ? uncertain : down)
+        }
+        _ = clients.awaitSettings(index, context)
+        return nil
+    }
+
+    /// ACL.
+    mutating func access(_ index: Int, _ command: NodeCommand.AccessCommand, _ request: NodeRequest)
+        -> NodeCommandStep?
+    {
+        let directives = context.configuration.access
+        switch command {
+        case .setUser:
+            return changeUsers(index) { (users) throws(AccessError) in
+                try users.set(
+                    request.arguments[2], Array(request.arguments[3...]),
+                    hasAllChannels: directives.hasAllChannels)
+                return nil
+            }
+        case .deleteUsers:
+            let names = request.arguments[2...]
+            guard !names.contains(User.defaultName) else {
+                return reply(index, "ERR The 'default' user cannot be removed")
+            }
+            return changeUsers(index) { users in names.count { users.remove($0) } }
+        case .load where directives.file.isEmpty, .save where directives.file.isEmpty:
+            return reply(
+                index,
+                "ERR This Redis instance is not configured to use an ACL file. You may want to specify users via the ACL SETUSER "
+                    + "command and then issue a CONFIG REWRITE (assuming you have a Redis configuration file set) in order to store "
+                    + "users in the Redis configuration.")
+        case .load:
+            switch clients.askHost(index, .readUsers) {
+            case nil: return clients.retryLater(index, context)
+            case .failed(let reason): return reply(index, "ERR Error loading ACLs, \(reason)")
+            case .done(let text):
+                let password = context.configuration.requirepass
+                return changeUsers(index) { (users) throws(AccessError) in
+                    users = try UserTable(
+                        lines: UserTable.lines(ofFile: text), password: password,
+                        hasAllChannels: directives.hasAllChannels)
+                    return nil
+                }
+            }
+        case .save:
+            let text: [UInt8] = context.access.users.listing.joined(separator: [0x0A]) + [0x0A]
+            switch clients.askHost(index, .writeUsers(text)) {
+            case nil: return clients.retryLater(index, context)
+            case .failed(let reason):
+                return reply(index, "ERR There was an error trying to save the ACLs: \(reason)")
+            case .done:
+                _ = clients.takeRefusal(index)
+                membership.filesWritten(users: true, directives: false, context)
+                return reply(index, nil)
+            }
+        default: return clients.access(index, command, request, &context)
+        }
+    }
+
+    /// - Parameter change: returns the number to reply with; nil for `OK`.
+    private mutating func changeUsers(
+        _ index: Int, _ change: (inout UserTable) throws(AccessError) -> Int?
+    ) -> NodeCommandStep? {
+        let outcome = changeSettings(index) { users in
+            do throws(AccessError) {
+                let count = try change(&users)
+                return .success(([Membership.usersKey: users.encoded], count ?? -1))
+            } catch { return .failure(SettingsRefusal(error: "ERR \(error)")) }
+        }
+        switch outcome {
+        case nil: return nil
+        case .failure(let refusal): return reply(index, refusal.error)
+        case .success(let count):
+            return reply(index) { if count < 0 { $0.ok() } else { $0.integer(Int64(count)) } }
+        }
     }
 }
 

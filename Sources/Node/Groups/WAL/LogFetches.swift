@@ -1,4 +1,5 @@
 internal import Bytes
+internal import Cryptography
 internal import NodeCore
 internal import Raft
 internal import WAL
@@ -42,8 +43,12 @@ struct LogFetches {
         return LogReadRequest(id: id, position: disk.read.position, count: disk.read.count)
     }
 
-    mutating func take(_ bytes: Span<UInt8>, at position: Int) throws(WALError) -> Progress {
-        switch try entries[position].disk.take(bytes, into: &entries[position].records.bytes) {
+    mutating func take(_ bytes: Span<UInt8>, at position: Int, _ cipher: RecordCipher?)
+        throws(WALError) -> Progress
+    {
+        switch try entries[position].disk.take(
+            bytes, into: &entries[position].records.bytes, cipher: cipher)
+        {
         case .more:
             let read = entries[position].disk.read
             return .more(

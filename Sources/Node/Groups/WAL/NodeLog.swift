@@ -145,7 +145,7 @@ public struct NodeLog: ~Copyable {
         guard let bytes, writer.isCurrent(fetches.entries[at].disk) else {
             return .ended(fetches.entries.remove(at: at), succeeded: false)
         }
-        return try fetches.take(bytes, at: at)
+        return try fetches.take(bytes, at: at, writer.cipher)
     }
 
     /// Cancels all reads of a group.

@@ -2,6 +2,8 @@
 public struct EventCounts {
     public enum Event: Int, CaseIterable {
         case connectionsReceived, connectionsRejected
+        /// Failed logins, and commands that were denied for the command, a key or a channel.
+        case deniedLogins, deniedCommands, deniedKeys, deniedChannels
         /// Clients that were closed because clients as a whole used too much memory.
         case clientsEvicted
         /// Clients that were closed because of their output, or because a reply was too long.

@@ -29,6 +29,8 @@ public struct HostFacts: Sendable {
     public var diskReserveBytes = 0
     /// The names of the peers that this node reaches only through another member.
     public var relayedPeers: [String] = []
+    /// Lines that the audit log has lost since the start.
+    public var auditLinesLost = 0
     /// WAL sync latencies.
     public var syncTimes = LatencyHistogram()
     /// Processor time in microseconds.

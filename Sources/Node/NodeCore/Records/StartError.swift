@@ -4,6 +4,8 @@ public enum StartError: Error, Equatable, Sendable, CustomStringConvertible {
     case foreignDirectory(node: String, configured: String)
     /// The directory was made on another kind of processor, which computes INCRBYFLOAT differently.
     case otherProcessor
+    /// The `user` lines or `aclfile` are invalid.
+    case users(String)
     /// The `witness` setting has changed since the directory was created. `isWitness` is the directory's role.
     case otherRole(isWitness: Bool)
     /// A record is unreadable: a newer program wrote it, or it is corrupt in a way that no checksum detected.
@@ -22,6 +24,7 @@ public enum StartError: Error, Equatable, Sendable, CustomStringConvertible {
         switch self {
         case .foreignDirectory(let node, let configured):
             "the data directory belongs to node \(node), but node-name is \(configured)"
+        case .users(let reason): reason
         case .otherProcessor:
             "the data directory was made on a processor of another architecture, where INCRBYFLOAT gives other results: restore a backup on this machine instead"
         case .otherRole(let isWitness):

@@ -12,7 +12,23 @@ internal import Replication
 ///
 /// The leader confirms the start and the end of each wait. Unconfirmed news is retransmitted after a timeout.
 public struct BlockedClients: ~Copyable {
-    public enum End { case timeout, unblocked }
+    public enum End {
+        case timeout, unblocked
+        /// The user has lost the permission for the command.
+        case denied
+
+        /// The error that the client gets; nil if it gets the command's reply for a timeout.
+        public var reply: [UInt8]? {
+            switch self {
+            case .timeout: nil
+            case .unblocked: Array("-UNBLOCKED client unblocked via CLIENT UNBLOCK\r\n".utf8)
+            case .denied:
+                Array(
+                    "-NOPERM this user has lost the permission for the command in which it was blocked\r\n"
+                        .utf8)
+            }
+        }
+    }
 
     public struct Client {
         public let session: SessionID
@@ -28,9 +44,6 @@ public struct BlockedClients: ~Copyable {
         /// The leader has found nothing for the client.
         public fileprivate(set) var hasWaited = false
     }
-
-    public static let unblockedReply = Array(
-        "-UNBLOCKED client unblocked via CLIENT UNBLOCK\r\n".utf8)
 
     private var clients: [UInt64: Client] = [:]
     public private(set) var byteCount = 0
@@ -130,7 +143,7 @@ public struct BlockedClients: ~Copyable {
             clients[number]?.bytes = command.copied
         }
         clients[number]?.hasWaited = true
-        clients[number]?.bytes[LoggedCommand.flagsOffset] |= LoggedCommand.Flags.hasWaited.rawValue
+        clients[number]?.bytes[LoggedCommand.flagsOffset] |= LoggedCommand.Flags.hasWaited.byte
     }
 
     // MARK: Ends

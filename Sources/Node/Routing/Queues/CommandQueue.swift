@@ -386,7 +386,7 @@ public struct CommandQueue: ~Copyable {
         } else {
             items[index].session = .none
             let place = settledBytes + LoggedCommand.flagsOffset
-            let flags = bytes.readable[place] | LoggedCommand.Flags.abandoned.rawValue
+            let flags = bytes.readable[place] | LoggedCommand.Flags.abandoned.byte
             bytes.overwrite(littleEndian: flags, at: place)
             if !neverSent { remember(head + UInt64(index), of: item.session) }
         }

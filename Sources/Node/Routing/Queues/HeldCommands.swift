@@ -50,7 +50,7 @@ struct HeldCommands {
         guard let at = commands.firstIndex(where: { $0.item.session != .none }) else { return nil }
         let item = commands[at].item
         commands[at].item.session = .none
-        commands[at].bytes[LoggedCommand.flagsOffset] |= LoggedCommand.Flags.abandoned.rawValue
+        commands[at].bytes[LoggedCommand.flagsOffset] |= LoggedCommand.Flags.abandoned.byte
         return (commands[at].number, item)
     }
 

@@ -1,3 +1,4 @@
+public import Access
 public import Bytes
 public import Cluster
 public import Commands
@@ -61,12 +62,12 @@ extension Router {
     public mutating func beginJob(
         _ request: Request, _ kind: CommandKind, _ item: CommandQueue.Item,
         flags: LoggedCommand.Flags, database: Int, waitsUntil: Instant?, scriptSlots: SlotRange,
-        isMonitored: Bool, _ context: inout NodeContext
+        isMonitored: Bool, user: User?, _ context: inout NodeContext
     ) -> UInt64 {
         let job = coordinator(&context).begin(
             request, kind, flags: flags, database: database, waitsUntil: waitsUntil,
             scriptSlots: scriptSlots,
-            isMonitored: isMonitored)
+            isMonitored: isMonitored, user: user)
         coordinated.clients[job] = CoordinatedCommands.Client(
             item: item, isBlocking: waitsUntil != nil)
         return job
@@ -80,7 +81,7 @@ extension Router {
         ofJob job: UInt64, _ end: BlockedClients.End, _ context: inout NodeContext
     ) -> Bool {
         coordinator(&context).endWait(
-            of: job, with: end == .unblocked ? BlockedClients.unblockedReply : nil)
+            of: job, with: end.reply)
     }
 
     /// A step got no reply in time.

@@ -1,4 +1,5 @@
 internal import Bytes
+internal import Cryptography
 internal import WAL
 
 /// The data directory of one node: segment files by number, and the small files beside them.
@@ -16,6 +17,8 @@ final class VirtualDisk: WALSource {
     var mark: WALMark?
     /// Sectors that currently cannot be read: EIO for every read that touches one.
     var badSectors: Set<WALPosition> = []
+    /// Nil unless the log is encrypted.
+    var cipher: RecordCipher?
 
     /// A copy that includes what is not synced.
     func copy() -> VirtualDisk {
@@ -24,6 +27,7 @@ final class VirtualDisk: WALSource {
         copy.unsyncedNames = unsyncedNames
         copy.stateFiles = stateFiles
         copy.mark = mark
+        copy.cipher = cipher
         copy.badSectors = badSectors
         return copy
     }

@@ -455,6 +455,8 @@ extension Configuration {
                 ("port", "7000"),
                 ("cluster-port", "17000"),
                 ("bind", "10.0.0.\(node)"),
+                // TLS belongs to the host, which is not simulated.
+                ("cluster-insecure", "yes"),
                 ("election-timeout", "\(options.electionTimeout.milliseconds)"),
                 ("heartbeat-interval", "\(options.heartbeat.milliseconds)"),
                 ("request-timeout", "\(options.requestTimeout.milliseconds)"),

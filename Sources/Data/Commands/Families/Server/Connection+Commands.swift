@@ -133,7 +133,49 @@ enum Connection {
             "config|set", arity: -4, [.admin, .noscript, .loading, .stale],
             [.admin, .slow, .dangerous],
             scope: .node(.config(.set)), tips: [.requestAllNodes, .responseAllSucceeded]),
+        CommandSpec("acl", arity: -2, [], [.slow], scope: .container),
+        CommandSpec(
+            "acl|cat", arity: -2, [.noscript, .loading, .stale], [.slow],
+            scope: .node(.access(.categories))),
+        CommandSpec(
+            "acl|deluser", arity: -3, [.admin, .noscript, .loading, .stale],
+            [.admin, .slow, .dangerous], scope: .node(.access(.deleteUsers))),
+        CommandSpec(
+            "acl|dryrun", arity: -4, [.admin, .noscript, .loading, .stale],
+            [.admin, .slow, .dangerous], scope: .node(.access(.dryRun))),
+        CommandSpec(
+            "acl|genpass", arity: -2, [.noscript, .loading, .stale], [.slow],
+            scope: .node(.access(.generatePassword))),
+        CommandSpec(
+            "acl|getuser", arity: 3, [.admin, .noscript, .loading, .stale],
+            [.admin, .slow, .dangerous], scope: .node(.access(.getUser))),
+        CommandSpec(
+            "acl|help", arity: 2, [.loading, .stale], [.slow], scope: .node(.access(.help))),
+        CommandSpec(
+            "acl|list", arity: 2, [.admin, .noscript, .loading, .stale],
+            [.admin, .slow, .dangerous], scope: .node(.access(.list))),
+        CommandSpec(
+            "acl|load", arity: 2, [.admin, .noscript, .loading, .stale],
+            [.admin, .slow, .dangerous], scope: .node(.access(.load))),
+        CommandSpec(
+            "acl|log", arity: -2, [.admin, .noscript, .loading, .stale],
+            [.admin, .slow, .dangerous], scope: .node(.access(.log))),
+        CommandSpec(
+            "acl|save", arity: 2, [.admin, .noscript, .loading, .stale],
+            [.admin, .slow, .dangerous], scope: .node(.access(.save))),
+        CommandSpec(
+            "acl|setuser", arity: -3, [.admin, .noscript, .loading, .stale],
+            [.admin, .slow, .dangerous], scope: .node(.access(.setUser))),
+        CommandSpec(
+            "acl|users", arity: 2, [.admin, .noscript, .loading, .stale],
+            [.admin, .slow, .dangerous], scope: .node(.access(.users))),
+        CommandSpec(
+            "acl|whoami", arity: 2, [.noscript, .loading, .stale], [.slow],
+            scope: .node(.access(.whoAmI))),
         // Skein's own commands.
+        CommandSpec(
+            "skein.strict", arity: 1, [.noscript, .loading, .stale, .fast, .noAuth],
+            [.fast, .connection], scope: .node(.strictLogin)),
         CommandSpec(
             "skein.nodes", arity: 1, [.loading, .stale], [.slow],
             scope: .node(.nodes), tips: [.nondeterministicOutput]),

@@ -39,7 +39,7 @@ enum ClusterReport {
         return (groups, voting, known)
     }
 
-    static func nodeList(_ engine: borrowing Engine) -> [Line] {
+    static func nodeList(_ engine: borrowing Engine, secure: Bool) -> [Line] {
         var lines: [Line] = []
         let (health, reached) = (
             ClusterHealth(engine.groups.replicas, engine.context), engine.context.reachedNodes()
@@ -92,7 +92,8 @@ enum ClusterReport {
                         ("witness", member.isWitness ? "yes" : "no"),
                     ],
                     numbers: [
-                        ("number", Int(member.id)), ("port", engine.context.clientPort(of: member)),
+                        ("number", Int(member.id)),
+                        ("port", engine.context.clientPort(of: member, secure: secure)),
                         ("cluster-port", Int(member.peerPort)), ("groups", groups),
                         ("voting", voting), ("leading", led.count),
                         ("cluster-groups", engine.router.routes.ids.count),

@@ -14,12 +14,17 @@ public struct ClusterStatus {
         public let state: String
         /// The peers that it reaches only through another member. Stopping that member would separate them.
         public let relayed: [String]
+        /// Whether it still has older cluster-wide settings or users than another node.
+        public let hasOldSettings: Bool
+        /// The cluster-wide directives for which its configuration file has another value. It does not affect the verdict.
+        public let fileDiffers: [String]
         /// How many groups with keys it votes in, and leads.
         public fileprivate(set) var replicas = 0, leaders = 0
 
         /// A drained node may be stopped for as long as the operator likes.
         public var needsAttention: Bool {
-            (state != "up" || !relayed.isEmpty) && !member.flags.contains("drained")
+            (state != "up" || !relayed.isEmpty || hasOldSettings)
+                && !member.flags.contains("drained")
         }
     }
 
@@ -60,12 +65,15 @@ public struct ClusterStatus {
         replicationFactor = map.replicationFactor
         for reply in replies where reply.reason.isEmpty { reports[reply.number] = reply }
         let heard = Set(reports.values.flatMap { $0.members.filter(\.isHeard).map(\.number) })
+        let newestSettings = replies.map(\.settingsVersion).max() ?? 0
         nodes = map.members.map { member in
             let own = replies.first { $0.number == member.number }
             return Node(
                 member: member,
                 state: own?.state ?? (heard.contains(member.number) ? "unreachable" : "down"),
-                relayed: own?.relayed ?? [])
+                relayed: own?.relayed ?? [],
+                hasOldSettings: own.map { $0.settingsVersion < newestSettings } ?? false,
+                fileDiffers: own?.fileDiffers ?? [])
         }
         for group in map.groups {
             var judged = judge(group, replicasPossible: map.replicasPossible)

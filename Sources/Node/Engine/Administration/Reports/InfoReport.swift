@@ -1,5 +1,6 @@
 internal import Bytes
 internal import Clients
+internal import Cluster
 internal import Commands
 internal import Configuration
 internal import Coordination
@@ -73,7 +74,7 @@ enum InfoReport {
         let host = engine.context.diagnostics.host
         let port =
             inClusterMode
-            ? engine.context.configuration.redirectPort : engine.context.configuration.port
+            ? engine.context.configuration.redirectPort : engine.context.configuration.clientPort
         let uptime =
             (engine.context.now.boot - engine.context.diagnostics.startedAt).milliseconds / 1000
         return [
@@ -91,6 +92,8 @@ enum InfoReport {
             "uptime_in_seconds:\(uptime)", "uptime_in_days:\(uptime / 86_400)", "hz:10",
             "configured_hz:10", "executable:\(host.executable)",
             "config_file:\(host.configurationFile)", "io_threads_active:0",
+            "encryption_at_rest:\(engine.context.configuration.encryptionKeyFile.isEmpty ? 0 : 1)",
+            "settings_version:\(engine.membership.map?.settings.version ?? 0)",
         ]
     }
 
@@ -194,6 +197,11 @@ enum InfoReport {
             "instantaneous_input_kbps:\(engine.context.diagnostics.rates.inputKilobytes)",
             "instantaneous_output_kbps:\(engine.context.diagnostics.rates.outputKilobytes)",
             "rejected_connections:\(counts[.connectionsRejected])",
+            "acl_access_denied_auth:\(counts[.deniedLogins])",
+            "acl_access_denied_cmd:\(counts[.deniedCommands])",
+            "acl_access_denied_key:\(counts[.deniedKeys])",
+            "acl_access_denied_channel:\(counts[.deniedChannels])",
+            "audit_lines_lost:\(engine.context.diagnostics.host.auditLinesLost)",
             "evicted_clients:\(counts[.clientsEvicted])",
             "client_output_buffer_limit_disconnections:\(counts[.outputLimitDisconnections])",
             "sync_full:0",

@@ -12,7 +12,7 @@ internal import Replication
 enum StatusReport {
     typealias Line = ClusterReport.Line
 
-    static func lines(_ engine: borrowing Engine) -> [Line] {
+    static func lines(_ engine: borrowing Engine, secure: Bool) -> [Line] {
         var lines = [ownLine(engine)]
         guard let map = engine.membership.map else { return lines }
         let reached = engine.context.reachedNodes()
@@ -29,7 +29,7 @@ enum StatusReport {
                     ],
                     numbers: [
                         ("number", Int(member.id)),
-                        ("port", engine.context.clientPort(of: member)),
+                        ("port", engine.context.clientPort(of: member, secure: secure)),
                         ("heard", reached.contains(NodeID(member.id)) ? 1 : 0),
                     ]))
         }
@@ -81,9 +81,11 @@ enum StatusReport {
                 ("cluster", engine.membership.map.map(PublicID.replicationID) ?? ""),
                 ("state", state), ("reason", engine.context.whyNoMember ?? ""),
                 ("relayed", engine.context.diagnostics.host.relayedPeers.joined(separator: ",")),
+                ("file-differs", engine.membership.settings.differences.joined(separator: ",")),
             ],
             numbers: [
                 ("number", Int(engine.membership.id.raw)), ("map-version", Int(clamping: changes)),
+                ("settings-version", Int(clamping: engine.membership.map?.settings.version ?? 0)),
                 ("replication-factor", engine.membership.map?.replicationFactor ?? 0),
                 ("replicas-possible", engine.membership.map?.replicasPossible() ?? 0),
             ])
@@ -183,6 +185,9 @@ public struct NodeStatus {
     let state: String
     /// The peers that it reaches only through another member.
     let relayed: [String]
+    /// The cluster-wide directives for which its configuration file has another value.
+    public let fileDiffers: [String]
+    let settingsVersion: Int
     public let replicationFactor: Int
     let mapVersion, replicasPossible: Int
     private(set) var groups: [Group] = []
@@ -196,6 +201,9 @@ public struct NodeStatus {
         (number, mapVersion) = (own.integer("number"), own.integer("map-version"))
         (cluster, state, reason) = (own.text("cluster"), own.text("state"), own.text("reason"))
         relayed = own.words("relayed")
+        (fileDiffers, settingsVersion) = (
+            own.words("file-differs"), own.integer("settings-version")
+        )
         replicationFactor = own.integer("replication-factor")
         replicasPossible = own.integer("replicas-possible")
         for line in lines { add(line) }

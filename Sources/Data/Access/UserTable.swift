@@ -1,0 +1,165 @@
+internal import Bytes
+
+/// All ACL users. A value: a change makes a new table, which reaches the nodes through the cluster's settings.
+public struct UserTable: Sendable {
+    /// Sorted by name. The default user is always among them.
+    public private(set) var all: [User] = []
+
+    /// Only the default user, who may do everything without a password.
+    public init() {
+        guard
+            (try? set(
+                User.defaultName, ["on", "nopass", "~*", "&*", "+@all"].map { Array($0.utf8) }))
+                != nil
+        else {
+            invariantFailed("the default user's rules are refused")
+        }
+    }
+
+    /// Shared, so that making a replica parses no rules.
+    public static let initial = UserTable()
+
+    /// The users of `user` lines or an ACL file.
+    ///
+    /// - Parameters:
+    ///   - lines: for each user, the name and the rules.
+    ///   - password: the default user's, unless a line defines that user; empty for none.
+    public init(lines: [[Word]], password: String, hasAllChannels: Bool) throws(AccessError) {
+        self.init()
+        setDefaultPassword(password)
+        var seen: Set<Word> = []
+        for line in lines {
+            guard let name = line.first else { throw AccessError("a user has no name") }
+            guard seen.insert(name).inserted else {
+                throw AccessError("Duplicate user '\(name.span.text)' found")
+            }
+            all.removeAll { $0.name == name }
+            do { try set(name, Array(line.dropFirst()), hasAllChannels: hasAllChannels) } catch {
+                throw AccessError("user \(name.span.text): \(error)")
+            }
+        }
+    }
+
+    /// The lines of an ACL file, as `init(lines:)` takes them.
+    public static func lines(ofFile text: [UInt8]) throws(AccessError) -> [[Word]] {
+        var lines: [[Word]] = []
+        for (number, line) in text.split(separator: 0x0A, omittingEmptySubsequences: false)
+            .enumerated()
+        {
+            let words = line.split { $0 == 0x20 || $0 == 0x09 || $0 == 0x0D }.map(Array.init)
+            guard let first = words.first, first[0] != UInt8(ascii: "#") else { continue }
+            guard first.elementsEqual("user".utf8), words.count > 1 else {
+                throw AccessError(
+                    "line \(number + 1) should start with user keyword followed by the username")
+            }
+            lines.append(Array(words.dropFirst()))
+        }
+        return lines
+    }
+
+    /// The lines of ACL LIST and of an ACL file.
+    public var listing: [Word] { lines.map { ([Array("user".utf8)] + $0).line } }
+
+    /// For each user, the name and the rules.
+    public var lines: [[Word]] { all.map { [$0.name] + $0.rules.words } }
+
+    // MARK: Lookup
+
+    public subscript(name: Word) -> User? {
+        let at = position(of: name)
+        return at < all.count && all[at].name == name ? all[at] : nil
+    }
+
+    /// The user with this `User.number`; one who may do nothing if there is none.
+    public func user(numbered number: UInt64) -> User {
+        all.first { $0.number == number } ?? User(builtIn: "no user", commands: [])
+    }
+
+    /// The default user, if a client is that user without logging in.
+    public var anonymous: User? {
+        self[User.defaultName].flatMap { $0.rules.isEnabled && $0.rules.needsNoPassword ? $0 : nil }
+    }
+
+    private func position(of name: Word) -> Int {
+        var (low, high) = (0, all.count)
+        while low < high {
+            let middle = (low + high) / 2
+            if all[middle].name.lexicographicallyPrecedes(name) {
+                low = middle + 1
+            } else {
+                high = middle
+            }
+        }
+        return low
+    }
+
+    // MARK: Changes
+
+    /// ACL SETUSER: applies all rules or none, and creates the user if necessary.
+    public mutating func set(_ name: Word, _ words: [Word], hasAllChannels: Bool = false)
+        throws(AccessError)
+    {
+        guard name.isOneWord, !name.isEmpty else {
+            throw AccessError("Usernames can't contain spaces or null characters")
+        }
+        var rules = self[name]?.rules ?? User.Rules(hasAllChannels: hasAllChannels)
+        for rule in try Self.joiningSelectors(words) {
+            do { try rules.apply(rule, hasAllChannels: hasAllChannels) } catch {
+                throw AccessError(
+                    "Error in ACL SETUSER modifier '\(String(decoding: rule.prefix { $0 != 0 }, as: UTF8.self))': \(error)"
+                )
+            }
+        }
+        _ = remove(name)
+        all.insert(User(name, rules), at: position(of: name))
+    }
+
+    /// `requirepass`; empty for none.
+    public mutating func setDefaultPassword(_ password: String) {
+        let rules = ["resetpass", password.isEmpty ? "nopass" : ">" + password]
+        guard (try? set(User.defaultName, rules.map { Array($0.utf8) })) != nil else {
+            invariantFailed("a password is refused")
+        }
+    }
+
+    /// Returns whether the user existed. The caller must not remove the default user.
+    public mutating func remove(_ name: Word) -> Bool {
+        guard self[name] != nil else { return false }
+        all.remove(at: position(of: name))
+        return true
+    }
+
+    /// Makes one rule of the words from `(` to `)`.
+    private static func joiningSelectors(_ words: [Word]) throws(AccessError) -> [Word] {
+        var (rules, open) = ([Word](), [Word]())
+        for word in words {
+            guard !open.isEmpty || word.first == UInt8(ascii: "(") else {
+                rules.append(word)
+                continue
+            }
+            open.append(word)
+            guard word.last == UInt8(ascii: ")") else { continue }
+            rules.append(open.line)
+            open = []
+        }
+        guard open.isEmpty else {
+            throw AccessError(
+                "Unmatched parenthesis in acl selector starting at '\(String(decoding: open[0], as: UTF8.self))'."
+            )
+        }
+        return rules
+    }
+
+    // MARK: In the cluster's settings
+
+    /// A line for each user: the name and the rules, separated by tabs. No name or rule holds either separator.
+    public var encoded: [UInt8] {
+        Array(lines.map { $0.joined(separator: [0x09]) }.joined(separator: [0x0A]))
+    }
+
+    /// Throws for a rule that this program does not know.
+    public init(decoding bytes: [UInt8]) throws(AccessError) {
+        let lines = bytes.split(separator: 0x0A).map { $0.split(separator: 0x09).map(Array.init) }
+        try self.init(lines: lines, password: "", hasAllChannels: false)
+    }
+}

@@ -1,0 +1,117 @@
+internal import Access
+internal import Bytes
+internal import Commands
+internal import Configuration
+internal import NodeCore
+internal import RESP
+
+/// Composes the lines of the audit log: docs/security.md describes them.
+struct AuditTrail {
+    private static let wordsMax = 64
+    private static let wordBytesMax = 256
+
+    /// The connection that a line is about.
+    struct Client {
+        let id: Int64
+        let address: String
+        let user: Word
+        let database: Int
+    }
+
+    let isOn: Bool
+    /// `audit-commands`.
+    let categories: CommandCategories
+    /// For the host, at the end of the turn.
+    var lines: [String] = []
+
+    init(_ directives: AccessDirectives) {
+        isOn = !directives.auditFile.isEmpty
+        categories = CommandCategories(named: directives.auditedCategories) ?? []
+    }
+
+    /// Whether the command is recorded whatever `audit-commands` says.
+    static func isAdministrative(_ spec: CommandSpec) -> Bool {
+        switch spec.scope {
+        case .everyGroup(.flush), .everyGroup(.swapDatabases), .everyGroup(.scripts(.kill)): true
+        case .everyGroup(.scripts(.change)): spec.script != .loadScript
+        default: spec.flags.contains(.admin)
+        }
+    }
+
+    /// - Parameter details: further fields, each a name and JSON.
+    mutating func record(
+        _ event: String, result: String, user: Word, _ details: [(String, String)] = [],
+        of client: Client,
+        _ context: borrowing NodeContext
+    ) {
+        guard isOn else { return }
+        let fields =
+            [
+                ("time_ms", "\(context.now.wall)"),
+                ("node", Self.json(context.configuration.nodeName.utf8)),
+                ("event", Self.json(event.utf8)), ("user", Self.json(user)),
+                ("addr", Self.json(client.address.utf8)),
+                ("client", "\(client.id)"), ("result", Self.json(result.utf8)),
+            ] + details
+        lines.append("{" + fields.map { "\"\($0)\":\($1)" }.joined(separator: ",") + "}")
+    }
+
+    /// Records a command if it is administrative or in `categories`: the former with its arguments except passwords, the
+    /// latter with its keys.
+    mutating func record(
+        _ request: Request, _ spec: CommandSpec, result: String, of client: Client,
+        _ context: borrowing NodeContext
+    ) {
+        if spec.id == CommandTable.onceID {
+            let inner = request.dropFirst(CommandTable.onceCommandStart)
+            guard case .found(let carried) = CommandTable.resolve(inner), carried.id != spec.id
+            else { return }
+            return record(inner, carried, result: result, of: client, context)
+        }
+        let isAdministrative = Self.isAdministrative(spec)
+        guard isAdministrative || !categories.isDisjoint(with: spec.categories) else { return }
+        var words: [String] = []
+        if isAdministrative {
+            let secrets = MonitorLine.secrets(in: request)
+            for at in 1..<min(request.count, Self.wordsMax) {
+                words.append(
+                    secrets.contains(at)
+                        ? "\"(redacted)\""
+                        : Self.json(request[at].extracting(first: Self.wordBytesMax + 1).copied))
+            }
+        } else {
+            spec.keys.forEachKey(of: request) {
+                if words.count < Self.wordsMax {
+                    words.append(
+                        Self.json(request[$0].extracting(first: Self.wordBytesMax + 1).copied))
+                }
+            }
+        }
+        record(
+            isAdministrative ? "admin" : "command", result: result, user: client.user,
+            [
+                ("command", Self.json(spec.name.description.utf8)), ("db", "\(client.database)"),
+                ("argc", "\(request.count)"),
+                (isAdministrative ? "args" : "keys", "[" + words.joined(separator: ",") + "]"),
+            ], of: client, context)
+    }
+
+    /// A JSON string in which each byte is one character, so that binary names survive. Long ones end in `...`.
+    static func json(_ bytes: some Collection<UInt8>) -> String {
+        var text = "\""
+        for byte in bytes.prefix(wordBytesMax) {
+            if 0x20..<0x7F ~= byte, byte != 0x22, byte != 0x5C {
+                text.unicodeScalars.append(UnicodeScalar(byte))
+            } else {
+                text += "\\u00" + String(0x100 + Int(byte), radix: 16).dropFirst()
+            }
+        }
+        return text + (bytes.count > wordBytesMax ? "...\"" : "\"")
+    }
+}
+
+extension Session {
+    var audited: AuditTrail.Client {
+        AuditTrail.Client(id: info.id, address: info.address, user: login.name, database: database)
+    }
+}

@@ -1,0 +1,299 @@
+internal import Access
+internal import Bytes
+public import Commands
+internal import Configuration
+internal import Cryptography
+internal import DequeModule
+public import NodeCore
+internal import RESP
+public import Routing
+
+/// Logins, the limits of clients that have none, and what happens to open connections when users change.
+extension Clients {
+    private static let joinUser = User(
+        builtIn: HostSecrets.joinUser, commands: ["skein.meet", "skein.nodes", "info"])
+
+    /// The result of a login that may have to wait for the throttle.
+    enum Attempt {
+        case accepted, waits
+        case refused(String)
+    }
+
+    /// Gives a new or reset connection the default user, if that needs no password.
+    mutating func forgetLogin(_ index: Int, _ context: borrowing NodeContext) {
+        let user = context.access.users.anonymous
+        let isProvisional = user != nil && !(context.access.isCurrent && context.reachesMajority)
+        dispatcher.setUser(
+            user, .nothing(isProvisional: isProvisional), of: &sessions[index],
+            now: context.now.boot)
+    }
+
+    /// Logs a new connection in as the user that its verified certificate names, if that user exists and is enabled.
+    public mutating func logIn(
+        _ session: SessionID, byCertificate name: [UInt8], _ context: inout NodeContext
+    ) {
+        guard let index = sessions.index(of: session) else { return }
+        let user = context.access.users[name].flatMap { $0.rules.isEnabled ? $0 : nil }
+        dispatcher.gate.audit.record(
+            "login", result: user == nil ? "refused" : "ok", user: name,
+            [("method", "\"certificate\"")], of: sessions[index].audited, context)
+        if let user { dispatcher.setUser(user, .host, of: &sessions[index], now: context.now.boot) }
+    }
+
+    /// Executes `AUTH [user] password`.
+    public mutating func logIn(_ index: Int, _ request: NodeRequest, _ context: inout NodeContext)
+        -> NodeCommandStep?
+    {
+        guard request.count <= 3 else { return reply(index, "ERR syntax error", &context) }
+        if request.count == 2, context.access.users[User.defaultName]?.rules.needsNoPassword == true
+        {
+            return reply(index, &context) { $0.error(Login.noPassword) }
+        }
+        let name = request.count == 3 ? request.arguments[1] : User.defaultName
+        switch attempt(
+            index, name, request.arguments[request.count - 1], command: request.arguments[0],
+            &context)
+        {
+        case .accepted: return reply(index, nil, &context)
+        case .refused(let error): return reply(index, error, &context)
+        case .waits: return retryLater(index, context)
+        }
+    }
+
+    mutating func attempt(
+        _ index: Int, _ name: Word, _ password: Word, command: Word, _ context: inout NodeContext
+    ) -> Attempt {
+        let (now, address) = (context.now.boot, sessions[index].info.address)
+        let source = LoginThrottle.Source(
+            host: address[..<(address.lastIndex(of: ":") ?? address.endIndex)],
+            user: context.access.users[name]?.name ?? [])
+        // The throttle's delay is not subject to `request-timeout`.
+        _ = takeRefusal(index)
+        guard
+            let due = sessions[index].login.attemptAt.take()
+                ?? dispatcher.gate.throttle.admit(source, now: now)
+        else {
+            dispatcher.gate.audit.record(
+                "login", result: "throttled", user: name, of: sessions[index].audited, context)
+            return .refused(Login.throttled)
+        }
+        guard due <= now else {
+            sessions[index].login.attemptAt = due
+            return .waits
+        }
+        let found = Self.authenticate(name, password, context.access)
+        dispatcher.gate.audit.record(
+            "login", result: found == nil ? "refused" : "ok", user: name,
+            [("method", "\"\(found?.method ?? "password")\"")],
+            of: sessions[index].audited, context)
+        if let found {
+            dispatcher.setUser(found.user, found.proof, of: &sessions[index], now: now)
+            return .accepted
+        }
+        context.diagnostics.count(.deniedLogins)
+        let failures = dispatcher.gate.throttle.failed(source, now: now)
+        if failures.nonzeroBitCount == 1 {
+            context.log(
+                .warning,
+                "login-failed addr=\(address) user=\(AuditTrail.json(name)) failures=\(failures)")
+        }
+        let event = DenialLog.Event(
+            reason: "auth",
+            context: sessions[index].pipeline.completing == nil ? "toplevel" : "multi",
+            object: command,
+            user: Array(name.prefix(1024)))
+        dispatcher.gate.denials.add(
+            event, client: dispatcher.describe(sessions[index], context),
+            limit: context.configuration.access.logLength, now: now)
+        return .refused(Login.refused)
+    }
+
+    private static func authenticate(_ name: Word, _ password: Word, _ access: AccessState)
+        -> (user: User, proof: Login.Proof, method: String)?
+    {
+        func matches(_ token: String) -> Bool {
+            !token.isEmpty && Digest.areEqual(Array(token.utf8), password)
+        }
+        if name == joinUser.name {
+            return access.secrets.joinTokens.contains(where: matches)
+                ? (joinUser, .host, "cluster secret") : nil
+        }
+        let digest = Digest.sha256(password)
+        guard let user = access.users[name], user.rules.isEnabled else { return nil }
+        if matches(access.secrets.gatewayToken) { return (user, .host, "jwt") }
+        return user.accepts(digest: digest) ? (user, .password(digest), "password") : nil
+    }
+
+    /// The subcommands of ACL that change nothing in the cluster.
+    public mutating func access(
+        _ index: Int, _ command: NodeCommand.AccessCommand, _ request: NodeRequest,
+        _ context: inout NodeContext
+    ) -> NodeCommandStep? {
+        var writer = ReplyWriter(version: sessions[index].resp)
+        dispatcher.gate.write(
+            command, request, of: sessions[index].login.name, context, to: &writer)
+        return reply(index, &context) { $0.raw(writer.bytes.readable) }
+    }
+
+    /// SKEIN.STRICT
+    public mutating func makeLoginStrict(_ index: Int, _ context: inout NodeContext)
+        -> NodeCommandStep?
+    {
+        sessions[index].login.isStrict = true
+        return reply(index, nil, &context)
+    }
+
+    // MARK: Changes of the users
+
+    /// Applies the current users to all connections: ends subscriptions, monitors and blocking commands that are no longer
+    /// permitted, and the connections of users that are gone.
+    public mutating func usersChanged(_ router: inout Router, _ context: inout NodeContext) {
+        for index in sessions.openIndices where !sessions[index].isClosing {
+            let login = sessions[index].login
+            guard login.user !== Self.joinUser else { continue }
+            let anonymous = context.access.users.anonymous
+            guard let name = login.user?.name else {
+                if anonymous != nil {
+                    dispatcher.setUser(
+                        anonymous, .openDoor, of: &sessions[index], now: context.now.boot)
+                }
+                continue
+            }
+            guard let user = context.access.users[name],
+                !login.isStrict || Self.stillAccepts(user, login.proof)
+            else {
+                revoke(index, &context)
+                continue
+            }
+            switch login.proof {
+            case .openDoor where anonymous == nil,
+                .nothing(isProvisional: true) where anonymous == nil:
+                if holdsOnlyPermitted(index, by: nil), !sessions[index].pipeline.isBlocked {
+                    sessions[index].endTransaction()
+                    dispatcher.setUser(nil, .openDoor, of: &sessions[index], now: context.now.boot)
+                } else {
+                    revoke(index, &context)
+                }
+                continue
+            default: sessions[index].login.set(user)
+            }
+            guard !user.isUnrestricted else { continue }
+            if !holdsOnlyPermitted(index, by: user) { revoke(index, &context) }
+            guard user.denial(of: login.blockedIn.isEmpty ? [[]] : login.blockedIn) != nil else {
+                continue
+            }
+            if case .elements(let group, let number) = sessions[index].pipeline.wait {
+                _ = router.routes[group].endWait(number, .denied, now: context.now.boot)
+            } else if sessions[index].pipeline.wait == .coordinatedElements {
+                _ = endCoordinatedWait(index, .denied, &router, &context)
+            }
+        }
+        context.hasMoreWork = true
+    }
+
+    private static func stillAccepts(_ user: User, _ proof: Login.Proof) -> Bool {
+        switch proof {
+        case .nothing, .openDoor: user.accepts(digest: [])
+        case .password(let digest): user.accepts(digest: digest)
+        case .host: user.rules.isEnabled
+        }
+    }
+
+    /// Whether the user may have the client's subscriptions, and monitor if it does.
+    private func holdsOnlyPermitted(_ index: Int, by user: User?) -> Bool {
+        var commands =
+            dispatcher.monitors.clients.contains(sessions[index].id)
+            ? [[Array("monitor".utf8)]] : []
+        for (kind, name) in [
+            (TopicKind.channel, "subscribe"), (.pattern, "psubscribe"),
+            (.shardChannel, "ssubscribe"),
+        ] {
+            for place in sessions[index].subscriptions?.sorted(kind) ?? [] {
+                commands.append([Array(name.utf8), dispatcher.bus.pubsub[kind].topics[place].name])
+            }
+        }
+        return commands.allSatisfy { user != nil && user?.denial(of: $0) == nil }
+    }
+
+    /// Closes a connection after the replies that it has. A client that is changing the users gets that reply first.
+    private mutating func revoke(_ index: Int, _ context: inout NodeContext) {
+        guard !sessions[index].isClosing else { return }
+        dispatcher.gate.audit.record(
+            "revoked", result: "closed", user: sessions[index].login.name,
+            of: sessions[index].audited, context)
+        if let name = sessions[index].login.user?.name {
+            sessions[index].login.set(User(builtIn: name.span.text, commands: []))
+        }
+        sessions[index].pipeline.closesAfterCommand = sessions[index].pipeline.changesSettings
+        guard !sessions[index].pipeline.changesSettings else { return }
+        sessions[index].isClosing = true
+        sessions.markFlushing(index)
+    }
+
+    // MARK: Clients without a user
+
+    /// Makes space for one more connection by closing the oldest that has no user, if those have their share of `maxclients`
+    /// or no place is free. Returns whether one was closed.
+    mutating func evictAnonymous(_ context: inout NodeContext) -> Bool {
+        let limit = context.configuration.maxclients
+        guard context.access.users.anonymous == nil,
+            dispatcher.gate.anonymousCount >= max(1, limit / 2) || sessions.count >= limit
+        else { return false }
+        while let id = dispatcher.gate.anonymous.popFirst() {
+            guard let index = sessions.index(of: id), sessions[index].login.user == nil,
+                !sessions[index].isClosing
+            else { continue }
+            dispatcher.drop(&sessions[index], reason: .noLogin, &context)
+            context.hasMoreWork = true
+            return true
+        }
+        return false
+    }
+
+    /// Closes a client without a user that holds too much.
+    mutating func boundAnonymous(_ index: Int, _ context: inout NodeContext) {
+        guard sessions[index].login.user == nil else { return }
+        let held = sessions[index].input.bytes.count + sessions[index].unsentBytes
+        dispatcher.gate.anonymousBytes += held - sessions[index].login.countedBytes
+        sessions[index].login.countedBytes = held
+        guard
+            sessions[index].unsentBytes > EngineLimits.unauthenticatedBytesMax
+                || held > EngineLimits.loginBytes
+                    && dispatcher.gate.anonymousBytes > EngineLimits.unauthenticatedTotalBytesMax
+        else { return }
+        dispatcher.drop(&sessions[index], reason: .noLogin, &context)
+    }
+
+    /// Called once a second: enforces `auth-timeout` and `acl-max-staleness`.
+    public mutating func watchLogins(_ context: inout NodeContext) {
+        let (now, directives) = (context.now.boot, context.configuration.access)
+        dispatcher.gate.throttle.expire(now: now)
+        dispatcher.gate.anonymous = dispatcher.gate.anonymous.filter { id in
+            sessions.index(of: id).map { sessions[$0].login.user == nil } ?? false
+        }
+        let isInTouch = context.access.isCurrent && context.reachesMajority
+        let wasStale = dispatcher.gate.isStale
+        dispatcher.gate.isStale =
+            directives.stalenessSeconds > 0 && !isInTouch
+            && context.access.confirmedAt + .seconds(Int64(directives.stalenessSeconds)) < now
+        if dispatcher.gate.isStale, !wasStale {
+            context.log(
+                .warning,
+                "users-stale reason=\"no majority within acl-max-staleness\" effect=\"clients are refused\""
+            )
+        }
+        for index in sessions.openIndices where !sessions[index].isClosing {
+            if sessions[index].login.user == nil {
+                guard
+                    sessions[index].login.anonymousSince + .seconds(Int64(directives.loginSeconds))
+                        < now
+                else { continue }
+                dispatcher.drop(&sessions[index], reason: .noLogin, &context)
+            } else if dispatcher.gate.isStale {
+                if !holdsOnlyPermitted(index, by: nil) { revoke(index, &context) }
+            } else if isInTouch, case .nothing(isProvisional: true) = sessions[index].login.proof {
+                sessions[index].login.proof = .nothing(isProvisional: false)
+            }
+        }
+    }
+}

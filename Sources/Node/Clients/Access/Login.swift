@@ -1,0 +1,57 @@
+internal import Access
+internal import Bytes
+
+/// Who a client is.
+struct Login {
+    /// How the client became its user.
+    enum Proof {
+        /// The default user needed no password. As in Redis, the client stays logged in when one is set, unless the node was
+        /// out of touch when it connected: the password may be older than the connection then.
+        case nothing(isProvisional: Bool)
+        /// The client had no user when the default user's password was removed. It must log in once there is one again.
+        case openDoor
+        /// The SHA-256 digest of the password.
+        case password([UInt8])
+        /// A certificate, or a token of the host.
+        case host
+    }
+
+    /// Nil until the client has logged in.
+    private(set) var user: User?
+    var proof = Proof.openDoor
+    /// Whether commands must be checked: false only for a user who may do everything.
+    private(set) var needsCheck = true
+    /// SKEIN.STRICT: the connection ends when the same login would fail.
+    var isStrict = false
+    /// The last command was refused, so monitors must not see it.
+    var wasRefused = false
+    /// The client's last blocking command, to check it again when permissions change.
+    var blockedIn: [Word] = []
+    /// When the login that waits for the throttle may be judged.
+    var attemptAt: Instant?
+    /// Since when the client has had no user, and the bytes for which it counts in `Gatekeeper`.
+    var anonymousSince: Instant
+    var countedBytes = 0
+
+    init(now: Instant) { anonymousSince = now }
+
+    mutating func set(_ user: User?) {
+        self.user = user
+        needsCheck = user?.isUnrestricted != true
+    }
+
+    /// The user whose permissions the client's scripts have; nil if they have all.
+    var scriptUser: User? { needsCheck ? user : nil }
+
+    var name: Word { user?.name ?? User.defaultName }
+
+    static let required: StaticString = "NOAUTH Authentication required."
+    static let refused = "WRONGPASS invalid username-password pair or user is disabled."
+    static let throttled = "WRONGPASS Too many failed logins from this address, try again later"
+    static let stale =
+        "NOPERM This node cannot confirm that its users are current (acl-max-staleness)"
+    static let helloRefused: StaticString =
+        "NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO AUTH <user> <pass> option can be used to authenticate the client and select the RESP protocol version at the same time"
+    static let noPassword: StaticString =
+        "ERR AUTH <password> called without any password configured for the default user. Are you sure your configuration is correct?"
+}

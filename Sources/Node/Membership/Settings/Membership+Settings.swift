@@ -1,0 +1,249 @@
+internal import Access
+internal import Bytes
+internal import Cluster
+internal import Configuration
+public import NodeCore
+internal import PeerProtocol
+public import Peers
+internal import Raft
+internal import Replication
+
+/// The cluster-wide directives and the ACL users. They are part of the map, so every node keeps them durably, and gets them from
+/// the system group's log or from any peer. A node that adopts a new version sends the map to the peers that lack it, and then
+/// its hello, which confirms the version.
+extension Membership {
+    /// The name of the users among the settings. If it is absent, each node has the users of its own files.
+    public static let usersKey = "users"
+
+    // MARK: Adopting
+
+    /// Puts the map's settings in force, if they are new.
+    mutating func adoptSettings(of map: ClusterMap, _ context: inout NodeContext) {
+        guard map.settings.version != settings.version else { return }
+        settings.version = map.settings.version
+        for (name, value) in map.settings.values.sorted(by: { $0.key < $1.key }) {
+            do {
+                if name == Self.usersKey {
+                    context.access.users = try UserTable(decoding: value)
+                } else {
+                    try context.configuration.set([name, value.span.text])
+                }
+            } catch {
+                // Ignoring a user's rule could let somebody in.
+                if name == Self.usersKey {
+                    return context.fail("the cluster's users need a newer program: \(error)")
+                }
+                context.log(
+                    .warning,
+                    "setting-ignored directive=\(name) reason=\"this program does not know it\"")
+            }
+        }
+        let differences = differences(from: map.settings, context)
+        for name in differences where !settings.differences.contains(name) {
+            context.log(
+                .warning,
+                "setting-differs directive=\(name) effect=\"the cluster's value applies, not this node's file; CONFIG REWRITE updates it, or ACL SAVE an aclfile\""
+            )
+        }
+        settings.differences = differences
+        // `node-replace-after` may have been lowered.
+        context.reconcile(at: context.now.boot)
+        orders.append(.settingsChanged)
+    }
+
+    private func differences(from cluster: ClusterSettings, _ context: borrowing NodeContext)
+        -> [String]
+    {
+        let configuration = context.configuration
+        var names = Directive.all.filter {
+            cluster.values[$0.name] != nil
+                && $0.value(in: settings.file) != $0.value(in: configuration)
+                && ($0.name == "requirepass" || $0.value(in: settings.file) != $0.defaultValue)
+        }.map(\.name)
+        if !settings.file.access.users.isEmpty,
+            (try? UserTable(settings.file))?.encoded != context.access.users.encoded
+        {
+            names.append(Self.usersKey)
+        }
+        return names
+    }
+
+    /// CONFIG REWRITE or ACL SAVE has brought this node's files up to date.
+    public mutating func filesWritten(
+        users: Bool, directives: Bool, _ context: borrowing NodeContext
+    ) {
+        let lines = users ? context.access.users.lines : settings.file.access.users
+        if directives { settings.file = context.configuration }
+        settings.file.access.users = lines
+        settings.differences = differences(from: map?.settings ?? ClusterSettings(), context)
+    }
+
+    /// Tells the peers that this node has new settings.
+    public func announceSettings(_ peers: inout Peers, _ context: borrowing NodeContext) {
+        for index in peers.links.openIndices {
+            guard let peer = peers.links[index].peer, let hello = peers.hello(of: peer),
+                hello.settingsVersion < settings.version ?? 0
+            else { continue }
+            tellMap(index, &peers)
+        }
+        sendHelloAgain(&peers, context)
+    }
+
+    /// Updates `AccessState.isCurrent`.
+    mutating func considerCurrency(_ context: inout NodeContext) {
+        guard let version = settings.version else { return }
+        let linked = context.cluster.peers.filter(\.isLinked).compactMap(\.hello)
+        let agreeing = linked.count { $0.settingsVersion <= version }
+        if agreeing > 0, settings.comparedAt == nil { settings.comparedAt = context.now.boot }
+        // A majority has confirmed every acknowledged change. A group may be available with fewer nodes, so one will do in the end.
+        if 2 * (agreeing + 1) > context.cluster.peers.count + 1
+            || settings.comparedAt.map({ $0 + EngineLimits.settingsTime <= context.now.boot })
+                == true
+        {
+            settings.hasBeenCurrent = true
+        }
+        let isCurrent = settings.hasBeenCurrent && agreeing == linked.count
+        if isCurrent, !context.access.isCurrent { orders.append(.settingsConfirmed) }
+        context.access.isCurrent = isCurrent
+        if isCurrent, context.reachesMajority { context.access.confirmedAt = context.now.boot }
+    }
+
+    // MARK: First values
+
+    /// What this node's files set and the cluster has no value for.
+    func firstValues(beside cluster: ClusterSettings, _ context: borrowing NodeContext) -> [String:
+        [UInt8]]
+    {
+        let file = settings.file
+        var values: [String: [UInt8]] = [:]
+        for directive in Directive.all
+        where directive.change == .clusterWide && directive.name == directive.mainName
+            && cluster.values[directive.name] == nil
+            && directive.value(in: file) != directive.defaultValue
+        {
+            values[directive.name] = Array(directive.value(in: file).utf8)
+        }
+        let own = (try? UserTable(file))?.encoded
+        if settings.mustReset {
+            (values[Self.usersKey], values["requirepass"]) = (own, Array(file.requirepass.utf8))
+        } else if cluster.values[Self.usersKey] == nil {
+            if own != UserTable.initial.encoded { values[Self.usersKey] = own }
+        } else if values["requirepass"] != nil, context.access.users.anonymous != nil {
+            var users = context.access.users
+            users.setDefaultPassword(file.requirepass)
+            values[Self.usersKey] = users.encoded
+        } else {
+            // A file must not replace passwords that ACL SETUSER has set.
+            values["requirepass"] = nil
+        }
+        return values
+    }
+
+    /// Proposes the first values until the cluster has them. Returns whether that is still pending.
+    mutating func offerFirstValues(
+        _ map: ClusterMap, _ replicas: inout LocalReplicas, _ peers: inout Peers,
+        _ context: inout NodeContext
+    ) -> Bool {
+        guard settings.mayHaveFirstValues else { return false }
+        switch progress(of: nil, &replicas, &peers, &context) {
+        case .pending: return true
+        case .done, .unknown: settings.mustReset = false
+        case .mayBegin: break
+        }
+        let values = firstValues(beside: map.settings, context)
+        guard !values.isEmpty, change(values, for: nil, result: 0, &replicas, &peers, &context)
+        else {
+            if !values.isEmpty {
+                context.log(
+                    .warning, "settings-not-stored reason=\"the cluster's settings are full\"")
+            }
+            settings.mayHaveFirstValues = false
+            return false
+        }
+        context.log(
+            .notice, "settings-from-file directives=\(values.keys.sorted().joined(separator: ","))")
+        return true
+    }
+
+    // MARK: Changes
+
+    /// Advances the change of `owner`, and says how far it is. The owner must ask at least once a second.
+    public mutating func progress(
+        of owner: SessionID?, _ replicas: inout LocalReplicas, _ peers: inout Peers,
+        _ context: inout NodeContext
+    ) -> SettingsChanges.Progress {
+        let now = context.now.boot
+        guard let current = map?.settings else { return .pending }
+        settings.pending.removeAll { $0.owner != owner && $0.askedAt + .seconds(1) < now }
+        guard let at = settings.pending.firstIndex(where: { $0.owner == owner }) else {
+            return settings.pending.contains { $0.change.base == current.version }
+                ? .pending : .mayBegin
+        }
+        settings.pending[at].askedAt = now
+        let change = settings.pending[at].change
+        if settings.pending[at].committedAt == nil, current.tokens.contains(change.token) {
+            settings.pending[at].committedAt = now
+        }
+        if let since = settings.pending[at].committedAt {
+            let lagging = context.cluster.peers.filter {
+                !$0.isReplaced && $0.hello?.settingsVersion ?? 0 <= change.base
+            }.map(\.id)
+            if now < since + EngineLimits.settingsTime,
+                lagging.contains(where: { context.reaches($0) })
+            {
+                return .pending
+            }
+            if !lagging.isEmpty {
+                let names = lagging.map { context.name(of: $0) }.joined(separator: ",")
+                context.log(
+                    .warning, "settings-not-confirmed version=\(change.base + 1) nodes=\(names)")
+            }
+            return .done(settings.pending.remove(at: at).result)
+        }
+        guard current.version == change.base else {
+            settings.pending.remove(at: at)
+            let isLost = current.version - change.base > ClusterSettings.tokensMax
+            return isLost ? .unknown : progress(of: owner, &replicas, &peers, &context)
+        }
+        submit(at, &replicas, &peers, &context)
+        return .pending
+    }
+
+    /// Begins a change, after `progress` has allowed it. Returns false if the settings would be too large.
+    public mutating func change(
+        _ values: [String: [UInt8]], for owner: SessionID?, result: Int,
+        _ replicas: inout LocalReplicas, _ peers: inout Peers,
+        _ context: inout NodeContext
+    ) -> Bool {
+        let change = ClusterSettings.Change(
+            base: map?.settings.version ?? 0, token: context.random.next(), values: values)
+        guard map?.applying(.configure(change)) != nil else { return false }
+        settings.pending.append(
+            SettingsChanges.Pending(
+                owner: owner, change: change, result: result, askedAt: context.now.boot))
+        submit(settings.pending.count - 1, &replicas, &peers, &context)
+        return true
+    }
+
+    /// Forgets the change of a client whose command ends. Returns its result if it is committed, and whether it may still be.
+    @discardableResult
+    public mutating func endChange(of owner: SessionID) -> (result: Int?, wasSent: Bool) {
+        guard let at = settings.pending.firstIndex(where: { $0.owner == owner }) else {
+            return (nil, false)
+        }
+        let ended = settings.pending.remove(at: at)
+        return (ended.committedAt == nil ? nil : ended.result, ended.wasSent)
+    }
+
+    private mutating func submit(
+        _ at: Int, _ replicas: inout LocalReplicas, _ peers: inout Peers,
+        _ context: inout NodeContext
+    ) {
+        guard settings.pending[at].submitAt <= context.now.boot, replicas.contains(.system),
+            replicas.leader(of: .system, context) != nil
+        else { return }
+        settings.pending[at].submitAt = context.now.boot + EngineLimits.blockedRetryInterval
+        settings.pending[at].wasSent = true
+        submit(.configure(settings.pending[at].change), &replicas, &peers, &context)
+    }
+}

@@ -1,0 +1,51 @@
+internal import Bytes
+internal import Cluster
+internal import Configuration
+internal import NodeCore
+internal import Raft
+
+/// This node's changes of the cluster's settings that are in progress. A change is a compare-and-set on the settings' version,
+/// so the command behind it is computed again if another node's came first.
+public struct SettingsChanges {
+    /// How far the change of one client is.
+    public enum Progress: Equatable {
+        /// None is in progress: the command may compute one from the current settings.
+        case mayBegin
+        case pending
+        /// Committed, and in force on the nodes that could be reached. With the number that was given to `change`.
+        case done(Int)
+        /// So many other changes came in between that its outcome cannot be told.
+        case unknown
+    }
+
+    struct Pending {
+        /// Nil for the first values from this node's files.
+        let owner: SessionID?
+        let change: ClusterSettings.Change
+        let result: Int
+        var submitAt = Instant(nanoseconds: .min)
+        /// Whether a leader may have received it.
+        var wasSent = false
+        var committedAt: Instant?
+        /// When its owner last asked. A client that has gone stops asking.
+        var askedAt: Instant
+    }
+
+    /// At most one of them is not committed: more would only conflict with each other.
+    var pending: [Pending] = []
+    /// The configuration as this node's files gave it.
+    var file: Configuration
+    /// `acl-reset`, until the users are replaced.
+    var mustReset: Bool
+    /// The version in force; nil before the first map.
+    var version: UInt64?
+    /// Whether `file` may have values that the cluster lacks.
+    var mayHaveFirstValues = true
+    /// The directives whose value in `file` is not the cluster's.
+    public internal(set) var differences: [String] = []
+    /// When this node first had a link to a peer with settings no newer than its own.
+    var comparedAt: Instant?
+    var hasBeenCurrent = false
+
+    init(file: Configuration) { (self.file, mustReset) = (file, file.access.resets) }
+}

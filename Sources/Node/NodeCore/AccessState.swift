@@ -1,0 +1,56 @@
+public import Access
+public import Bytes
+public import Configuration
+
+/// The users in force on this node, and how sure it is that they are the cluster's. `Membership` keeps it up to date.
+public struct AccessState {
+    public var users = UserTable.initial
+    public var secrets = HostSecrets()
+    /// False from the start until this node has compared its settings with its peers', and while it knows of newer ones.
+    /// Commands on keys wait meanwhile: a password may have been set while the node was down.
+    public var isCurrent = false
+    /// When this node last reached a majority of the members while `isCurrent`; at first, its start.
+    public var confirmedAt: Instant
+}
+
+/// Secrets of the host. The engine's own random numbers follow from a 64-bit seed, and must not be used for any.
+public struct HostSecrets: Sendable {
+    /// The user with which a new node asks to join. No ACL user can have this name.
+    public static let joinUser = "skein join"
+
+    /// Random bytes, from which ACL GENPASS derives its passwords.
+    public var seed: [UInt8] = []
+    /// The passwords of `joinUser`.
+    public var joinTokens: [String] = []
+    /// With this password the HTTP gateway logs in as any enabled user, once it has verified a JWT; empty if it may not.
+    public var gatewayToken = ""
+
+    public init() {}
+}
+
+/// File work that a client's command needs from the host, which delivers the result with `Engine.hostReplied`.
+public enum HostRequest: Sendable {
+    /// CONFIG REWRITE. The users are given as in `Configuration.rewriting`.
+    case rewriteConfiguration(users: [[[UInt8]]]?)
+    /// CONFIG SET has changed TLS directives, which are valid only if their files can be loaded.
+    case loadCredentials(Configuration)
+    /// ACL LOAD. The result is the contents of `aclfile`.
+    case readUsers
+    /// ACL SAVE.
+    case writeUsers([UInt8])
+}
+
+/// The result of a `HostRequest`.
+public enum HostReply: Sendable {
+    case done([UInt8])
+    case failed(String)
+}
+
+extension UserTable {
+    /// The users of a node's own files.
+    public init(_ configuration: Configuration) throws(AccessError) {
+        try self.init(
+            lines: configuration.access.users, password: configuration.requirepass,
+            hasAllChannels: configuration.access.hasAllChannels)
+    }
+}

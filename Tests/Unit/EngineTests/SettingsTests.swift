@@ -1,0 +1,71 @@
+import Bytes
+import Configuration
+import Testing
+
+@testable import Engine
+
+/// Users and cluster-wide directives, while nodes and links fail.
+@Suite struct SettingsTests {
+    @Test(arguments: 1...6 as ClosedRange<UInt64>)
+    func `concurrent changes of one user are all kept if acknowledged, and none if refused`(
+        seed: UInt64
+    ) throws {
+        let cluster = try EngineCluster.formed(seed: seed)
+        var random = SeededGenerator(seed: seed)
+        var (acknowledged, refused) = ([String](), [String]())
+        for round in 0..<12 {
+            let clients = try (0..<3).map(cluster.open)
+            for client in clients {
+                cluster.send("ACL SETUSER app ~r\(round)n\(client.node);\r\n", client)
+                cluster.run(milliseconds: Int(random.below(3)) * 5)
+            }
+            let victim = Int(random.below(3))
+            let fault = random.below(4)
+            if fault == 0 { cluster.stop(victim) }
+            if fault == 1 { cluster.isolate(victim) }
+            if fault == 2 { cluster.breakWires(victim, (victim + 1) % 3) }
+            cluster.run(milliseconds: fault == 1 ? 5000 : 2000)
+            for client in clients where fault != 0 || client.node != victim {
+                let reply = cluster.output(client)
+                if reply == "+OK\r\n" { acknowledged.append("~r\(round)n\(client.node);") }
+                if reply.hasPrefix("-CLUSTERDOWN") { refused.append("~r\(round)n\(client.node);") }
+            }
+            cluster.heal()
+            if fault == 0 { try cluster.start(victim) }
+            cluster.run(milliseconds: 1500)
+        }
+        let lists = try (0..<3).map { cluster.ask("ACL LIST\r\n", try cluster.open($0)) }
+        #expect(Set(lists).count == 1)
+        #expect(acknowledged.count > 20)
+        #expect(acknowledged.filter { !lists[0].contains($0) } == [])
+        #expect(refused.filter { lists[0].contains($0) } == [])
+    }
+
+    @Test func `a node that restarts alone keeps its users`() throws {
+        let cluster = try EngineCluster.formed()
+        #expect(
+            cluster.expect("+OK\r\n", to: "CONFIG SET requirepass secret\r\n", try cluster.open(0))
+                == nil)
+        for node in 0..<3 { cluster.stop(node) }
+        for node in 0..<3 {
+            try cluster.start(node)
+            cluster.run(milliseconds: 100)
+            #expect(cluster.ask("PING\r\n", try cluster.open(node)).hasPrefix("-NOAUTH"))
+            cluster.stop(node)
+        }
+    }
+
+    @Test
+    func `a change that would exceed the limit is refused, and the cluster can still be changed`()
+        throws
+    {
+        let cluster = try EngineCluster.formed()
+        let client = try cluster.open(1)
+        let pattern = "~" + String(repeating: "x", count: 20_000)
+        #expect(cluster.ask(command("ACL", "SETUSER", "a", pattern), client) == "+OK\r\n")
+        #expect(
+            cluster.ask(command("ACL", "SETUSER", "b", pattern), client).contains("must not exceed")
+        )
+        #expect(cluster.ask("ACL DELUSER a b\r\n", client) == ":1\r\n")
+    }
+}
