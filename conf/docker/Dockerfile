@@ -6,7 +6,7 @@
 
 FROM swift:6.3-bookworm AS build
 RUN apt-get update \
-    && apt-get install -y --no-install-recommends libuv1-dev liblz4-dev libxxhash-dev liblua5.1-0-dev \
+    && apt-get install -y --no-install-recommends libuv1-dev liblz4-dev libxxhash-dev liblua5.1-0-dev libssl-dev \
     && rm -rf /var/lib/apt/lists/*
 WORKDIR /src
 COPY . .
@@ -16,11 +16,11 @@ RUN --mount=type=cache,sharing=locked,target=/src/.build scripts/build --install
 
 FROM debian:bookworm-slim
 RUN apt-get update \
-    && apt-get install -y --no-install-recommends libuv1 liblz4-1 liblua5.1-0 libstdc++6 redis-tools \
+    && apt-get install -y --no-install-recommends libuv1 liblz4-1 liblua5.1-0 libssl3 libstdc++6 redis-tools \
     && rm -rf /var/lib/apt/lists/* \
     && groupadd --gid 1000 skein \
     && useradd --uid 1000 --gid skein --no-create-home --home-dir /data --shell /usr/sbin/nologin skein \
-    && install -d -m 0700 -o skein -g skein /data
+    && install -d -m 0700 -o skein -g skein /data /secret
 COPY --from=build /out/ /usr/local/bin/
 COPY conf/docker/entrypoint conf/docker/serves /usr/local/bin/
 COPY conf/docker/skein.conf /etc/skein/skein.conf

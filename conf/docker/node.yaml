@@ -8,6 +8,7 @@ services:
       args:
         SKEIN_COMMIT: ${SKEIN_COMMIT:-unknown}
     restart: unless-stopped
+    volumes: ["secret:/secret:ro"]
     # A node stops within three seconds; the rest is for slow disks.
     stop_grace_period: 30s
     read_only: true
@@ -16,3 +17,10 @@ services:
     # For maxclients, 10000 by default, and the node's own files.
     ulimits:
       nofile: 65536
+
+  # Runs before the nodes, and makes the secret by which they know each other.
+  secret:
+    extends: {service: node}
+    restart: "no"
+    entrypoint: [sh, -c, "test -s /secret/cluster.secret || skein secret new /secret/cluster.secret"]
+    volumes: ["secret:/secret"]

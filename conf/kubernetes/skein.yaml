@@ -1,4 +1,6 @@
 # Rendered from the Helm chart in conf/helm/skein: scripts/test deployment render
+# Make the nodes' secret first:
+#   kubectl create secret generic skein --from-literal=cluster.secret="$(openssl rand -hex 32)"
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -12,6 +14,7 @@ data:
     bind *
     protected-mode no
     dir /data
+    cluster-secret-file /secret/cluster.secret
     http-port 8081
 ---
 apiVersion: networking.k8s.io/v1
@@ -130,7 +133,7 @@ spec:
         app.kubernetes.io/version: "0.1.0"
       annotations:
         # Restarts the nodes when their configuration changes.
-        checksum/config: 66440c8421887d530e3aa7c54be86c3774b9b66ed4bedfd9bae0c9c774638dec
+        checksum/config: 0b2a688926c3e7394a46b593df0f79c5f8868dcb392482e79c11b2900d91f1f8
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -221,10 +224,17 @@ spec:
               mountPath: /data
             - name: config
               mountPath: /etc/skein
+            - name: secret
+              mountPath: /secret
+              readOnly: true
       volumes:
         - name: config
           configMap:
             name: skein
+        - name: secret
+          secret:
+            secretName: skein
+            defaultMode: 288  # 0440
   volumeClaimTemplates:
     - metadata:
         name: data

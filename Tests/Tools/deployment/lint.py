@@ -1,6 +1,7 @@
 """Checks the files under conf for systemd, Docker, Kubernetes and Helm, with tools that need neither a
 Docker daemon nor a cluster. requirements.txt lists them."""
 
+import base64
 import os
 import re
 import subprocess
@@ -16,6 +17,7 @@ from .. import ROOT, SERVER
 
 CHART, MANIFESTS = "conf/helm/skein", "conf/kubernetes/skein.yaml"
 COMPOSE = ["conf/docker/compose.yaml", "conf/docker/compose.5.yaml", "conf/docker/node.yaml"]
+SECRET = "/secret/cluster.secret"  # in the containers
 TOOLS = os.path.dirname(sys.executable)
 YAML_RULES = """{extends: default, rules: {document-start: disable, comments-indentation: disable,
     line-length: {max: 120, allow-non-breakable-words: true}, indentation: {indent-sequences: whatever}}}"""
@@ -28,6 +30,9 @@ EVERYTHING = {
     "resources": {"requests": {"memory": "1Gi"}, "limits": {"memory": "1Gi"}}, "affinity": {"nodeAffinity": {}},
     "nodeSelector": {"disk": "nvme"}, "tolerations": [{"key": "store", "operator": "Exists"}],
     "priorityClassName": "high", "podAnnotations": {"a": "b"}, "podLabels": {"a": "b"},
+    "clusterSecret": {"existingSecret": "ours"}, "extraEnv": [{"name": "SKEIN_USER", "value": "operator"}],
+    "extraVolumes": [{"name": "tls", "secret": {"secretName": "tls"}}],
+    "extraVolumeMounts": [{"name": "tls", "mountPath": "/tls"}],
     "metrics": {"podMonitor": {"enabled": True, "extraLabels": {"release": "prometheus"}}},
 }
 NO_SCHEMA = ["PodMonitor"]  # of the Prometheus Operator
@@ -61,15 +66,19 @@ def check_manifests(values):
     arguments = of_kind["StatefulSet"]["spec"]["template"]["spec"]["containers"][0]["args"]
     name = of_kind["StatefulSet"]["metadata"]["name"]
     check_node(of_kind["ConfigMap"]["data"]["skein.conf"], [
-        argument.replace("$(NAME)", name + "-0").replace("$(NAMESPACE)", "default") for argument in arguments])
+        argument.replace("$(NAME)", name + "-0").replace("$(NAMESPACE)", "default") for argument in arguments],
+        *(base64.b64decode(manifest["data"]["cluster.secret"]).decode() for manifest in manifests if manifest["kind"] == "Secret"))
 
 
-def check_node(configuration, arguments):
-    """Asks the server whether a node would start with this."""
-    with tempfile.NamedTemporaryFile("w", suffix=".conf") as file:
-        file.write(configuration)
-        file.flush()
-        run(SERVER, file.name, *arguments, "--check-config")
+def check_node(configuration, arguments, secret="0" * 64):
+    """Asks the server whether a node would start with this, if SECRET had the given contents."""
+    with tempfile.TemporaryDirectory() as directory:
+        def moved(text):
+            return text.replace(SECRET, directory + "/secret")
+        for name, text in ("skein.conf", moved(configuration)), ("secret", secret):
+            with open(os.path.join(directory, name), "w", encoding="utf-8") as file:
+                file.write(text)
+        run(SERVER, directory + "/skein.conf", *map(moved, arguments), "--check-config")
 
 
 def check_compose():
@@ -82,7 +91,7 @@ def check_compose():
             problems.append("%s: %s" % (path, error))
         for service in yaml.safe_load(text)["services"].values():
             if "command" in service:
-                run(SERVER, "conf/docker/skein.conf", *service["command"], "--check-config")
+                check_node("include conf/docker/skein.conf", service["command"])
 
 
 def check_unit():
@@ -101,7 +110,11 @@ def check_unit():
 
 
 def default_manifests():
-    return "# Rendered from the Helm chart in conf/helm/skein: scripts/test deployment render\n" + render({})
+    # A secret in a published file would be none.
+    return """# Rendered from the Helm chart in conf/helm/skein: scripts/test deployment render
+# Make the nodes' secret first:
+#   kubectl create secret generic skein --from-literal=cluster.secret="$(openssl rand -hex 32)"
+""" + render({"clusterSecret": {"existingSecret": "skein"}})
 
 
 def rewrite():

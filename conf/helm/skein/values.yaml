@@ -21,6 +21,18 @@ replicaCount: 3
 skeinConfig: ""
 #  maxmemory 4gb
 
+# The secret by which the nodes know each other. The chart makes one at the first installation. Tools that only render
+# the chart (Argo CD, helm template) would make a new one each time, so give them a Secret with the key cluster.secret:
+#   kubectl create secret generic NAME --from-literal=cluster.secret="$(skein secret new)"
+clusterSecret:
+  existingSecret: ""
+
+# For certificates, an aclfile or an encryption key that skeinConfig names.
+extraVolumes: []
+extraVolumeMounts: []
+# If clients need a password, set SKEIN_PASSWORD (and SKEIN_USER) here: a node that stops runs `skein status`.
+extraEnv: []
+
 service:
   # For clients. They may use any node, so this is one address for all.
   type: ClusterIP
@@ -37,7 +49,7 @@ dataStorage:
   className: ""
   accessModes: [ReadWriteOnce]
 
-# The nodes have no passwords: whoever reaches their ports can read and change all data.
+# Until a password is set, whoever reaches the client ports can read and change all data.
 networkPolicy:
   enabled: true
   # Who may connect as a client: by default every pod in the same namespace. Add Prometheus here.

@@ -9,6 +9,7 @@ data:
     bind *
     protected-mode no
     dir /data
+    cluster-secret-file /secret/cluster.secret
     {{- if .Values.httpPort }}
     http-port {{ .Values.httpPort }}
     {{- end }}

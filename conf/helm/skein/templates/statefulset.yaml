@@ -76,6 +76,9 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.namespace
+            {{- with .Values.extraEnv }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
           args:
             - --node-name
             - $(NAME)
@@ -119,10 +122,23 @@ spec:
               mountPath: /data
             - name: config
               mountPath: /etc/skein
+            - name: secret
+              mountPath: /secret
+              readOnly: true
+            {{- with .Values.extraVolumeMounts }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
       volumes:
         - name: config
           configMap:
             name: {{ $name }}
+        - name: secret
+          secret:
+            secretName: {{ .Values.clusterSecret.existingSecret | default $name }}
+            defaultMode: 288  # 0440
+        {{- with .Values.extraVolumes }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
   volumeClaimTemplates:
     - metadata:
         name: data
