@@ -423,7 +423,7 @@ components:
     bearer:
       type: http
       scheme: bearer
-      description: The password of the default user
+      description: A JSON Web Token, if the nodes accept them, or the password of the default user
   parameters:
     Encoding:
       name: encoding
