@@ -18,6 +18,7 @@ SUBCOMMANDS = {
     "bench --overload": ("bench.overload:main", "open-loop load beyond the nodes' capacity"),
     "bench --queues": ("bench.queues:main", "Sidekiq while the cluster grows; WATCH beside heavy writes"),
     "bench --scale": ("bench.scale:main", "the cost of many groups, and of a lost node"),
+    "bench --security": ("bench.security:main", "the cost of TLS and of encryption at rest"),
     "bench --storage": ("bench.storage:main", "memory, snapshots, restarts and large values"),
     "bench --transfers": ("bench.transfers:main", "cross-group transactions while nodes are killed"),
     "check": ("check:main", "imports, sizes of types, forbidden words and misplaced files"),
@@ -34,6 +35,7 @@ SUBCOMMANDS = {
     "hostile --partition": ("hostile.partition:main", "a node that reaches the leader only through another node"),
     "hostile --sanitized": ("hostile.sanitized:main", "the hostile scripts under AddressSanitizer"),
     "mutate": ("mutate:main", "deliberate bugs that the simulator must find"),
+    "security": ("security.main:main", "attacks on all ports; TLS, users, tokens and encrypted files"),
     "torture": ("torture:main", "five real nodes under load, with injected faults"),
     "upgrade": ("upgrade:main", "a rolling upgrade under load"),
 }

@@ -8,7 +8,7 @@ import time
 
 from ..nodes import Redis, Skein, wait_until_answering
 from ..resp import NULL, NULL_ARRAY, NULL_BULK, ConnectionLost, call
-from . import commands, libraries, scripts, values
+from . import access, commands, libraries, scripts, values
 from .generator import EdgeCommands, Generator
 from .report import render
 from .runner import Runner
@@ -35,6 +35,7 @@ def arguments():
     parser.add_argument("--scripts", action="store_true", help="the scripts of scripts.txt instead of commands")
     parser.add_argument("--libraries", action="store_true",
                         help="random calls of cjson, cmsgpack, struct and bit in scripts; --commands of each")
+    parser.add_argument("--acl", action="store_true", help="users with random rules, and what they are refused")
     parser.add_argument("--events", action="store_true", help="compare keyspace notifications, too")
     parser.add_argument("--self-test", action="store_true",
                         help="redis-server against itself (must agree) and against an odd one (must not)")
@@ -74,6 +75,8 @@ def run_mode(title, reference, nodes, resp, options, revive):
         revive()
         known = known_commands(nodes[0])
     known &= known_commands(reference)
+    if options.acl:
+        return [None] * access.compare(title, reference, nodes[0], resp, known, options.commands, options.seed)
     missing = [name for name in commands.names(commands.REQUIRED_FORMS) + commands.SPECIAL if name not in known]
     if missing:
         print("%s: the server does not know: %s" % (title, " ".join(missing)))

@@ -1,0 +1,119 @@
+"""The HTTP gateway: callers without a login, HTTPS and tokens."""
+
+import base64
+import hashlib
+import hmac
+import json
+import subprocess
+import time
+
+from ..nodes import resident
+from .support import GONE, Client, run, same, trial, wait
+
+
+@trial
+def bodies_wait_for_the_login(site):
+    node, = site.cluster(1, "requirepass secret", "http-port {http}")
+    node.serves_http()
+    gateway = int(run("pgrep", "-P", node.process.pid))
+    before, clients = resident(gateway), [Client(node.http) for _ in range(4)]
+    for client, header in zip(clients, (b"", b"Authorization: Bearer wrong\r\n") * 2):
+        client.socket.settimeout(3)
+        try:
+            client.send(b"POST /api/set HTTP/1.1\r\nHost: localhost\r\n%sContent-Length: 15000000\r\n\r\n" % header + b" " * 14_900_000)
+        except GONE:
+            pass
+    assert resident(gateway) - before < 20 << 20, "%d MB more" % (resident(gateway) - before >> 20)
+    same(node.request("PUT", "/set/key", json.dumps("x" * 1_000_000), "secret")[0], 200)
+
+
+@trial
+def dns_rebinding(site):
+    node, = site.cluster(1, "bind *", "protected-mode no", "http-port {http}")
+    node.serves_http()
+    same(node.request("GET", "/api/export", Host="attacker.example.com:%d" % node.http)[0], 403)
+    for host in "10.0.0.1:8081", "[fe80::1]", "node1", "skein.default.svc":
+        same(node.request("GET", "/api/export", Host=host)[0], 200, host)
+    node.stop()
+    node.start("--http-allowed-hosts", "Store.example.com").serves_http()
+    same([node.request("GET", "/api/export", Host=host)[0] for host in ("store.example.com", "example.com")], [200, 403])
+
+
+@trial
+def https_and_a_node_with_tls_only(site):
+    authority, other = site.authority(), site.authority("other")
+    pem = site.file("node.pem", run("cat", *authority.issue("node")))
+    node = site.members(3, "port 0", "tls-port {tls}", "tls-cert-file " + pem, "tls-key-file " + pem, "requirepass secret",
+                        "tls-ca-cert-file " + site.file("both.crt", run("cat", authority.file, other.file)),
+                        "tls-auth-clients-user cn", "user node on ~* +@all", "initial-groups 4", "http-port {http}", "http-tls yes")
+    node = [each.start() for each in node][0]
+    context = authority.context()
+    node.serves_http(context)
+    for key in "abcd":
+        same(node.request("PUT", "/set/" + key, '"value"', "secret", context)[0], 200)
+    # The gateway's certificate names a user, but its callers must not become that user.
+    same(node.request("GET", "/get/a", tls=context)[0], 401)
+    site.file("node.pem", run("cat", *other.issue("node")))
+    wait(lambda: node.request("GET", "/get/a", None, "secret", other.context()) == (200, b'"value"'), "the new certificate is shown")
+
+
+def encode(data):
+    return base64.urlsafe_b64encode(data if isinstance(data, bytes) else json.dumps(data).encode()).rstrip(b"=").decode()
+
+
+def token(sign, algorithm, header=None, **changes):
+    claims = {"iss": "issuer", "aud": ["other", "skein"], "exp": time.time() + 600, "name": "app", **changes}
+    text = encode({"alg": algorithm, "typ": "JWT", **(header or {})}) + "." + encode({k: v for k, v in claims.items() if v is not None})
+    return text + "." + encode(sign(text.encode()))
+
+
+def rsa_key(site, name):
+    """Returns a function that signs, the public key's file, and the key as a JWK."""
+    private, public = site.path(name + ".key"), site.path(name + ".pub")
+    run("openssl", "genrsa", "-out", private, 2048)
+    run("openssl", "rsa", "-in", private, "-pubout", "-out", public)
+    modulus = bytes.fromhex(run("openssl", "rsa", "-in", private, "-noout", "-modulus").strip().split("=")[1])
+    return (lambda data: subprocess.check_output(["openssl", "dgst", "-sha256", "-sign", private], input=data), public,
+            {"kty": "RSA", "kid": name, "alg": "RS256", "n": encode(modulus), "e": "AQAB"})
+
+
+def start_with_tokens(site, *lines):
+    node, = site.cluster(1, "http-port {http}", "requirepass secret", "user app on ~app:* +@all", "user gone off ~* +@all",
+                         "http-jwt-issuer issuer", "http-jwt-audience skein", "http-jwt-user-claim name", *lines)
+    node.serves_http()
+    return node, lambda text, key="app:key": node.request("GET", "/api/get?key=" + key, login=text)[0]
+
+
+@trial
+def tokens(site):
+    (sign, public, _), (forge, _, _) = rsa_key(site, "right"), rsa_key(site, "wrong")
+    node, status = start_with_tokens(site, "http-jwt-algorithm rs256", "http-jwt-key-file " + public)
+    good = token(sign, "RS256")
+    same([status(good), status(good, "other"), status("secret", "other"), status(token(sign, "RS256", aud="skein"))], [200, 403, 200, 200])
+    public_as_secret = lambda data: hmac.digest(run("cat", public).encode(), data, hashlib.sha256)
+    for bad in [token(forge, "RS256"), token(lambda _: b"", "none"), token(public_as_secret, "HS256"), good[:-8], "ey.ey.ey",
+                *[token(sign, "RS256", **change) for change in (
+                    {"exp": time.time() - 60}, {"exp": None}, {"exp": "never"}, {"nbf": time.time() + 60}, {"iss": "other"},
+                    {"iss": None}, {"aud": "other"}, {"aud": None}, {"name": None}, {"name": "nobody"}, {"name": "gone"},
+                    {"name": "skein join"}, {"name": ["app", "default"]})]]:
+        same(status(bad), 401, bad)
+    node.client("secret").ok("ACL", "SETUSER", "app", "off")
+    same(status(good), 401)
+
+
+@trial
+def tokens_with_a_key_set(site):
+    (first, _, first_key), (second, _, second_key) = rsa_key(site, "first"), rsa_key(site, "second")
+    path = site.file("keys.json", json.dumps({"keys": [first_key]}))
+    _, status = start_with_tokens(site, "http-jwt-algorithm rs256", "http-jwt-jwks-file " + path)
+    old, new = token(first, "RS256", {"kid": "first"}), token(second, "RS256", {"kid": "second"})
+    same([status(old), status(new)], [200, 401])
+    site.file("keys.json", json.dumps({"keys": [second_key]}))
+    wait(lambda: [status(old), status(new)] == [401, 200], "the new key set applies")
+
+
+@trial
+def tokens_with_a_shared_secret(site):
+    secret = "0123456789abcdef" * 2
+    _, status = start_with_tokens(site, "http-jwt-algorithm hs256", "http-jwt-key-file " + site.file("key", secret + "\n"))
+    same([status(token(lambda data: hmac.digest(key.encode(), data, hashlib.sha256), "HS256")) for key in (secret, "")], [200, 401])
