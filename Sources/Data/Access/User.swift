@@ -47,6 +47,8 @@ public final class User: Sendable {
                 case UInt8(ascii: "(") where rule.last == UInt8(ascii: ")"):
                     var selector = Selector(hasAllChannels: hasAllChannels)
                     for inner in rule.dropFirst().dropLast().split(separator: 0x20) {
+                        // In an ACL file this would end the selector.
+                        guard inner.last != UInt8(ascii: ")") else { throw .syntax }
                         try selector.apply(Array(inner))
                     }
                     selectors.append(selector)

@@ -52,6 +52,15 @@ public enum NodeCommand: Sendable {
         }
     }
 
+    /// Whether it reveals data or affects other nodes, so that it must not be permitted by users that may be outdated.
+    public var needsCurrentUsers: Bool {
+        switch self {
+        case .snapshot, .meet, .forget, .transfer, .split, .drain, .config(.set), .config(.rewrite):
+            true
+        default: false
+        }
+    }
+
     /// The subcommands of ACL.
     public enum AccessCommand: Sendable {
         case categories, deleteUsers, dryRun, generatePassword, getUser, help, list, load, log,

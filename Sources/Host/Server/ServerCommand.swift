@@ -38,6 +38,7 @@ public enum ServerCommand {
         do {
             var (configuration, file) = try configuration(arguments)
             try loadUsers(&configuration)
+            try checkFiles(configuration)
             if onlyChecks {
                 _ = try Credentials(configuration)
                 return checked(configuration)
@@ -94,6 +95,22 @@ public enum ServerCommand {
         guard CommandCategories(named: configuration.access.auditedCategories) != nil else {
             throw NodeStartError(
                 "audit-commands: only 'all' and the names that ACL CAT lists are possible")
+        }
+    }
+
+    /// What would otherwise be noticed late, or only by the gateway.
+    private static func checkFiles(_ configuration: Configuration) throws {
+        let (audit, gateway) = (configuration.access.auditFile, configuration.gateway)
+        let folder = audit.lastIndex(of: "/").map { String(audit[...$0]) } ?? "."
+        if !audit.isEmpty, access(access(audit, F_OK) == 0 ? audit : folder, W_OK) != 0 {
+            throw NodeStartError("audit-log-file: \(currentError("write", audit))")
+        }
+        guard gateway.algorithm != .none else { return }
+        let key = try TextFile.read(gateway.keyFile + gateway.keySetFile)
+        if gateway.algorithm.rawValue.hasPrefix("hs"), key.utf8.count(where: { $0 != 0x0A }) < 32 {
+            throw NodeStartError(
+                "http-jwt-key-file: \(gateway.algorithm) needs a random secret of at least 32 bytes"
+            )
         }
     }
 

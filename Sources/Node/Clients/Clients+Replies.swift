@@ -109,7 +109,10 @@ extension Clients {
             for denial in dispatcher.gate.scriptDenials {
                 if let index { dispatcher.note(denial, in: "lua", of: &sessions[index], &context) }
             }
-            dispatcher.gate.scriptDenials = []
+            for count in dispatcher.gate.scriptCalls {
+                dispatcher.gate.audit.record(count, of: index.map { sessions[$0].audited }, context)
+            }
+            (dispatcher.gate.scriptDenials, dispatcher.gate.scriptCalls) = ([], [])
         }
         if let index, status == .tooLong {
             dispatcher.drop(&sessions[index], reason: .longReply, &context)

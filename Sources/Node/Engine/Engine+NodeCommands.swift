@@ -173,7 +173,13 @@ extension Engine {
                 guard case .node(let command) = spec.scope else {
                     invariantFailed("\(spec.name) is no command of the node")
                 }
-                guard case .done(let kind)? = executeOnNode(index, command, request, spec) else {
+                let error =
+                    clients.hasProposedSettings(index)
+                    ? nil : clients.recheck(index, request, &context)
+                let step =
+                    error == nil
+                    ? executeOnNode(index, command, request, spec) : reply(index, error)
+                guard case .done(let kind)? = step else {
                     invariant(command.mayWait, "\(spec.name) waits within a transaction")
                     return false
                 }

@@ -68,6 +68,8 @@ public enum EngineLimits {
     /// What all such clients hold together. Beyond it, one that holds more than a login needs is closed.
     public static let unauthenticatedTotalBytesMax = 8 << 20
     public static let loginBytes = 1 << 10
+    /// The longest ACL SETUSER. The audit log records it whole, so that padding cannot hide a rule.
+    public static let accessCommandBytesMax = 64 << 10
     /// How long a change of the settings waits for reachable nodes to confirm it, and a node that has started waits for a
     /// majority to compare its settings with.
     public static let settingsTime = Interval.seconds(1)

@@ -181,10 +181,10 @@ struct Restore: ParsableCommand {
     private func tell(_ done: DirectoryRestoration) {
         print("\(done.path): \(done.manifest.keys) keys. Start \(done.nodeName)")
         guard !done.others.isEmpty else { return }
-        print("then start the others on empty directories, and add them:")
+        print(
+            "then start the others on empty directories, and add them (their client ports are guesses):"
+        )
         for other in done.others {
-            // The two ports are usually 10000 apart; an operator with other ports must adapt the
-            // command.
             let client = other.port > 10_000 ? other.port - 10_000 : done.port
             print(
                 "  skein node add \(other.host):\(client) --cluster-port \(other.port) --host \(done.host) --port \(done.port)"

@@ -186,7 +186,9 @@ final class NodeConnection {
         guard count > 0 else {
             throw ConnectionError(
                 count == 0 || errno == ECONNRESET
-                    ? "the node closed the connection" : "the node does not answer")
+                    ? "the node closed the connection"
+                        + (tls == nil ? "; if this is its tls-port, add --tls" : "")
+                    : "the node does not answer")
         }
         chunk.removeLast(chunk.count - count)
         return chunk

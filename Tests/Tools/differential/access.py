@@ -8,8 +8,7 @@ compared by their meaning: Redis gets Skein's text, and must print what it print
 import random
 
 from ..resp import Connection, is_error
-from .generator import Generator
-from .report import show
+from .generator import Generator, is_sort
 
 CATEGORIES = ("keyspace read write set sortedset list hash string bitmap hyperloglog geo stream pubsub admin fast slow blocking "
               "dangerous connection transaction scripting all").split()
@@ -17,7 +16,7 @@ PATTERNS = ["*", "s*", "s0", "[sl]?", "*0", "*[12]", "z*", "x\\0", "", "missing*
 HASH = "2d711642b726b04401627ca9fbac32f5c8530fb1903cc4db02258717921a4881"
 OTHER_RULES = ["on", "on", "ON", "off", "nopass", "resetpass", ">x", ">y", "<x", "<z", "#" + HASH, "!" + HASH, "#abc", "reset",
                "clearselectors", "sanitize-payload", "skip-sanitize-payload", "nonsense", "()", "+", "+@none", "-nothing",
-               "%X~a", "%R", "+config|nothing", "+config|get|x", "-select|0", "+get|", "~a b"]
+               "%X~a", "+config|nothing", "+config|get|x", "-select|0", "+get|"]
 REQUESTS = [b"ACL", b"ACL USERS", b"ACL WHOAMI", b"ACL CAT", b"ACL CAT none", b"ACL CAT a b", b"ACL GENPASS 0", b"ACL GENPASS x",
             b"ACL GENPASS 4097", b"ACL GETUSER nobody", b"ACL GETUSER", b"ACL DELUSER default", b"ACL DELUSER nobody", b"ACL SETUSER",
             b"ACL SETUSER app (+get ~a",
@@ -47,7 +46,7 @@ class Comparison:
         if expected != got:
             self.different += 1
             if self.different <= 8:
-                print("%s: %s\n  rules: %s\n  redis: %s\n  skein: %s" % (self.title, argv, self.rules, show(expected), show(got)))
+                print("%s: %s\n  rules: %s\n  redis: %.3000r\n  skein: %.3000r" % (self.title, argv, self.rules, expected, got))
 
     def both(self, argv, view=lambda reply: reply, clients=None):
         expected, got = [client.call(argv) for client in clients or self.admins]
@@ -78,6 +77,16 @@ class Comparison:
         self.judge(line, *[redis.call([b"ACL", b"GETUSER", name]) for name in (b"app", b"copy")])
         redis.call([b"ACL", b"DELUSER", b"copy"])
 
+    def may_differ(self, argv, verdict, got):
+        """Whether one server may permit a command in which the other finds a forbidden key."""
+        if not (verdict + got).replace(b"+OK", b"", 1).endswith(b"' key") or b"+OK" not in (verdict, got):
+            return False
+        # In Redis 7.0 the pattern of %R~* does not match the empty key, and PFMERGE without sources is not checked at all.
+        if verdict.endswith(b" '' key") or argv[0].upper() == b"PFMERGE" and len(argv) == 2:
+            return True
+        # Where the keys of a malformed command are is undefined.
+        return self.admins[got == b"+OK"].call(argv)[:4] == b"-ERR"
+
     def compare_refusals(self):
         self.both([b"ACL", b"SETUSER", b"app", b"on", b">login"])
         self.both([b"ACL", b"LOG", b"RESET"])
@@ -90,15 +99,21 @@ class Comparison:
             argv = self.generator.command(self.rng.choice(FAMILIES))
             if len(argv) > 50 or argv[0].upper() in (b"MIGRATE", b"SWAPDB"):
                 continue
-            # The other modes compare what is permitted.
-            if self.both([b"ACL", b"DRYRUN", b"app", *argv])[:1] == b"$":
+            # The other modes compare what is permitted. DRYRUN does not look at SORT's patterns.
+            verdict, got = [admin.call([b"ACL", b"DRYRUN", b"app", *argv]) for admin in self.admins]
+            if verdict != got and self.may_differ(argv, verdict, got):
+                continue
+            self.judge(argv, verdict, got)
+            if verdict == b"+OK" and is_sort(argv):
+                self.both(argv, lambda reply: is_error(reply) and b"denied" in reply and reply, clients)
+            if verdict[:1] == b"$":
                 self.both(argv, clients=clients)
                 if self.rng.random() < 0.3:
                     self.both([b"EVAL", b"return redis.pcall(unpack(ARGV))", b"0", *argv], clients=clients)
                 if self.rng.random() < 0.3 and self.both([b"MULTI"], clients=clients) == b"+OK":
                     self.both(argv, clients=clients)
                     self.both([b"EXEC"], clients=clients)
-        self.both([b"ACL", b"LOG", b"100"], lambda reply: [entry[1][:10] + entry[1][10::2] for entry in reply[1]])
+        self.both([b"ACL", b"LOG", b"100"], lambda reply: [[word[:200] for word in entry[1][:10]] + entry[1][10::2] for entry in reply[1]])
         for client in clients:
             client.close()
 

@@ -1,8 +1,12 @@
 """The audit log."""
 
+import itertools
 import json
 import os
 import signal
+import socket
+import struct
+import time
 
 from ..resp import encoded
 from .support import same, trial, wait
@@ -31,12 +35,13 @@ def events(site):
     wait(lambda: lines(path)[-1:] and lines(path)[-1].get("command") == "flushall", "the lines are written")
     found = lines(path)
     same([(line["event"], line["user"], line["result"].split()[0], line.get("command") or line.get("object")) for line in found], [
-        ("login", "default", "ok", None), ("admin", "default", "ok", "acl|setuser"), ("denied", "", "no", "get"),
+        ("login", "default", "ok", None), ("admin", "default", "accepted", "acl|setuser"),
+        ("admin", "default", "ok", "acl|setuser"), ("denied", "", "no", "get"),
         ("login", "app", "refused", None), ("login", "app", "ok", None), ("command", "app", "accepted", "set"),
         ("denied", "app", "key", "other"), ("denied", "app", "key", "other"), ("admin", "default", "error", "config|set"),
         ("admin", "default", "accepted", "flushall")])
-    same(found[5]["keys"], ['app:"\n\xff'])
-    same(found[5]["addr"], "127.0.0.1:%d" % app.socket.getsockname()[1])
+    same(found[6]["keys"], ['app:"\n\xff'])
+    same(found[6]["addr"], "127.0.0.1:%d" % app.socket.getsockname()[1])
     assert "swordfish" not in repr(found) and "classified" not in repr(found), found
     os.rename(path, path + ".1")
     node.process.send_signal(signal.SIGHUP)
@@ -44,6 +49,27 @@ def events(site):
     admin.ok("SET", "last", "1")
     node.stop()
     same([line["keys"] for line in lines(path)], [["last"]])
+
+
+@trial
+def no_way_around(site):
+    path = site.path("audit.jsonl")
+    node, = site.cluster(1, "audit-log-file " + path)
+    client = node.client()
+    # A reset that comes too early takes the command with it.
+    for number in itertools.takewhile(lambda _: len(client("ACL", "USERS")[1]) < 5, range(200)):
+        hasty = node.client()
+        hasty.socket.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+        hasty.send(encoded("ACL", "SETUSER", "hasty%d" % number))
+        time.sleep(number / 5000)
+        hasty.close()
+    client("ACL", "SETUSER", "typo", "on >swordfish")
+    client.ok("ACL", "SETUSER", "padded", *["off"] * 500, "(%s+@all)" % ("-get " * 500))
+    client.ok("EVAL", "return redis.call('flushall')", 0)
+    users = [name[1:].decode() for name in client("ACL", "USERS")[1] if name != b"$default"]
+    node.stop()
+    text = repr(lines(path))
+    assert len(users) > 2 and all(word in text for word in [*users, "+@all)", "flushall"]) and "swordfish" not in text, (users, text)
 
 
 @trial

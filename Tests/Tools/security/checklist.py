@@ -20,17 +20,18 @@ def production(site):
     shell, environment = ("sh", "-ec"), {"PATH": os.path.dirname(TOOL) + ":" + os.environ["PATH"]}
     run(*shell, before, env=environment)
     context = authority.context()
-    directives = directives.replace("tls-port 6379", "tls-port {tls}").replace("http-port 8081", "http-port {http}")
-    members = site.cluster(3, *directives.replace("10.0.0.1", "*").splitlines(), tls=context)
+    directives = directives.replace("6379", "{tls}").replace("8081", "{http}").replace("10.0.0.1", "*").splitlines()
+    members = site.cluster(3, *directives, tls=context)
     output = run(*shell, after.replace("10.0.0.1:6379", "localhost:%d" % members[0].tls), env=environment)
     assert "no differences" in output, output
+    members.append(site.node("n4", *directives, "join 127.0.0.1:%d" % members[0].tls).start().ready(context))
     password = run("cat", site.path("shop.password")).strip()
     for node in members:
         assert is_refused(node.port, None) and is_refused(node.tls, None)
         same(Client(node.tls, tls=context)("GET", "shop:a"), NOAUTH)
         shop = Client(node.tls, "shop", password, tls=context)
         shop.ok("SET", "shop:a", "1")
-        for words in ["GET", "other"], ["FLUSHALL"], ["CONFIG", "GET", "*"], ["SKEIN.FORGET", "x"], ["SKEIN.SNAPSHOT", "SYNC", 0]:
+        for words in ["GET", "other"], ["FLUSHALL"], ["FUNCTION", "FLUSH"], ["CONFIG", "GET", "*"], ["SKEIN.FORGET", "x"], ["SKEIN.SNAPSHOT", "SYNC", 0]:
             same(shop(*words)[:7], b"-NOPERM", words)
         node.serves_http(context)
         same([node.request("GET", "/get/shop:a", None, login, context)[0] for login in (None, ("shop", password))], [401, 200])

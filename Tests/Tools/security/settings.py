@@ -1,9 +1,11 @@
 """Cluster-wide directives and users: they reach every node, and outlive restarts and old files."""
 
 import concurrent.futures
+import shutil
 import signal
 import time
 
+from ..resp import is_error
 from .support import NOAUTH, TOOL, fields, run, same, trial, wait
 
 
@@ -75,6 +77,7 @@ def acl_file_and_lockout(site):
     members = site.cluster(3, "aclfile " + path)
     admin = members[0].client("admin", "first")
     admin.ok("ACL", "SETUSER", "app", "on", ">app", "~*", "+get")
+    assert is_error(admin("ACL", "SETUSER", "odd", "(~a) +get)")), "it could not be loaded again"
     admin.ok("ACL", "SAVE")
     text = run("cat", path)
     assert "user app on #" in text, text
@@ -150,3 +153,51 @@ def node_that_was_cut_off(site):
         assert reply[:1] == b"-", "a revoked user has read: %r" % reply
         return b"keys used as arguments" in reply
     wait(is_revoked, "the node knows")
+
+
+@trial
+def starting_node_obeys_no_anonymous_client(site):
+    """The node was down when the password was set, or has lost its directory. Its peers are stopped at first."""
+    members = site.cluster(3, "request-timeout 20000")
+    members[0].client().ok("SET", "key", "value")
+    for is_emptied in False, True:
+        members[2].kill()
+        if is_emptied:
+            shutil.rmtree(members[2].dir)
+        else:
+            members[0].client().ok("CONFIG", "SET", "requirepass", "secret")
+        for node in members[:2]:
+            node.process.send_signal(signal.SIGSTOP)
+        members[2].start()
+        requests = [b"ACL SETUSER evil on >x ~* +@all", b"CONFIG SET auto-split no", b"CONFIG SET replication-factor 1",
+                    b"SKEIN.SNAPSHOT TAKE 1", b"SKEIN.SPLIT 1", b"MULTI\r\nSKEIN.SNAPSHOT TAKE 1\r\nEXEC"]
+        clients = [wait(members[2].client, "n3 listens") for _ in requests]
+        for client, request in zip(clients, requests):
+            client.send(request + b"\r\n")
+        time.sleep(0.5)
+        for node in members[:2]:
+            node.process.send_signal(signal.SIGCONT)
+        for client, request in zip(clients, requests):
+            reply = [client.reply() for _ in request.split(b"\r\n")][-1]
+            assert is_error(reply) or is_emptied and is_error(reply[1][0]), (request, reply)
+        admin = members[2].ready().client("secret")
+        same((admin("ACL", "USERS"), value(admin, "auto-split"), value(admin, "replication-factor")), (("*", [b"$default"]), "yes", "3"))
+
+
+@trial
+def deleted_user_cannot_recreate_itself(site):
+    members = site.cluster(3)
+    admin, rule = members[0].client(), b"ACL SETUSER bad on >x ~* +@all\r\n"
+    for requests in rule * 100, b"MULTI\r\n" + rule * 1000 + b"EXEC\r\n":
+        admin.send(rule)
+        admin.reply()
+        clients = [node.client("bad", "x") for node in members]
+        for client in clients:
+            client.send(requests)
+        time.sleep(0.05)
+        same(admin("ACL", "DELUSER", "bad"), b":1")
+        assert all(client.is_closed(5) for client in clients)
+        same(admin("ACL", "USERS"), ("*", [b"$default"]))
+    for words in ["MULTI"], ["ACL", "SETUSER", "default", "-config"], ["CONFIG", "GET", "requirepass"]:
+        admin(*words)
+    assert admin("EXEC")[1][1].startswith(b"-NOPERM ACLs rules changed")

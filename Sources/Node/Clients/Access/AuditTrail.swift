@@ -73,11 +73,18 @@ struct AuditTrail {
         var words: [String] = []
         if isAdministrative {
             let secrets = MonitorLine.secrets(in: request)
-            for at in 1..<min(request.count, Self.wordsMax) {
-                words.append(
+            let isAccess = request.matches(0, "acl")
+            var bytesLeft =
+                isAccess ? EngineLimits.accessCommandBytesMax : Self.wordsMax * Self.wordBytesMax
+            for at in 1..<request.count where bytesLeft > 0 {
+                let limit = isAccess ? bytesLeft : Self.wordBytesMax
+                let word = request[at].extracting(first: limit + 1).copied
+                // A mistyped rule may have a password anywhere.
+                let isSecret =
                     secrets.contains(at)
-                        ? "\"(redacted)\""
-                        : Self.json(request[at].extracting(first: Self.wordBytesMax + 1).copied))
+                    || isAccess && result == "error" && word.contains(where: "<>".utf8.contains)
+                words.append(isSecret ? "\"(redacted)\"" : Self.json(word, limit: limit))
+                bytesLeft -= word.count + 1
             }
         } else {
             spec.keys.forEachKey(of: request) {
@@ -96,17 +103,38 @@ struct AuditTrail {
             ], of: client, context)
     }
 
+    /// Records that a script has called a command. Its arguments do not reach this node.
+    ///
+    /// - Parameter client: nil if it has gone.
+    mutating func record(
+        _ count: CallReport.Count, of client: Client?, _ context: borrowing NodeContext
+    ) {
+        let spec = CommandTable.all[count.command]
+        let isAdministrative = Self.isAdministrative(spec)
+        guard count.calls > 0, isAdministrative || !categories.isDisjoint(with: spec.categories)
+        else { return }
+        let client = client ?? Client(id: 0, address: "", user: [], database: 0)
+        record(
+            isAdministrative ? "admin" : "command",
+            result: count.failed == count.calls ? "error" : "ok", user: client.user,
+            [
+                ("command", Self.json(spec.name.description.utf8)), ("context", "\"lua\""),
+                ("calls", "\(count.calls)"),
+            ],
+            of: client, context)
+    }
+
     /// A JSON string in which each byte is one character, so that binary names survive. Long ones end in `...`.
-    static func json(_ bytes: some Collection<UInt8>) -> String {
+    static func json(_ bytes: some Collection<UInt8>, limit: Int = wordBytesMax) -> String {
         var text = "\""
-        for byte in bytes.prefix(wordBytesMax) {
+        for byte in bytes.prefix(limit) {
             if 0x20..<0x7F ~= byte, byte != 0x22, byte != 0x5C {
                 text.unicodeScalars.append(UnicodeScalar(byte))
             } else {
                 text += "\\u00" + String(0x100 + Int(byte), radix: 16).dropFirst()
             }
         }
-        return text + (bytes.count > wordBytesMax ? "...\"" : "\"")
+        return text + (bytes.count > limit ? "...\"" : "\"")
     }
 }
 

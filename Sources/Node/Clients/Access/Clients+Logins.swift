@@ -145,6 +145,40 @@ extension Clients {
 
     // MARK: Changes of the users
 
+    /// Checks a node-local command again, because users may have changed since it began to wait. Returns its error.
+    public mutating func recheck(_ index: Int, _ request: NodeRequest, _ context: inout NodeContext)
+        -> String?
+    {
+        guard sessions[index].login.needsCheck else { return nil }
+        let packed = PackedRequest(request.arguments)
+        guard case .found(let spec) = CommandTable.resolve(packed.request),
+            !spec.flags.contains(.noAuth)
+        else { return nil }
+        guard let user = sessions[index].login.user else { return Login.required.description }
+        guard let denial = user.denial(of: packed.request, spec) else { return nil }
+        let isQueued = sessions[index].pipeline.completing != nil
+        dispatcher.note(denial, in: isQueued ? "multi" : "toplevel", of: &sessions[index], &context)
+        return isQueued ? denial.transactionError : denial.error
+    }
+
+    /// Whether the current command has proposed a change of the settings. From then on it gets its reply, even if that change
+    /// takes away its permission or its user.
+    public func hasProposedSettings(_ index: Int) -> Bool {
+        sessions[index].pipeline.changesSettings
+    }
+
+    /// The change may take effect after its client has gone, so it is audited now.
+    public mutating func proposedSettings(
+        _ index: Int, _ request: NodeRequest, _ context: borrowing NodeContext
+    ) {
+        let packed = PackedRequest(request.arguments)
+        guard !hasProposedSettings(index),
+            case .found(let spec) = CommandTable.resolve(packed.request)
+        else { return }
+        sessions[index].pipeline.changesSettings = true
+        audit(index, request, spec, .started, context)
+    }
+
     /// Applies the current users to all connections: ends subscriptions, monitors and blocking commands that are no longer
     /// permitted, and the connections of users that are gone.
     public mutating func usersChanged(_ router: inout Router, _ context: inout NodeContext) {

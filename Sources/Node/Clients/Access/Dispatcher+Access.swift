@@ -20,8 +20,9 @@ struct Gatekeeper {
     var isStale = false
     /// For ACL GENPASS.
     var generatedPasswords: UInt64 = 0
-    /// What scripts were denied, from the reply that is being delivered.
+    /// What scripts were denied, and with an audit log what they called: from the reply that is being delivered.
     var scriptDenials: [Denial] = []
+    var scriptCalls: [CallReport.Count] = []
 }
 
 /// The permission check. Every command of a client passes it once before it is executed or queued, and again at EXEC.

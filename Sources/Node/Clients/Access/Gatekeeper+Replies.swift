@@ -95,12 +95,15 @@ extension Gatekeeper {
         case .wrongArity(let spec):
             return reply.error(text: "ERR wrong number of arguments for '\(spec.name)' command")
         case .found(let spec):
-            guard let denial = user.denial(of: packed.request, spec) else { return reply.ok() }
+            guard let denial = user.denial(of: packed.request, spec), !denial.isLate else {
+                return reply.ok()
+            }
             let (verb, noun) =
                 denial.kind == .command
                 ? ("run", "command") : ("access", denial.kind == .channel ? "channel" : "key")
             let text =
-                Array("This user has no permissions to \(verb) the '".utf8) + denial.object
+                Array("This user has no permissions to \(verb) the '".utf8)
+                + denial.object.prefix { $0 != 0 }
                 + Array("' \(noun)".utf8)
             return reply.bulk(text.span)
         }

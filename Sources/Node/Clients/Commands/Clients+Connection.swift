@@ -96,15 +96,6 @@ extension Clients {
         sessions.markReady(index)
     }
 
-    /// Like `retryLater`, for a command whose change of the settings is in progress. It gets its reply even if that change
-    /// takes away its permission, or its user.
-    public mutating func awaitSettings(_ index: Int, _ context: borrowing NodeContext)
-        -> NodeCommandStep?
-    {
-        sessions[index].pipeline.changesSettings = true
-        return retryLater(index, context)
-    }
-
     /// Sends the reply that `body` writes.
     public mutating func reply(
         _ index: Int, _ context: inout NodeContext, _ body: (inout ReplyWriter) -> Void

@@ -67,7 +67,9 @@ extension Clients {
             sessions[index].endTransaction()
             return reply(index, &context) { $0.emptyArray() }
         }
-        if !context.access.isCurrent, context.cluster.muteReason == nil, !transaction.isOwnAlone {
+        if !context.access.isCurrent, context.cluster.muteReason == nil,
+            transaction.needsCurrentUsers
+        {
             return retryLater(index, context)
         }
         dispatcher.recheck(transaction, of: &sessions[index], &context)

@@ -242,8 +242,17 @@ struct Dispatcher: ~Copyable {
         switch spec.scope {
         case .node(.ping): return ping(&session, request, spec, &context)
         case .node(.publish(let kind)): return publish(&session, request, spec, kind, &context)
-        case .node:
+        case .node(let command):
             guard session.pipeline.wait == .nothing, session.leaseMark == nil else { return .wait }
+            if !context.access.isCurrent, command.needsCurrentUsers, context.whyNoMember == nil,
+                !session.pipeline.changesSettings
+            {
+                guard let reason = session.pipeline.refusal.take() else {
+                    return blocked(&session, context)
+                }
+                session.pipeline.endNodeCommand()
+                return replyInPlace(&session, spec, &context) { $0.error(text: reason) }
+            }
             return .node
         // With one group, SCRIPT LOAD may be pipelined. If the group splits meanwhile, the child fetches the script on
         // demand.

@@ -63,7 +63,10 @@ extension Dispatcher {
     mutating func report(scriptCalls encoded: Span<UInt8>, _ context: inout NodeContext) {
         var reader = ByteReader(encoded)
         do throws(DecodeError) {
-            try CallReport.readCounts(from: &reader) { context.diagnostics.commands.add($0) }
+            try CallReport.readCounts(from: &reader) {
+                context.diagnostics.commands.add($0)
+                if gate.audit.isOn { gate.scriptCalls.append($0) }
+            }
             while reader.remaining > 0 {
                 let line = try reader.readLengthPrefixed()
                 if line.count >= 2, line[0] == 0, let kind = Denial.Kind(rawValue: line[1]) {

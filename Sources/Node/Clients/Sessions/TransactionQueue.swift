@@ -129,6 +129,18 @@ public final class TransactionQueue {
             }
     }
 
+    /// Whether EXEC must wait for `AccessState.isCurrent`.
+    var needsCurrentUsers: Bool {
+        !isOwnAlone
+            || tableIDs.contains {
+                if case .node(let command) = CommandTable.all[Int($0)].scope {
+                    command.needsCurrentUsers
+                } else {
+                    false
+                }
+            }
+    }
+
     /// The first command that no replica runs, if there is one. SKEIN.ONCE cannot keep the reply of
     /// such a command.
     var commandOfNodeAlone: CommandSpec? {

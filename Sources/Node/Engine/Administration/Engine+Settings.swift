@@ -100,6 +100,9 @@ extension Engine {
             Directive.named(request.text($0))
         }
         let own = context.configuration
+        if changed.replicationFactor != own.replicationFactor, let reason = context.whyNoMember {
+            return reply(index, "CLUSTERDOWN \(reason)")
+        }
         if changed.tls != own.tls || changed.peerSecurity != own.peerSecurity,
             own.tls.isOn || own.peerSecurity.usesCertificates
         {
@@ -117,7 +120,7 @@ extension Engine {
         }
         let shared = directives.filter { $0.change == .clusterWide }
         if !shared.isEmpty {
-            let outcome = changeSettings(index) { users in
+            let outcome = changeSettings(index, request) { users in
                 var values: [String: [UInt8]] = [:]
                 for directive in shared {
                     values[directive.mainName] = Array(directive.value(in: changed).utf8)
@@ -197,7 +200,7 @@ extension Engine {
     /// - Parameter compute: gets a copy of the current users, and returns the new values. It is called again if another
     ///   change comes first.
     mutating func changeSettings(
-        _ index: Int,
+        _ index: Int, _ request: NodeRequest,
         _ compute: (inout UserTable) -> Result<
             (values: [String: [UInt8]], result: Int), SettingsRefusal
         >
@@ -213,6 +216,10 @@ extension Engine {
         case .done(let result): return .success(result)
         case .unknown: return .failure(uncertain)
         case .mayBegin where !isLate && context.access.isCurrent:
+            // The change commits only on top of these very users, so a revoked permission cannot be used once more.
+            if let error = clients.recheck(index, request, &context) {
+                return .failure(SettingsRefusal(error: error))
+            }
             var users = context.access.users
             switch compute(&users) {
             case .failure(let refusal): return .failure(refusal)
@@ -225,6 +232,7 @@ extension Engine {
                         "ERR The cluster's users and settings must not exceed \(ClusterSettings.bytesMax) bytes"
                     return .failure(SettingsRefusal(error: error))
                 }
+                clients.proposedSettings(index, request, context)
             }
         case .mayBegin, .pending:
             guard isLate else { break }
@@ -233,7 +241,7 @@ extension Engine {
                 error: "CLUSTERDOWN The system group has no leader, nothing was changed")
             return result.map { .success($0) } ?? .failure(wasSent ? uncertain : down)
         }
-        _ = clients.awaitSettings(index, context)
+        _ = clients.retryLater(index, context)
         return nil
     }
 
@@ -244,7 +252,15 @@ extension Engine {
         let directives = context.configuration.access
         switch command {
         case .setUser:
-            return changeUsers(index) { (users) throws(AccessError) in
+            guard
+                request.arguments.reduce(0, { $0 + $1.count + 1 })
+                    <= EngineLimits.accessCommandBytesMax
+            else {
+                return reply(
+                    index,
+                    "ERR The rules must not exceed \(EngineLimits.accessCommandBytesMax) bytes")
+            }
+            return changeUsers(index, request) { (users) throws(AccessError) in
                 try users.set(
                     request.arguments[2], Array(request.arguments[3...]),
                     hasAllChannels: directives.hasAllChannels)
@@ -255,7 +271,7 @@ extension Engine {
             guard !names.contains(User.defaultName) else {
                 return reply(index, "ERR The 'default' user cannot be removed")
             }
-            return changeUsers(index) { users in names.count { users.remove($0) } }
+            return changeUsers(index, request) { users in names.count { users.remove($0) } }
         case .load where directives.file.isEmpty, .save where directives.file.isEmpty:
             return reply(
                 index,
@@ -268,7 +284,7 @@ extension Engine {
             case .failed(let reason): return reply(index, "ERR Error loading ACLs, \(reason)")
             case .done(let text):
                 let password = context.configuration.requirepass
-                return changeUsers(index) { (users) throws(AccessError) in
+                return changeUsers(index, request) { (users) throws(AccessError) in
                     users = try UserTable(
                         lines: UserTable.lines(ofFile: text), password: password,
                         hasAllChannels: directives.hasAllChannels)
@@ -292,9 +308,10 @@ extension Engine {
 
     /// - Parameter change: returns the number to reply with; nil for `OK`.
     private mutating func changeUsers(
-        _ index: Int, _ change: (inout UserTable) throws(AccessError) -> Int?
+        _ index: Int, _ request: NodeRequest,
+        _ change: (inout UserTable) throws(AccessError) -> Int?
     ) -> NodeCommandStep? {
-        let outcome = changeSettings(index) { users in
+        let outcome = changeSettings(index, request) { users in
             do throws(AccessError) {
                 let count = try change(&users)
                 return .success(([Membership.usersKey: users.encoded], count ?? -1))

@@ -39,10 +39,14 @@ extension Membership {
             }
         }
         let differences = differences(from: map.settings, context)
-        for name in differences where !settings.differences.contains(name) {
+        for name in differences where !settings.differences.contains(name) && !settings.mustReset {
+            let remedy =
+                name == Self.usersKey && !settings.file.access.file.isEmpty
+                ? "ACL LOAD adopts the file, ACL SAVE overwrites it"
+                : "CONFIG REWRITE overwrites the file"
             context.log(
                 .warning,
-                "setting-differs directive=\(name) effect=\"the cluster's value applies, not this node's file; CONFIG REWRITE updates it, or ACL SAVE an aclfile\""
+                "setting-differs directive=\(name) effect=\"the cluster's value applies, not this node's file; \(remedy)\""
             )
         }
         settings.differences = differences
