@@ -227,7 +227,7 @@ let targets: [Target] = [
     tests("Simulation/SimulatorTests", ["Simulator"]),
 
     tests("Process/ProcessTests", ["WAL", "RESP"]),
-    tests("Process/ClientTests", ["Skein"]),
+    tests("Process/ClientTests", ["Skein", .product(name: "NIOSSL", package: "swift-nio-ssl")]),
     program(
         "skein-torture", at: "Tests/Process/Torture",
         ["Simulator", "TestSupport", "RESP", "Bytes", arguments]),

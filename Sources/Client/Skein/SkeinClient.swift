@@ -48,7 +48,7 @@ public final class SkeinClient: Service, Sendable {
     public struct TLS: Sendable {
         /// Called for each new connection, so it can return a context with renewed certificates.
         public var context: @Sendable () throws -> NIOSSLContext
-        /// The name that the nodes' certificates must have; nil for each node's own name or address.
+        /// A certificate must have this name, or the node's IP address. Nil for the name under which the node is dialed.
         public var serverName: String?
 
         /// - Throws: NIOSSL's error if a certificate or key cannot be loaded.

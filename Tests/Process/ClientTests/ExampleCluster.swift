@@ -5,7 +5,7 @@ import Testing
 /// Three nodes that scripts/cluster starts in a temporary directory. They end with the last reference.
 final class ExampleCluster: Sendable {
     let base: Int
-    private let folder: String
+    let folder: String
 
     private static let root = repositoryRoot.path
     static let server =

@@ -39,9 +39,7 @@ extension HTTPTests {
         // The client of an open connection stays logged in.
         #expect(http.ask("/set/a", "-X PUT -d '\"1\"'").hasPrefix("200 "))
         http.stop()
-        for port in cluster.base..<cluster.base + 3 {
-            try mustRun("redis-cli -p \(port) CONFIG SET requirepass secret | grep OK")
-        }
+        try mustRun("redis-cli -p \(cluster.base) CONFIG SET requirepass secret | grep OK")
         let locked = try GatewayProcess(cluster.nodes[0])
         for path in ["/get/a", "/api/stats", "/metrics", "/api/export"] {
             #expect(locked.ask(path).hasPrefix("401 "), "\(path)")

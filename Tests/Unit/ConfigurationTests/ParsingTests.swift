@@ -143,8 +143,8 @@ import Testing
                 + "every write is in the log before it is acknowledged"
         ),
         (
-            "aclfile x",
-            "x.conf:2: 'aclfile x': only '' is possible: users are not available yet"
+            "unixsocket x",
+            "x.conf:2: 'unixsocket x': only '' is possible: clients connect over TCP"
         ),
         ("include nowhere", "x.conf:2: 'include nowhere': the file cannot be read"),
     ]) func `an error names the file, line and reason`(line: String, expected: String) {
