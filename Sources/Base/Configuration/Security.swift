@@ -62,6 +62,8 @@ public struct AccessDirectives: Equatable, Sendable {
     public var resets = false
     /// `auth-timeout`, in seconds.
     public var loginSeconds = 30
+    /// `auth-delay`, in milliseconds.
+    public var loginDelayMax = 1000
     /// `masteruser` and `masterauth`: with these a node without a cluster secret asks to join.
     public var joinUser = "", joinPassword = ""
     /// `audit-log-file`.
@@ -205,6 +207,7 @@ extension Directive {
         .integer("acl-max-staleness", \.access.stalenessSeconds, 0...Int(Int32.max), .clusterWide),
         .flag("acl-reset", \.access.resets, .atStart),
         .integer("auth-timeout", \.access.loginSeconds, 1...3600, .atRunTime),
+        .integer("auth-delay", \.access.loginDelayMax, 0...10_000, .atRunTime),
         .text("masteruser", \.access.joinUser, .atStart),
         .text("masterauth", \.access.joinPassword, .atStart),
         .text("audit-log-file", \.access.auditFile, .atStart),

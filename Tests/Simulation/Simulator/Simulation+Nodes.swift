@@ -167,6 +167,12 @@ extension Simulation {
                 counts.add(.stateLost)
                 if line.contains("the cluster went on without") { noteOvertaken(node.number, line) }
             }
+            // Also a replica that is dropped in the turn that created it, and so never inspected.
+            if let words = line.firstRange(of: "replica-removed group=g"),
+                let group = UInt32(line[words.upperBound...].prefix(while: \.isNumber))
+            {
+                node.dropped.insert(group)
+            }
             if line.contains("snapshot-receive ") { process.isInstalling = true }
             if line.contains("snapshot-loaded ") { process.isInstalling = false }
             if line.contains("log-cut"), let batch = outbound.batches.last {
@@ -400,7 +406,6 @@ extension Simulation {
         let held = readings.map(\.group)
         for group in held == process.groups ? [] : process.groups where !held.contains(group) {
             counts.add(.replicaDropped)
-            node.dropped.insert(group)
             checker.dropped(node: node.number, life: node.life, group: group)
             process.hashedUpTo[group] = nil
         }

@@ -124,7 +124,7 @@ def compare_with_skein(options):
         for title, count, resp in modes(options):
             if count not in started:
                 started[count] = Skein(
-                    count, "--enable-debug-command", "yes",
+                    count, "--enable-debug-command", "yes", "--auth-delay", "0",
                     *(("--initial-groups", str(options.groups)) if options.groups > 1 else ()))
             nodes = started[count].nodes()
             found += len(run_mode(title, reference.nodes()[0], nodes, resp, options, started[count].revive))

@@ -71,7 +71,8 @@ extension Clients {
         _ = takeRefusal(index)
         guard
             let due = sessions[index].login.attemptAt.take()
-                ?? dispatcher.gate.throttle.admit(source, now: now)
+                ?? dispatcher.gate.throttle.admit(
+                    source, delayMax: context.configuration.access.loginDelayMax, now: now)
         else {
             dispatcher.gate.audit.record(
                 "login", result: "throttled", user: name, of: sessions[index].audited, context)

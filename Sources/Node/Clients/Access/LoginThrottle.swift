@@ -28,12 +28,16 @@ struct LoginThrottle {
     private var records: [Source: Record] = [:]
 
     /// When an attempt that arrives now may be judged; nil if too many are waiting.
-    mutating func admit(_ source: Source, now: Instant) -> Instant? {
+    ///
+    /// - Parameter delayMax: in milliseconds.
+    mutating func admit(_ source: Source, delayMax: Int, now: Instant) -> Instant? {
         guard var record = records[source], record.failures >= Self.freeFailures else { return now }
         record.waiting.removeAll { $0 <= now }
         guard record.waiting.count < Self.waitingMax else { return nil }
         let due =
-            now + .milliseconds(min(1000, 50 * Int64(record.failures - Self.freeFailures + 1)))
+            now
+            + .milliseconds(
+                min(Int64(delayMax), 50 * Int64(record.failures - Self.freeFailures + 1)))
         record.waiting.append(due)
         records[source] = record
         return due
