@@ -325,7 +325,7 @@ build() {
     [ -z "$is_built" ] || return 0
     is_built=1
     case "$parts" in *" build "* | *" deployment "* | *" http "* | *" library "* | *" security "*)
-        beside clients build-clients $fast $clients build --build-tests $clients_flags --jobs 1 ;;
+        beside clients build-clients $fast $clients build --build-tests $clients_flags ;;
     esac
     part build $fast $store build $store_flags
     # Nodes look for it beside their own binary.

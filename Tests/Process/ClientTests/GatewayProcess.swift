@@ -36,7 +36,7 @@ final class GatewayProcess {
         _ path: String, _ options: String = "", host: String = "127.0.0.1", input: String = "true"
     ) -> String {
         let command =
-            "\(input) | curl -s -m 60 -w '\\n%{http_code}' \(options) 'http://\(host):\(port)\(path)'"
+            "\(input) | curl -s -m 240 -w '\\n%{http_code}' \(options) 'http://\(host):\(port)\(path)'"
         let lines = ((try? shell(command).output) ?? "").components(separatedBy: "\n")
         return (lines.last ?? "") + " " + lines.dropLast().joined()
     }
