@@ -80,6 +80,7 @@ def monitor_shows_no_password(site):
 @trial
 def tool_takes_no_password_argument(site):
     node, = site.cluster(1, "requirepass p@ss/word")
+    node.client("p@ss/word").ok("SET", "key", "once there is a leader")
     status = TOOL, "status", "-p", node.port
     run(*status, env={"SKEIN_PASSWORD": "p@ss/word"})
     run(*status, env={"REDISCLI_AUTH": "p@ss/word"})

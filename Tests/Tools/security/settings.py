@@ -42,13 +42,16 @@ def directives_reach_all_nodes(site):
         for node in members:
             same({name: value(node.ready().client(), name) for name in wanted}, wanted, node.name)
             same(value(node.client(), "once-timeout"), "5000")
+            # Encodings reach the replicas through each group's log, a moment later.
+            client = node.client()
             for key in "abcd":
-                node.client()("HSET", key, 1, 1, 2, 2, 3, 3)
-                same(node.client()("OBJECT", "ENCODING", key), b"$hashtable")
-        for node in members if not restarts else []:
-            node.kill()
-        for node in members if not restarts else []:
-            node.start()
+                wait(lambda: [client("DEL", key), client("HSET", key, 1, 1, 2, 2, 3, 3), client("OBJECT", "ENCODING", key)][-1]
+                     == b"$hashtable", "the new limit applies")
+        if not restarts:
+            for node in members:
+                node.kill()
+            for node in members:
+                node.start()
 
 
 @trial
@@ -133,7 +136,8 @@ def revocation_within_a_second(site):
 
 @trial
 def node_that_was_cut_off(site):
-    members = site.cluster(3, "acl-max-staleness 2")
+    members = site.cluster(3)
+    members[0].client().ok("CONFIG", "SET", "acl-max-staleness", 3)
     members[0].client().ok("ACL", "SETUSER", "app", "on", ">x", "~*", "&*", "+@all")
     client, listener = members[2].client("app", "x"), members[2].client("app", "x")
     listener("SUBSCRIBE", "news")
