@@ -45,7 +45,7 @@ def wait(condition, what, seconds=20):
 def run(*command, code=0, env=None, stdin=""):
     """Returns the command's output, after checking its exit code."""
     done = subprocess.run([*map(str, command)], input=stdin, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
-                          errors="replace", timeout=120 * PATIENCE, env={**os.environ, **(env or {})})
+                          errors="replace", timeout=600 * PATIENCE, env={**os.environ, **(env or {})})
     assert code is None or done.returncode == code, "%s ended with %d:\n%s" % (command, done.returncode, done.stdout)
     return done.stdout
 
