@@ -45,13 +45,14 @@ public final class TransactionQueue {
     var announcements = ByteBuffer()
 
     /// Whether it has a PUBLISH or SPUBLISH.
-    var publishes: Bool {
+    var publishes: Bool { hasNodeCommand { if case .publish = $0 { true } else { false } } }
+
+    private func hasNodeCommand(where isWanted: (NodeCommand) -> Bool) -> Bool {
         ownCommands.keys.contains {
-            if case .node(.publish) = CommandTable.all[Int(tableIDs[$0])].scope {
-                true
-            } else {
-                false
+            guard case .node(let command) = CommandTable.all[Int(tableIDs[$0])].scope else {
+                return false
             }
+            return isWanted(command)
         }
     }
 
@@ -119,27 +120,11 @@ public final class TransactionQueue {
 
     /// Whether all commands are node-local and none can wait, so that EXEC can reply at once.
     var isOwnAlone: Bool {
-        ownCommands.count == commands.count
-            && !tableIDs.contains {
-                if case .node(let command) = CommandTable.all[Int($0)].scope {
-                    command.mayWait
-                } else {
-                    false
-                }
-            }
+        ownCommands.count == commands.count && !hasNodeCommand(where: \.mayWait)
     }
 
     /// Whether EXEC must wait for `AccessState.isCurrent`.
-    var needsCurrentUsers: Bool {
-        !isOwnAlone
-            || tableIDs.contains {
-                if case .node(let command) = CommandTable.all[Int($0)].scope {
-                    command.needsCurrentUsers
-                } else {
-                    false
-                }
-            }
-    }
+    var needsCurrentUsers: Bool { !isOwnAlone || hasNodeCommand(where: \.needsCurrentUsers) }
 
     /// The first command that no replica runs, if there is one. SKEIN.ONCE cannot keep the reply of
     /// such a command.
