@@ -27,7 +27,7 @@ extension Replica {
         return core.followers.filter { !witnesses.contains($0.id) }
     }
 
-    /// A leader answers all nodes in full but those that work out the replies themselves.
+    /// A leader replies to all nodes in full but those that work out the replies themselves.
     mutating func noteResponder() {
         // Those that are on their way out may miss entries.
         delivery.voters = isLeader ? withKeys(core.members.voters).map(\.raw) : nil

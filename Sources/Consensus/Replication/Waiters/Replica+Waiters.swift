@@ -185,7 +185,7 @@ extension Replica {
         tell(id, .waits)
     }
 
-    /// Answers a waiter that was served, and whose node has not seen the reply.
+    /// Replies to a waiter that was served, and whose node has not seen the reply.
     private mutating func replyAgain(_ id: WaiterID) -> Bool {
         let (number, origin) = (id.number, id.origin.ofWaiters)
         guard state.deduplication.isFinished(number, of: origin) else { return false }

@@ -6,7 +6,7 @@ enum ModelAction: Hashable {
     case pass
     /// A node handles its expired timers. A node that never does is frozen.
     case tick(Int)
-    /// A node pings another one, which answers at once; the reply is then in flight.
+    /// A node pings another one, which replies at once; the reply is then in flight.
     case ping(Int, Int)
     /// Delivers the message at `position` among those in flight from one node to another.
     case deliver(from: Int, to: Int, position: Int)

@@ -49,7 +49,7 @@ extension Scenario {
         try stage.wait("node 3 to be linked with both peers") { process.peerVersions.count == 2 }
     }
 
-    /// The followers answer a read round, but the replies are stashed. Then the leader's loop is
+    /// The followers acknowledge a read round, but the replies are stashed. Then the leader's loop is
     /// blocked. It does not notice that it is isolated, that another node is elected and writes,
     /// and that the links are restored. When it continues, one turn delivers everything: reads that
     /// began after the write, the replies to the round, and the new leader's entries.
