@@ -276,7 +276,10 @@ final class NodePool: Sendable {
                 let address = NodeAddress(host: host, port: Int(port))
                 if let at = state.nodes.firstIndex(where: { $0.address == address }) {
                     state.nodes[at].leads = leads
-                } else if configuration.discoversNodes, state.nodes.count < Self.nodesMax {
+                } else if configuration.discoversNodes, state.nodes.count < Self.nodesMax,
+                    // Only a linked peer's TLS port is known. For another, the node lists the plaintext port.
+                    configuration.tls == nil || node["link"]?.string != "down"
+                {
                     state.nodes.append(
                         Node(
                             address: address, leads: leads,

@@ -28,6 +28,15 @@ extension LiveTests {
                 try cluster.run("kill", node)
                 try cluster.run("start-node", node)
             }
+            // The client can only fail over to nodes that the first one is linked to when it asks.
+            try mustRun(
+                """
+                for _ in $(seq 300); do
+                    [ "$(redis-cli -p \(cluster.base) SKEIN.NODES | grep -cx up)" != 2 ] || exit 0
+                    sleep 0.1
+                done
+                exit 1
+                """)
             var files = TLSConfiguration.makeClientConfiguration()
             files.certificateChain = try NIOSSLCertificate.fromPEMFile(folder + "/certificate").map
             { .certificate($0) }
