@@ -4,14 +4,15 @@
 //   varint members, each: u16 id | name | host | u16 peer port | u16 client port | u64 store id
 //   varint groups, each: u32 id | u16 first slot | u16 last slot
 //   u64 epoch | u16 last node | varint founders, each u16 | varint leaving, each u16
-//   u64 revision | u8 replication factor | for each member: u8 flags (1: away, 2: drained) | zone
+//   u64 revision | u8 replication factor | for each member: u8 flags (1: away, 2: drained, 4: a machine follows)
+//       | zone | machine
 //   for each group: u8 flags (1: voters follow, 2: a target follows) | founders | voters | target
 //       | varint since | varint term
 //   for each group: u16 last slot at birth | u32 parent, 0 if there is none
 //   the settings, as in ClusterSettings.swift
 //
-// A name, host or zone is a varint length and UTF-8. A list of nodes is a u8 count, then the differences between
-// consecutive ids as varints. Nothing may follow the last field: another field needs a new format version, and
+// A name, host, zone or machine is a varint length and UTF-8. A list of nodes is a u8 count, then the differences
+// between consecutive ids as varints. Nothing may follow the last field: another field needs a new format version, and
 // unknown versions are refused.
 
 public import Bytes
@@ -71,8 +72,10 @@ extension ClusterMap {
         buffer.append(littleEndian: revision)
         buffer.append(UInt8(replicationFactor))
         for member in members {
-            buffer.append(UInt8((member.isAway ? 1 : 0) | (member.isDrained ? 2 : 0)))
+            let flags: UInt8 = (member.isAway ? 1 : 0) | (member.isDrained ? 2 : 0)
+            buffer.append(member.machine.isEmpty ? flags : flags | 4)
             buffer.append(lengthPrefixed: Array(member.zone.utf8).span)
+            Self.append(machine: member.machine, to: &buffer)
         }
         for group in groups {
             let placement = group.placement
@@ -131,11 +134,12 @@ extension ClusterMap {
         let (revision, factor): (UInt64, UInt8) = (try reader.read(), try reader.read())
         for at in members.indices {
             let flags: UInt8 = try reader.read()
-            guard flags <= 3 else { throw .invalid("flags of a member") }
+            guard flags <= 7 else { throw .invalid("flags of a member") }
             members[at].isLeaving = leaving.contains(members[at].id)
             members[at].isAway = flags & 1 != 0
             members[at].isDrained = flags & 2 != 0
             members[at].zone = try Self.readText(&reader)
+            if flags & 4 != 0 { members[at].machine = try Self.readMachine(&reader) }
         }
         var groups: [Group] = []
         for (id, slots) in ranges {
@@ -200,6 +204,17 @@ extension ClusterMap {
             ids.append(id)
         }
         return ids
+    }
+
+    /// Appends nothing for an empty label.
+    static func append(machine: String, to buffer: inout ByteBuffer) {
+        if !machine.isEmpty { buffer.append(lengthPrefixed: Array(machine.utf8).span) }
+    }
+
+    static func readMachine(_ reader: inout ByteReader) throws(DecodeError) -> String {
+        let machine = try readText(&reader)
+        guard !machine.isEmpty else { throw .invalid("an empty host label") }
+        return machine
     }
 
     static func readText(_ reader: inout ByteReader) throws(DecodeError) -> String {

@@ -22,6 +22,8 @@ public struct ClusterMap: Equatable, Sendable {
         public var isLeaving: Bool
         /// `zone`: what may fail at once with the node, such as a rack; empty if it was not said.
         public var zone: String
+        /// The `host` label, which nodes on one machine share; empty if the node shares no machine.
+        public var machine: String
         /// The node has been gone for so long that others hold its groups.
         public var isAway = false
         /// An operator has emptied the node: others hold its groups until that is taken back.
@@ -29,10 +31,11 @@ public struct ClusterMap: Equatable, Sendable {
 
         public init(
             id: UInt16, name: String, host: String, peerPort: UInt16, clientPort: UInt16,
-            storeID: UInt64, isLeaving: Bool = false, zone: String = ""
+            storeID: UInt64, isLeaving: Bool = false, zone: String = "", machine: String = ""
         ) {
             self.isLeaving = isLeaving
             self.zone = zone
+            self.machine = machine
             self.id = id
             self.name = name
             self.host = host

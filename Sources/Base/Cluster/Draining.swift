@@ -11,6 +11,7 @@ extension ClusterMap {
         let left = Self.votersPossible(on: holders.filter { $0.id != id && !down.contains($0.id) })
         let needed = max(1, min(replicationFactor, Self.votersPossible(on: holders)))
         guard left < needed else { return nil }
-        return "\(left) nodes would be left for the \(needed) replicas of each group"
+        let what = holders.allSatisfy(\.machine.isEmpty) ? "nodes" : "hosts"
+        return "\(left) \(what) would be left for the \(needed) replicas of each group"
     }
 }

@@ -21,7 +21,7 @@ public enum NodeChange: Equatable, Sendable {
     /// How many replicas each group shall have.
     case replicate(factor: UInt8)
     /// What a node says of itself.
-    case describe(UInt16, zone: String)
+    case describe(UInt16, zone: String, machine: String = "")
     /// The node has been gone for long, or is back.
     case away(UInt16, Bool)
     /// The slots of a group from this one on go to a new group. The group's leader sees to that.
@@ -38,15 +38,19 @@ public enum NodeChange: Equatable, Sendable {
         public var peerPort: UInt16
         public var clientPort: UInt16
         public var storeID: UInt64
+        /// The `host` label. It comes with the node, so that no replica is placed before it is known.
+        public var machine: String
 
         public init(
-            name: String, host: String, peerPort: UInt16, clientPort: UInt16, storeID: UInt64
+            name: String, host: String, peerPort: UInt16, clientPort: UInt16, storeID: UInt64,
+            machine: String = ""
         ) {
             self.name = name
             self.host = host
             self.peerPort = peerPort
             self.clientPort = clientPort
             self.storeID = storeID
+            self.machine = machine
         }
     }
 }
@@ -91,7 +95,7 @@ extension ClusterMap {
             members.append(
                 Member(
                     id: last, name: new.name, host: new.host, peerPort: new.peerPort,
-                    clientPort: new.clientPort, storeID: new.storeID))
+                    clientPort: new.clientPort, storeID: new.storeID, machine: new.machine))
         case .leave(let id):
             guard let at = members.firstIndex(where: { $0.id == id && !$0.isLeaving }),
                 !isLastWithKeys(id)
@@ -140,9 +144,9 @@ extension ClusterMap {
         case .replicate(let wanted):
             guard 1...Placement.votersMax ~= Int(wanted) else { return false }
             factor = Int(wanted)
-        case .describe(let id, let zone):
+        case .describe(let id, let zone, let machine):
             guard let at = members.firstIndex(where: { $0.id == id }) else { return false }
-            members[at].zone = zone
+            (members[at].zone, members[at].machine) = (zone, machine)
         case .away(let id, let isAway):
             guard let at = members.firstIndex(where: { $0.id == id }) else { return false }
             members[at].isAway = isAway
@@ -160,14 +164,14 @@ extension ClusterMap {
 }
 
 //   u8 version (1) | u8 kind
-//   1 add     u64 store id | name | host | u16 peer port | u16 client port | u16 replaced, 0 none
+//   1 add     u64 store id | name | host | u16 peer port | u16 client port | u16 replaced, 0 none | machine, unless empty
 //   2 leave   u16 id
 //   3 remove  u16 id
 //   4 raise   u32 version
 //   5 place     u32 group | voters, a list as in the map
 //   6 settled   u32 group | voters | varint since | varint term
 //   7 replicate u8 factor
-//   8 describe  u16 id | zone
+//   8 describe  u16 id | zone | machine, unless empty
 //   9 away      u16 id | u8 whether
 //   10 split    u32 group | u16 slot
 //   11 drain    u16 id | u8 whether
@@ -188,6 +192,7 @@ extension NodeChange {
             buffer.append(littleEndian: new.peerPort)
             buffer.append(littleEndian: new.clientPort)
             buffer.append(littleEndian: replaced ?? 0)
+            ClusterMap.append(machine: new.machine, to: &buffer)
         case .leave(let id):
             buffer.append(UInt8(2))
             buffer.append(littleEndian: id)
@@ -210,10 +215,11 @@ extension NodeChange {
         case .replicate(let factor):
             buffer.append(UInt8(7))
             buffer.append(factor)
-        case .describe(let id, let zone):
+        case .describe(let id, let zone, let machine):
             buffer.append(UInt8(8))
             buffer.append(littleEndian: id)
             buffer.append(lengthPrefixed: Array(zone.utf8).span)
+            ClusterMap.append(machine: machine, to: &buffer)
         case .away(let id, let isAway):
             buffer.append(UInt8(9))
             buffer.append(littleEndian: id)
@@ -243,11 +249,12 @@ extension NodeChange {
         switch try reader.read(UInt8.self) {
         case 1:
             let storeID: UInt64 = try reader.read()
-            let new = Newcomer(
+            var new = Newcomer(
                 name: try ClusterMap.readText(&reader), host: try ClusterMap.readText(&reader),
                 peerPort: try reader.read(), clientPort: try reader.read(),
                 storeID: storeID)
             let replaced: UInt16 = try reader.read()
+            if reader.remaining > 0 { new.machine = try ClusterMap.readMachine(&reader) }
             guard !new.name.isEmpty, !new.host.isEmpty else { throw .invalid("a nameless node") }
             self = .add(new, replacing: replaced == 0 ? nil : replaced)
         case 2: self = .leave(try reader.read())
@@ -264,7 +271,9 @@ extension NodeChange {
         case 7: self = .replicate(factor: try reader.read())
         case 8:
             let id: UInt16 = try reader.read()
-            self = .describe(id, zone: try ClusterMap.readText(&reader))
+            let zone = try ClusterMap.readText(&reader)
+            let machine = reader.remaining > 0 ? try ClusterMap.readMachine(&reader) : ""
+            self = .describe(id, zone: zone, machine: machine)
         case 9:
             let id: UInt16 = try reader.read()
             let isAway: UInt8 = try reader.read()

@@ -57,9 +57,9 @@ extension ClusterMap {
     }
 
     /// The nodes that vote in the system group, unless they are on their way out: the first ones by id that can hold
-    /// groups, from each zone in turn.
+    /// groups, one per machine, from each zone in turn.
     public var systemVoters: [UInt16] {
-        let present = holders.isEmpty ? staying : holders
+        let present = Self.onePerMachine(holders.isEmpty ? staying : holders)
         let turns = present.map { node in
             (turn: present.count { $0.zone == node.zone && $0.id < node.id }, id: node.id)
         }

@@ -1,7 +1,8 @@
 internal import Bytes
 
-/// Decides which nodes hold which group: as many as `replicationFactor` says, in different zones if possible, and
-/// every node about as much to carry as the others (`PlacementCost`), as far as its `maxmemory` allows.
+/// Decides which nodes hold which group: as many as `replicationFactor` says, always on different machines, in
+/// different zones if possible, and every node about as much to carry as the others (`PlacementCost`), as far as its
+/// `maxmemory` allows.
 ///
 /// It makes one decision at a time, from the map and the present conditions, and counts moves in progress as done. So it
 /// needs no memory of its own, and another node can take its place at any time.
@@ -19,6 +20,8 @@ public struct PlacementPlanner {
         case receiverStalls = "receiver-stalls"
         case tooFewReplicas = "too-few-replicas"
         case tooManyReplicas = "too-many-replicas"
+        /// A `host` label has changed, so that two replicas are on one machine.
+        case sharedMachine = "shared-host"
         case sharedZone = "shared-zone"
         /// A node with keys can take the place of a witness.
         case needlessWitness = "needless-witness"
@@ -55,6 +58,8 @@ public struct PlacementPlanner {
     private let candidates: [ClusterMap.Member]
     private let candidateIDs: Set<UInt16>
     private let replicationFactor: Int
+    /// The number of machines among the candidates.
+    private let machineCount: Int
     private var groups: [ClusterMap.Group]
     /// Groups that must not move now.
     private let splitting: Set<UInt32>
@@ -83,6 +88,7 @@ public struct PlacementPlanner {
         self.members = Dictionary(uniqueKeysWithValues: members.map { ($0.id, $0) })
         self.candidates = candidates
         candidateIDs = Set(candidates.map(\.id))
+        machineCount = ClusterMap.onePerMachine(candidates).count
         self.groups = groups
         self.splitting = splitting
         self.replicationFactor = replicationFactor
@@ -258,6 +264,11 @@ public struct PlacementPlanner {
         return others.contains { $0 != node && members[$0]?.zone == zone }
     }
 
+    private func sharesMachine(_ node: UInt16, with others: [UInt16]) -> Bool {
+        guard let own = members[node], !own.machine.isEmpty else { return false }
+        return others.contains { members[$0].map(own.sharesMachine) ?? false }
+    }
+
     /// Lower is better: first another zone than those of the others, then a node with keys, then one with little to carry.
     private func rank(_ node: UInt16, beside others: [UInt16]) -> (Int, Int, Int, UInt16) {
         (
@@ -302,7 +313,8 @@ public struct PlacementPlanner {
 
     /// Whether a node may join these in a group.
     private func fits(_ node: ClusterMap.Member, beside others: [UInt16]) -> Bool {
-        !others.contains(node.id) && (!node.isWitness || outnumberWitnesses(others + [node.id]))
+        !others.contains(node.id) && !sharesMachine(node.id, with: others)
+            && (!node.isWitness || outnumberWitnesses(others + [node.id]))
     }
 
     /// The target with a node that has keys in the place of a witness, unless that costs a zone.
@@ -324,6 +336,9 @@ public struct PlacementPlanner {
     private func flaw(of placement: Placement, _ size: Int) -> Reason? {
         let target = placement.target
         if !target.allSatisfy(candidateIDs.contains) { return .nodeGoes }
+        if !placement.isMoving, target.contains(where: { sharesMachine($0, with: target) }) {
+            return .sharedMachine
+        }
         guard !placement.isMoving else {
             return stalledReceiver(of: placement) == nil ? nil : .receiverStalls
         }
@@ -366,6 +381,7 @@ public struct PlacementPlanner {
                 spare.last(where: conditions.stalled.contains)
                 ?? spare.max { rank($0, beside: target) < rank($1, beside: target) }
             return target.filter { $0 != last }
+        case .sharedMachine: return separating(target, size)
         case .sharedZone:
             for node in target where isCrowded(node, beside: target) {
                 let others = target.filter { $0 != node }
@@ -379,6 +395,27 @@ public struct PlacementPlanner {
         case .needlessWitness: return replacingWitness(in: target, size)
         case .balance, .bytes, .load, .memory: return nil
         }
+    }
+
+    /// The target without one of the replicas that share a machine: it moves, or is dropped if there is no other machine.
+    private func separating(_ target: [UInt16], _ size: Int) -> [UInt16]? {
+        let sharing = target.filter { sharesMachine($0, with: target) }
+        let node =
+            sharing.last(where: conditions.unavailable.contains) ?? sharing.last(where: isWitness)
+            ?? sharing.max { rank($0, beside: target) < rank($1, beside: target) }
+        let others = target.filter { $0 != node }
+        let next: [UInt16]
+        if let newcomer = newcomer(beside: others, size) {
+            next = (others + [newcomer.id]).sorted()
+        } else {
+            // Wait for a node that is only busy or down. And a smaller group may need all of its nodes for a majority.
+            guard !candidates.contains(where: { fits($0, beside: others) }),
+                !others.contains(where: conditions.unavailable.contains)
+            else { return nil }
+            next = others
+        }
+        let surplus = outnumberWitnesses(next) ? nil : next.last(where: isWitness)
+        return next.filter { $0 != surplus }
     }
 
     private func isLeaving(_ node: UInt16) -> Bool { members[node]?.isLeaving ?? true }
@@ -433,7 +470,7 @@ public struct PlacementPlanner {
         let (group, own) = (groups[at], cost(of: source))
         let placement = group.placement
         guard !placement.isMoving, !splitting.contains(group.id),
-            placement.target.count >= replicationFactor,
+            placement.target.count >= min(replicationFactor, machineCount),
             placement.target.allSatisfy(candidateIDs.contains)
         else { return nil }
         let size = size(of: group)
@@ -444,6 +481,7 @@ public struct PlacementPlanner {
             }
             guard isWitness(node) == isWitness(source), welcomes(node, size) else { continue }
             let others = placement.target.filter { $0 != source }
+            guard !sharesMachine(node, with: others) else { continue }
             let target = (others + [node]).sorted()
             let reason = freesCapacity ? .memory : own.excess(over: cost(of: node))
             // Data that comes and goes in waves must not move a group in and out with each of them.

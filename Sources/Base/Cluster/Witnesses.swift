@@ -29,7 +29,8 @@ extension ClusterMap {
 
     /// The most voters that a group can have on these nodes.
     static func votersPossible(on members: [Member]) -> Int {
-        min(members.count, max(0, 2 * members.count { !$0.isWitness } - 1))
+        let withKeys = onePerMachine(members.filter { !$0.isWitness }).count
+        return min(onePerMachine(members).count, max(0, 2 * withKeys - 1))
     }
 }
 

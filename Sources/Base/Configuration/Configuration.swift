@@ -22,6 +22,8 @@ public struct Configuration: Sendable, Equatable {
     public var replicationFactor = 3
     /// `zone`: what may fail at once with this node. Replicas of a group are in different ones, if possible.
     public var zone = ""
+    /// `host`: names this node's machine. Nodes with the same label never hold the same group; empty for none.
+    public var machine = ""
     /// `witness`: this node votes and keeps logs, but holds no keys.
     public var witness = false
     /// `node-replace-after`: seconds that a node may be gone before others get its replicas; 0 for ever.

@@ -56,6 +56,13 @@ extension Directive {
                     throw ValueError("a name of at most 255 bytes without blanks is needed")
                 }
             }),
+        .text(
+            "host", \.machine, .atStart,
+            check: { (label) throws(ValueError) in
+                guard label.utf8.count <= 64, !label.contains(" ") else {
+                    throw ValueError("a name of at most 64 bytes without blanks is needed")
+                }
+            }),
         .flag("witness", \.witness, .atStart),
         .integer("node-replace-after", \.nodeReplaceAfterSeconds, 0...Int(Int32.max), .clusterWide),
         .flag("auto-split", \.autoSplit, .clusterWide),

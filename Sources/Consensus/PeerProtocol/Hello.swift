@@ -74,7 +74,7 @@ public struct Hello: Equatable, Sendable {
     public static let versions: ClosedRange<UInt32> = 6...6
     /// Until the first release, the formats of frames and entries change without a new version. This number does, and
     /// builds in which it differs refuse each other.
-    public static let formatRevision: UInt64 = 4
+    public static let formatRevision: UInt64 = 5
     /// How precisely this machine's processor computes INCRBYFLOAT, in bits: see `LongDouble`.
     public static let floatBits = UInt8(LongDouble.significandBitCount)
     /// How many earlier starts of its node a hello lists.
@@ -120,6 +120,8 @@ public struct Hello: Equatable, Sendable {
     public var earlierProcesses: [UInt64]
     /// `zone`.
     public var zone = ""
+    /// The `host` label.
+    public var machine = ""
     /// The letters of `notify-keyspace-events`, for leaders of groups that the sender does not hold.
     public var events: [UInt8] = []
     /// Where clients of Redis Cluster reach the node.
@@ -223,6 +225,7 @@ public struct Hello: Equatable, Sendable {
         bytes.append(littleEndian: tlsPort)
         bytes.append(littleEndian: redirects.tlsPort)
         bytes.append(varint: settingsVersion)
+        bytes.append(lengthPrefixed: Array(machine.utf8).span)
     }
 
     /// Reads the body of a hello frame. Ignores fields that a newer version has appended.
@@ -284,6 +287,7 @@ public struct Hello: Equatable, Sendable {
         skipList = try CommandPosition.readList(from: &reader)
         (tlsPort, redirects.tlsPort) = (try reader.read(), try reader.read())
         settingsVersion = try reader.readVarint()
+        machine = try Hello.text(reader.readLengthPrefixed())
     }
 
     private static func text(_ bytes: Span<UInt8>) throws(DecodeError) -> String {

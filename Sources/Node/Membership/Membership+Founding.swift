@@ -38,18 +38,25 @@ extension Membership {
                 version = min(version, hello?.version ?? roster.versions.lowerBound)
             }
             let zone = member.id == id ? context.configuration.zone : hello?.zone ?? ""
+            let machine = member.id == id ? context.configuration.machine : hello?.machine ?? ""
             founders.append(
                 ClusterMap.Member(
                     id: member.id.raw, name: member.name, host: member.host,
                     peerPort: UInt16(member.port),
                     clientPort: member.id == id
                         ? UInt16(context.configuration.clientPort) : hello?.clientPort ?? 0,
-                    storeID: storeID.raw, zone: zone))
+                    storeID: storeID.raw, zone: zone, machine: machine))
         }
+        // Where hosts are labelled, a founder without a hello may be on any of them. It gets its replicas later.
+        let isLabelled = founders.contains { !$0.machine.isEmpty }
+        let holders = founders.filter {
+            !isLabelled || $0.id == id.raw || peers.hello(of: NodeID($0.id)) != nil
+        }
+        guard holders.contains(where: { !$0.isWitness }) else { return }
         let ranges = SlotRange.even(groups: context.configuration.initialGroups)
         let groups =
             PlacementPlanner.found(
-                ranges, on: founders, replicationFactor: context.configuration.replicationFactor)
+                ranges, on: holders, replicationFactor: context.configuration.replicationFactor)
         let settings = ClusterSettings(firstValues(beside: ClusterSettings(), context))
         do throws(DecodeError) {
             let map = try ClusterMap(

@@ -18,6 +18,12 @@ internal import Replication
 extension Membership {
     /// Makes `map` this node's current map.
     mutating func adopt(_ map: ClusterMap, _ context: inout NodeContext) {
+        if let count = map.scarceMachines, count != self.map?.scarceMachines {
+            context.log(
+                .warning,
+                "too-few-hosts hosts=\(count) replication-factor=\(map.replicationFactor) effect=\"groups have one replica per host\""
+            )
+        }
         roster.adopt(map, context.configuration)
         // The configuration file only sets the initial value for a new cluster.
         context.configuration.replicationFactor = map.replicationFactor
@@ -36,8 +42,12 @@ extension Membership {
             let node = NodeID(member.id)
             let zone =
                 node == id ? context.configuration.zone : peers.hello(of: node)?.zone ?? member.zone
-            if zone != member.zone {
-                proposeNodes(.describe(member.id, zone: zone), &replicas, &peers, &context)
+            let machine =
+                node == id
+                ? context.configuration.machine : peers.hello(of: node)?.machine ?? member.machine
+            if zone != member.zone || machine != member.machine {
+                proposeNodes(
+                    .describe(member.id, zone: zone, machine: machine), &replicas, &peers, &context)
                 return true
             }
         }

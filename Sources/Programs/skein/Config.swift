@@ -80,7 +80,7 @@ struct Config: ParsableCommand {
         private static func isIndividual(_ name: String) -> Bool {
             [
                 "node-name", "bind", "dir", "logfile", "aclfile", "join", "initial-cluster", "zone",
-                "witness", "port", "acl-reset",
+                "host", "witness", "port", "acl-reset",
             ].contains(name)
                 || name.hasSuffix("-port") || name.hasSuffix("-file")
                 || name.hasPrefix("cluster-announce-")

@@ -133,17 +133,28 @@ struct Status: ParsableCommand {
                 "With fewer than three replicas, stopping a node makes its groups unavailable."
             } else { "Do not stop another node." }
         var lines = ["\(status.verdict.rawValue.uppercased()): \(summary(status))", advice, ""]
+        let hasLabels = status.nodes.contains {
+            !$0.member.zone.isEmpty || !$0.member.machine.isEmpty
+        }
         lines += table(
-            ["NODE", "ADDRESS", "STATE", "REPLICAS", "LEADS"],
+            ["NODE", "ADDRESS", "STATE", "REPLICAS", "LEADS"]
+                + (hasLabels ? ["HOST", "ZONE"] : []),
             status.nodes.map { node in
-                [
+                let row: [String] = [
                     node.member.name, node.member.address,
                     ([node.state] + node.member.flags + node.relayed.map { "relayed-to-\($0)" }
                         + (node.hasOldSettings ? ["old-settings"] : []))
                         .joined(separator: ","), "\(node.replicas)",
                     node.state == "unreachable" ? "?" : "\(node.leaders)",
                 ]
+                let labels = [node.member.machine, node.member.zone].map { $0.isEmpty ? "-" : $0 }
+                return hasLabels ? row + labels : row
             })
+        if let count = status.scarceMachines {
+            lines.append(
+                "too few hosts: \(count) for replication-factor \(status.replicationFactor). Add a host, or lower the factor"
+            )
+        }
         for node in status.nodes where !node.fileDiffers.isEmpty {
             lines.append(
                 "\(node.member.name): its file differs from the cluster in \(node.fileDiffers.joined(separator: ", ")) (skein config diff)"
@@ -187,6 +198,7 @@ struct Status: ParsableCommand {
             object([
                 "name": quoted(node.member.name), "number": "\(node.member.number)",
                 "address": quoted(node.member.address), "state": quoted(node.state),
+                "host_label": quoted(node.member.machine), "zone": quoted(node.member.zone),
                 "flags": array(node.member.flags.map(quoted)),
                 "relayed_to": array(node.relayed.map(quoted)),
                 "old_settings": "\(node.hasOldSettings)",

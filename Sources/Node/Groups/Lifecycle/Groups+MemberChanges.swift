@@ -82,8 +82,10 @@ extension Groups {
         }
         if group != .system {
             // A replica stays until the one that replaces it is there, unless its node is being removed.
+            let arriving = target.filter { !members.voters.contains($0) }.map(\.raw)
             let old = members.voters.filter {
                 !wanted.contains($0) && map.member($0.raw)?.isLeaving == false
+                    && !map.sharesMachine($0.raw, with: arriving)
             }
             let best =
                 old.filter { $0 == context.id || peers.isLinked($0) }
@@ -152,12 +154,20 @@ extension Groups {
             if !member.isLeaving {
                 learners.append(node)
             } else if members.contains(node), map.placesReplicas(on: node.raw) {
-                if members.voters.contains(node) {
+                if members.voters.contains(node),
+                    !map.sharesMachine(node.raw, with: voters.map(\.raw))
+                {
                     voters.append(node)
                 } else {
                     learners.append(node)
                 }
             }
+        }
+        // A leader becomes a learner only after it has handed over, so it votes until one of its successors does.
+        if !voters.contains(where: members.voters.contains),
+            let leader = replicas[.system].core.leader, let at = learners.firstIndex(of: leader)
+        {
+            voters.append(learners.remove(at: at))
         }
         return (voters.sorted(), learners.sorted())
     }

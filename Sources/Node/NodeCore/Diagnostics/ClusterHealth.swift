@@ -84,7 +84,7 @@ public struct ClusterHealth {
 
 extension ClusterMap {
     /// How many replicas each group should have: `replication-factor`, unless the cluster has too few nodes for that.
-    /// Nodes that are merely down count.
+    /// Nodes that are merely down count. So do nodes that share a machine: too few machines make a cluster degraded.
     public func replicasPossible() -> Int {
         let nodes = staying.filter { !$0.isDrained }
         let withKeys = nodes.count { !$0.isWitness }

@@ -466,6 +466,7 @@ extension Configuration {
                 ("appendfsync", options.disk.mode.rawValue),
             ])
         configuration.zone = options.zone(of: node)
+        configuration.machine = options.machine(of: node)
         // These may be smaller than an operator could choose, so that their limits are reached.
         configuration.nodeReplaceAfterSeconds = options.replaceAfterSeconds
         configuration.raftLogCache = options.logCacheBytes

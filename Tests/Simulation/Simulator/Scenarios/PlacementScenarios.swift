@@ -1,7 +1,7 @@
 internal import Bytes
 internal import RESP
 
-/// Which nodes hold a group: zones, the number of replicas, and nodes that are gone for long.
+/// Which nodes hold a group: zones, hosts, the number of replicas, and nodes that are gone for long.
 extension Scenario {
     static let placementScenarios: [Scenario] = [
         Scenario(
@@ -12,6 +12,23 @@ extension Scenario {
             "place-system-voters",
             "the system group goes on with one node of each zone, though they are three of seven",
             options: { zoned("aaaaabc", groups: 1) }, play: voteInAllZones),
+        Scenario(
+            "place-hosts",
+            "no host gets two replicas or two system voters: at the founding, in a drain, or after a node's death",
+            options: {
+                var options = weighing(nodes: 6, groups: 4)
+                options.machines = ["a", "a", "b", "b", "c", "c"]
+                options.replaceAfterSeconds = 5
+                return options
+            }, play: keepHostsApart),
+        Scenario(
+            "place-few-hosts",
+            "two hosts hold two replicas, though they have four nodes and replication-factor is 3",
+            options: {
+                var options = weighing(nodes: 4, groups: 1)
+                options.machines = ["a", "a", "b", "b"]
+                return options
+            }, play: makeDoWithTwoHosts),
         Scenario(
             "place-factor",
             "a group follows replication-factor up and down, and no drain leaves it short",
@@ -71,6 +88,48 @@ extension Scenario {
         try awaitGroup(stage, 2)
         stage.met("changes by a minority of the nodes")
         for node in 2...5 { stage.start(node) }
+    }
+
+    private static func keepHostsApart(_ stage: Stage) throws(ScenarioError) {
+        func expectAllHosts(_ when: String) throws(ScenarioError) {
+            for group in 1...UInt32(4) {
+                let nodes = stage.holders(of: group)
+                try stage.expect(
+                    nodes.map(stage.simulation.options.machine) == ["a", "b", "c"],
+                    "\(when), g\(group) is on the nodes \(nodes)")
+            }
+        }
+        func settle(_ when: String) throws(ScenarioError) {
+            try stage.awaitBalance()
+            stage.pass(.seconds(2))
+            try expectAllHosts(when)
+        }
+        try expectAllHosts("at the founding")
+        try stage.drain(5)
+        try settle("after a drain")
+        let refusal = try stage.call(1, ClientCommand("SKEIN.DRAIN", "6"))
+        try stage.expect(refusal.isError, "the last node of a host is drained")
+        try stage.drain(5, "OFF")
+        try settle("after balancing")
+        stage.kill(3)
+        stage.pass(.seconds(8))
+        try settle("after a node's death")
+        stage.met("replicas that moved within their host")
+        // The voters are 1, 4 and 5. Had all five live nodes a vote, two would be no majority.
+        for node in [2, 5, 6] { stage.kill(node) }
+        stage.pass(.seconds(3))
+        let reply = try stage.call(1, to: 1, ClientCommand("CONFIG", "SET", "split-load", "7"))
+        try stage.expect(!reply.isError, "the system group needs a third host: \(reply.summary)")
+        stage.met("changes by one node on each of two hosts")
+        for node in [2, 3, 5, 6] { stage.start(node) }
+    }
+
+    private static func makeDoWithTwoHosts(_ stage: Stage) throws(ScenarioError) {
+        stage.pass(.seconds(5))
+        try stage.expect(stage.holders() == [1, 3], "the group is on \(stage.holders())")
+        try stage.drain(3)
+        try stage.awaitHolders([1, 4], within: .seconds(10))
+        stage.met("groups with fewer replicas than the factor")
     }
 
     private static func followFactor(_ stage: Stage) throws(ScenarioError) {

@@ -63,6 +63,8 @@ public struct SwarmOptions: Sendable {
     public var priorities: [Int] = []
     /// `zone` of each node, from node 1 on; further nodes have none.
     public var zones: [String] = []
+    /// The `host` label of each node, likewise.
+    public var machines: [String] = []
     /// Wall clocks differ by up to this many milliseconds.
     public var wallOffset = 0
 
@@ -175,6 +177,8 @@ public struct SwarmOptions: Sendable {
     }
 
     func zone(of node: Int) -> String { node <= zones.count ? zones[node - 1] : "" }
+
+    func machine(of node: Int) -> String { node <= machines.count ? machines[node - 1] : "" }
 
     /// A minority of the founders, and perhaps a spare, hold no keys.
     private mutating func drawWitnesses(seed: UInt64) {

@@ -90,6 +90,7 @@ enum ClusterReport {
                         ), ("leads", led.map { "\($0.raw)" }.joined(separator: ",")),
                         ("lag", lag.map(String.init) ?? ""),
                         ("witness", member.isWitness ? "yes" : "no"),
+                        ("zone", member.zone), ("host-label", member.machine),
                     ],
                     numbers: [
                         ("number", Int(member.id)),

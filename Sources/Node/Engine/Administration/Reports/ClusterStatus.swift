@@ -51,6 +51,8 @@ public struct ClusterStatus {
     /// The system group first, then in the order of their slots.
     public private(set) var groups: [Group] = []
     public let replicationFactor: Int
+    /// The number of hosts, if they are too few for `replicationFactor` replicas; otherwise nil.
+    public let scarceMachines: Int?
 
     /// The reports of the nodes that take part in the cluster, by node number.
     private var reports: [Int: NodeStatus] = [:]
@@ -63,6 +65,7 @@ public struct ClusterStatus {
         guard let map = replies.max(by: { $0.mapVersion < $1.mapVersion }), !map.members.isEmpty
         else { return nil }
         replicationFactor = map.replicationFactor
+        scarceMachines = map.scarceMachines > 0 ? map.scarceMachines : nil
         for reply in replies where reply.reason.isEmpty { reports[reply.number] = reply }
         let heard = Set(reports.values.flatMap { $0.members.filter(\.isHeard).map(\.number) })
         let newestSettings = replies.map(\.settingsVersion).max() ?? 0

@@ -26,6 +26,7 @@ enum StatusReport {
                     texts: [
                         ("kind", "member"), ("name", member.name), ("host", member.host),
                         ("flags", flags.filter(\.1).map(\.0).joined(separator: ",")),
+                        ("zone", member.zone), ("host-label", member.machine),
                     ],
                     numbers: [
                         ("number", Int(member.id)),
@@ -88,6 +89,7 @@ enum StatusReport {
                 ("settings-version", Int(clamping: engine.membership.map?.settings.version ?? 0)),
                 ("replication-factor", engine.membership.map?.replicationFactor ?? 0),
                 ("replicas-possible", engine.membership.map?.replicasPossible() ?? 0),
+                ("scarce-hosts", engine.membership.map?.scarceMachines ?? 0),
             ])
     }
 
@@ -150,6 +152,8 @@ public struct NodeStatus {
     public struct Member {
         public let number: Int
         public let name, host: String
+        /// The labels `zone` and `host`; empty if the node has none.
+        public let zone, machine: String
         /// The client port; 0 if unknown.
         public let port: Int
         /// Any of `witness`, `drained` and `leaving`.
@@ -190,6 +194,8 @@ public struct NodeStatus {
     let settingsVersion: Int
     public let replicationFactor: Int
     let mapVersion, replicasPossible: Int
+    /// `ClusterMap.scarceMachines`; 0 if there are enough.
+    let scarceMachines: Int
     private(set) var groups: [Group] = []
     private(set) var replicas: [Int: Replica] = [:]
     /// By group, what its leader says about keys that are used together.
@@ -206,6 +212,7 @@ public struct NodeStatus {
         )
         replicationFactor = own.integer("replication-factor")
         replicasPossible = own.integer("replicas-possible")
+        scarceMachines = own.integer("scarce-hosts")
         for line in lines { add(line) }
     }
 
@@ -216,6 +223,7 @@ public struct NodeStatus {
             members.append(
                 Member(
                     number: number, name: line.text("name"), host: line.text("host"),
+                    zone: line.text("zone"), machine: line.text("host-label"),
                     port: line.integer("port"), flags: line.words("flags"),
                     isHeard: line.integer("heard") == 1))
         case "group":

@@ -1,0 +1,33 @@
+/// Nodes that share a machine, as their `host` labels say.
+///
+/// Unlike a zone, a machine is a hard rule: it gets one replica of a group, and one voter of the system group. With fewer
+/// machines than `replicationFactor`, groups have fewer replicas. Otherwise one machine could be a majority, and
+/// acknowledged writes would be lost with it.
+extension ClusterMap {
+    /// Whether a node is on the same machine as another one of `others`.
+    public func sharesMachine(_ node: UInt16, with others: [UInt16]) -> Bool {
+        guard let own = member(node) else { return false }
+        return others.contains { member($0).map(own.sharesMachine) ?? false }
+    }
+
+    /// The number of machines, if that is what keeps groups from having `replicationFactor` replicas; otherwise nil.
+    /// Nodes that are merely down count.
+    public var scarceMachines: Int? {
+        let nodes = staying.filter { !$0.isDrained }
+        let count = Self.onePerMachine(nodes).count
+        return count < min(replicationFactor, nodes.count) ? count : nil
+    }
+
+    /// The first of these nodes on each machine. A node without a label is a machine of its own.
+    static func onePerMachine(_ members: [Member]) -> [Member] {
+        var seen: Set<String> = []
+        return members.filter { $0.machine.isEmpty || seen.insert($0.machine).inserted }
+    }
+}
+
+extension ClusterMap.Member {
+    /// Whether `other` is another node with the same `host` label.
+    func sharesMachine(with other: Self) -> Bool {
+        !machine.isEmpty && machine == other.machine && id != other.id
+    }
+}
