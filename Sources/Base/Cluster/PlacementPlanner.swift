@@ -138,6 +138,25 @@ public struct PlacementPlanner {
             steps.filter { ![.bytes, .load].contains($0.decision.reason) }.flatMap(\.arriving))
     }
 
+    /// Whether a group lacks redundancy that a node could restore, as soon as the moves in progress let it.
+    ///
+    /// - Parameter down: the nodes that cannot be reached.
+    public static func awaitsRepair(_ map: ClusterMap, down: Set<UInt16>) -> Bool {
+        var conditions = Conditions()
+        conditions.unavailable = down
+        var planner = PlacementPlanner(map, conditions)
+        planner.arrivals = [:]
+        return map.groups.contains { group in
+            let placement = group.placement
+            guard let reason = planner.flaw(of: placement, 0) else { return false }
+            let hasLostNode = placement.target.contains {
+                down.contains($0) && !planner.candidateIDs.contains($0)
+            }
+            return (hasLostNode || reason == .tooFewReplicas || reason == .sharedMachine)
+                && planner.mended(placement, 0, reason) != nil
+        }
+    }
+
     func next() -> Decision? {
         for group in groups where !splitting.contains(group.id) {
             let placement = group.placement

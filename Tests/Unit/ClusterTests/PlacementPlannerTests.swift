@@ -45,6 +45,18 @@ import Testing
         }
     }
 
+    @Test func `only lost redundancy that a node can restore awaits repair`() throws {
+        let four = try map((1...4).map { member($0) }, groups: 1)
+        let drained = try #require(four.applying(.drain(3, true)))
+        let away = try #require(four.applying(.away(3, true)))
+        let raised = try #require(four.applying(.replicate(factor: 4)))
+        #expect(!PlacementPlanner.awaitsRepair(four, down: [3]))
+        #expect(!PlacementPlanner.awaitsRepair(drained, down: []))
+        #expect(PlacementPlanner.awaitsRepair(away, down: [3]))
+        #expect(!PlacementPlanner.awaitsRepair(away, down: [3, 4]))
+        #expect(PlacementPlanner.awaitsRepair(raised, down: []))
+    }
+
     @Test(arguments: 1...9, [1, 3, 16, 64])
     func `groups are spread evenly, from the beginning and over nodes that join`(
         nodes: Int, groups: Int

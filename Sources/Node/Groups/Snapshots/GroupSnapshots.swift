@@ -83,6 +83,8 @@ public struct GroupSnapshots {
         var heardAt: Instant
         /// For a witness: the file was built in memory, and has already been sent.
         var isOutline = false
+        /// The pieces after the first are charged to the node's `MoveBudget`.
+        var isThrottled = false
     }
 
     public func holds(_ id: SnapshotID) -> Bool { durable.contains { $0.id == id } }

@@ -22,7 +22,8 @@ internal import Store
 ///                                          <-         installed
 ///
 /// Pieces have the link's lowest priority, so they delay neither consensus nor clients. If the link
-/// breaks, the transfer ends. When it starts again, the follower says how much it has.
+/// breaks, the transfer ends. When it starts again, the follower says how much it has. Transfers that only move a
+/// replica share the node's `MoveBudget`.
 extension Groups {
     /// How long to wait before resending a snapshot to a follower that had no space for it.
     static let snapshotRetryTime = Interval.seconds(10)
@@ -64,6 +65,41 @@ extension Groups {
         snapshots.send(
             stored, to: peer, leaderTerm: replicas[group].core.term,
             pieceBytes: context.limits.snapshotPieceBytes, now: context.now.boot)
+        throttleTransfers(peers, context)
+    }
+
+    /// Refills the budget of `replica-move-rate`, decides anew which transfers it limits, and continues those that wait.
+    mutating func throttleTransfers(_ peers: borrowing Peers, _ context: borrowing NodeContext) {
+        let (rate, now) = (context.configuration.replicaMoveRate, context.now.boot)
+        snapshots.moveBudget.refill(rate: rate, now: now)
+        let senders = replicas.active.filter { !snapshots.groups[$0].sending.isEmpty }
+        guard !senders.isEmpty, let map = context.map else { return }
+        var down: Set<UInt16> = []
+        for member in map.members where member.id != context.id.raw {
+            if !peers.isLinked(NodeID(member.id)) { down.insert(member.id) }
+        }
+        // A node takes part in few moves at a time, so a slow one would hold up a repair.
+        let isLimited = rate > 0 && !PlacementPlanner.awaitsRepair(map, down: down)
+        for group in senders {
+            for (at, sending) in snapshots.groups[group].sending.enumerated() {
+                // Once there is a newer snapshot, the writes are outrunning the move: its file and its log will soon be
+                // dropped, and it would start over for ever.
+                let isThrottled =
+                    isLimited && sending.id.index >= snapshots.groups[group].newestIndex
+                    && isMereMove(of: group, to: sending.peer, map, down: down)
+                snapshots.resume(group, at, isThrottled: isThrottled, context.limits, now: now)
+            }
+        }
+    }
+
+    /// Whether a group has its full redundancy without the replica on `peer`.
+    private func isMereMove(
+        of group: GroupID, to peer: NodeID, _ map: ClusterMap, down: Set<UInt16>
+    ) -> Bool {
+        guard let target = map.placement(of: group.raw)?.target else { return false }
+        let voters = replicas[group].core.members.voters.map(\.raw)
+        return !voters.contains(peer.raw) && voters.count >= target.count
+            && !voters.contains { down.contains($0) || map.sharesMachine($0, with: voters) }
     }
 
     /// Sends a piece that the host has read to all followers that are waiting for it.

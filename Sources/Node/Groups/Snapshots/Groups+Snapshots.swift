@@ -69,6 +69,7 @@ extension Groups {
                 if replicas[group].isWitness { askToCut(group, &peers, context) }
                 checkTransfers(group, peers, context)
             }
+            throttleTransfers(peers, context)
             snapshots.endExports(
                 now: context.now.boot, isDiskTight: context.capacity.onDisk != .ample)
         }

@@ -12,6 +12,7 @@ public struct SnapshotBoard: ~Copyable {
     /// The snapshot being written.
     public private(set) var taking: SnapshotTaking?
     public var exports = SnapshotExports()
+    var moveBudget = MoveBudget()
     /// Commands for the host's snapshot thread, in order.
     private var commands: [SnapshotCommand] = []
     /// Replicas that are still loading their snapshot after the start.
@@ -423,9 +424,29 @@ public struct SnapshotBoard: ~Copyable {
         if !sending.hasReplied || isRewind || offset > sending.asked { sending.asked = offset }
         sending.hasReplied = true
         sending.acknowledged = offset
-        let end = min(sending.fileBytes, offset + limits.snapshotWindowBytes)
+        groups[group].sending[at] = sending
+        readAhead(group, at, limits)
+    }
+
+    /// Sets whether transfer `at` is throttled, and continues it if it has waited for the budget.
+    mutating func resume(
+        _ group: GroupID, _ at: Int, isThrottled: Bool, _ limits: NodeLimits, now: Instant
+    ) {
+        groups[group].sending[at].isThrottled = isThrottled
+        let sending = groups[group].sending[at]
+        guard sending.hasReplied, sending.asked < sending.fileBytes else { return }
+        // With no piece in flight, the follower has reason to be silent.
+        if sending.asked == sending.acknowledged { heard(group, at, now: now) }
+        readAhead(group, at, limits)
+    }
+
+    /// Asks the host for as many pieces as the window and the budget allow.
+    private mutating func readAhead(_ group: GroupID, _ at: Int, _ limits: NodeLimits) {
+        var sending = groups[group].sending[at]
+        let end = min(sending.fileBytes, sending.acknowledged + limits.snapshotWindowBytes)
         while sending.asked < end {
             let count = min(limits.snapshotPieceBytes, sending.fileBytes - sending.asked)
+            guard !sending.isThrottled || moveBudget.spend(count) else { break }
             ask(.read(sending.id, offset: sending.asked, count: count))
             sending.asked += count
         }

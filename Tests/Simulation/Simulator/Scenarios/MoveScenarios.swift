@@ -1,7 +1,8 @@
 internal import Bytes
+internal import NodeCore
 internal import RESP
 
-/// The node that is to get a replica fails. At first the nodes 1 to 3 hold the only group.
+/// The node that is to get a replica fails, or gets it slowly. At first the nodes 1 to 3 hold the only group.
 extension Scenario {
     static let moveScenarios: [Scenario] = [
         Scenario(
@@ -19,6 +20,15 @@ extension Scenario {
             "move-undone",
             "the move of an idle group is taken back before it has begun, and the map learns that",
             options: { weighing(nodes: 4, groups: 1) }, play: undoMove),
+        Scenario(
+            "move-throttled",
+            "a drain keeps to replica-move-rate, and the replacement of a dead node does not",
+            options: {
+                var options = weighing(nodes: 4, groups: 1)
+                (options.walMaxSize, options.replaceAfterSeconds) = (64 << 20, 2)
+                options.limits.snapshotPieceBytes = 3000
+                return options
+            }, play: throttleMove),
     ]
 
     /// Drains a node, and kills the one that is chosen instead before it gets anything.
@@ -64,5 +74,44 @@ extension Scenario {
             stage.start(4)
             stage.pass(.seconds(1))
         }
+    }
+
+    private static func throttleMove(_ stage: Stage) throws(ScenarioError) {
+        func set(_ key: String, _ value: String, by command: String...) throws(ScenarioError) {
+            let reply = try stage.call(1, ClientCommand(command + [key, value]))
+            try stage.expect(!reply.isError, "\(key): \(reply.summary)")
+        }
+        /// After two snapshots the log begins at the older one, so a new replica needs a snapshot.
+        func cutLogs() throws(ScenarioError) {
+            for round in 1...2 {
+                try set("round", "\(round)", by: "SET")
+                stage.pass(.seconds(1))
+                for node in stage.holders() { stage.simulation.operate("BGSAVE", at: node) }
+                stage.pass(.seconds(5))
+            }
+        }
+        try stage.connect(1, to: 2)
+        // About 400 KB that do not compress.
+        var random = SeededGenerator(seed: 1)
+        for key in 0..<40 {
+            let value = (0..<800).map { _ in String(random.next(), radix: 36) }.joined()
+            try set("k\(key)", value, by: "SET")
+        }
+        try cutLogs()
+        try set("replica-move-rate", "20kb", by: "CONFIG", "SET")
+        var installed = stage.simulation.snapshotsInstalled
+        try stage.drain(3)
+        stage.pass(.seconds(12))
+        try stage.expect(stage.holders().contains(3), "the move is faster than its limit")
+        try stage.awaitHolders([1, 2, 4], within: .seconds(20))
+        stage.met("throttled snapshots", times: stage.simulation.snapshotsInstalled - installed)
+
+        try stage.drain(3, "OFF")
+        try cutLogs()
+        try set("replica-move-rate", "1kb", by: "CONFIG", "SET")
+        installed = stage.simulation.snapshotsInstalled
+        stage.kill(4)
+        try stage.awaitHolders([1, 2, 3], within: .seconds(15))
+        stage.met("repairs at full speed", times: stage.simulation.snapshotsInstalled - installed)
     }
 }
