@@ -51,7 +51,7 @@ extension ClusterRecovery {
     ///     writes the batch.
     ///   - seed: random seed of the new ids.
     public init(
-        restoring backup: BackupMap, _ snapshots: [SnapshotSummary], as node: FirstNode,
+        restoring backup: BackupMap, _ snapshots: [SnapshotID], as node: FirstNode,
         in empty: inout RecoveredLog, random seed: UInt64
     ) throws(ClusterRecoveryError) {
         self.init(try Plan(backup.map, snapshots, node, seed), in: &empty)
@@ -59,17 +59,20 @@ extension ClusterRecovery {
 
     /// The header of a snapshot file in the new cluster.
     public func header(of snapshot: SnapshotSummary) -> SnapshotHeader {
-        var header = SnapshotHeader(
-            id: snapshot.id, clusterHigh: plan.map.clusterID.high,
-            clusterLow: plan.map.clusterID.low)
+        var header = header(of: snapshot.id)
         header.chunkBytes = snapshot.header.chunkBytes
         return header
+    }
+
+    func header(of id: SnapshotID) -> SnapshotHeader {
+        SnapshotHeader(
+            id: id, clusterHigh: plan.map.clusterID.high, clusterLow: plan.map.clusterID.low)
     }
 }
 
 extension ClusterRecovery.Plan {
     fileprivate init(
-        _ old: ClusterMap, _ snapshots: [SnapshotSummary], _ node: FirstNode, _ seed: UInt64
+        _ old: ClusterMap, _ snapshots: [SnapshotID], _ node: FirstNode, _ seed: UInt64
     ) throws(ClusterRecoveryError) {
         guard Hello.versions.contains(old.clusterVersion) else {
             throw .unusable(
@@ -81,7 +84,7 @@ extension ClusterRecovery.Plan {
         (map, records) = (founding.map, founding.records)
         let groupIDs = [GroupID.system] + old.groups.map { GroupID($0.id) }
         groups = groupIDs.map { id in
-            RecoveryGroup(id, nil, newest: snapshots.map(\.id).filter { $0.group == id }.max())
+            RecoveryGroup(id, nil, newest: snapshots.filter { $0.group == id }.max())
         }
         for group in groups where group.snapshotIndex == 0 {
             throw .unusable("the backup has no snapshot of \(group.id)")

@@ -1,4 +1,5 @@
 import ArgumentParser
+import Recovery
 import Server
 
 /// `skein backup DIR`, `skein backup verify DIR`
@@ -145,6 +146,9 @@ struct Restore: ParsableCommand {
 
             The new cluster has nothing to do with the old one, whose nodes it refuses.
 
+            With --groups, the keys are divided anew among that many groups, fewer or more than the \
+            backup has. This needs as much memory as the node will.
+
             Exits with 0 when it is done, with 1 when the backup is damaged, with 2 when it cannot be \
             read or the directory cannot be written.
             """)
@@ -156,8 +160,19 @@ struct Restore: ParsableCommand {
         help: "The file with the backup's key, if that is not in the node's encryption-key-file.")
     var encryptionKeyFile = ""
 
+    @Option(
+        help: ArgumentHelp(
+            "Divide the keys among this many groups, from 1 to \(BackupDivision.groupsMax)."))
+    var groups: Int?
+
     @Argument(help: "A backup, or a directory of backups, of which the newest is taken.")
     var directory: String
+
+    func validate() throws {
+        guard (1...BackupDivision.groupsMax).contains(groups ?? 1) else {
+            throw ValidationError("--groups must be from 1 to \(BackupDivision.groupsMax).")
+        }
+    }
 
     func run() throws {
         do {
@@ -167,7 +182,8 @@ struct Restore: ParsableCommand {
             print("restoring \(backup)")
             tell(
                 try DirectoryRestoration(
-                    backup, configuration: config, backupKeys: KeyFile(named: encryptionKeyFile)))
+                    backup, configuration: config, backupKeys: KeyFile(named: encryptionKeyFile),
+                    groups: groups))
         } catch let problem as BackupProblem {
             complain("skein: nothing is restored: \(problem)")
             if case .damaged = problem { throw ExitCode(1) }

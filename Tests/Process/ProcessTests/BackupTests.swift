@@ -74,9 +74,10 @@ extension ProcessTests {
 
         /// Restores the newest backup on one node and adds
         /// the other nodes with the commands that it prints.
-        private func restore(_ cluster: TestCluster) throws {
+        private func restore(_ cluster: TestCluster, _ options: String = "") throws {
             let first = cluster.nodes[0]
-            let done = try skein("restore \(backups.path) --config \(first.configuration.path)")
+            let done = try skein(
+                "restore \(backups.path) --config \(first.configuration.path) \(options)")
             #expect(done.code == 0, "\(done.output)")
             for node in cluster.nodes { try node.start() }
             let isUp = eventually(within: .seconds(20)) { try cluster.acceptsWrites(first) }
@@ -168,6 +169,70 @@ extension ProcessTests {
             #expect(new.nodes[0].stop() == 0)
             let check = try skein("check \(new.nodes[0].dataFolder.path)")
             #expect(check.code == 0, "\(check.output)")
+        }
+
+        @Test(arguments: [
+            (from: 4, to: 1, nodes: 1), (from: 1, to: 5, nodes: 1), (from: 3, to: 2, nodes: 3),
+        ])
+        func `a backup is divided into another number of groups`(from: Int, to: Int, nodes: Int)
+            throws
+        {
+            let old = try TestCluster.running(nodes: 1, directives: ["initial-groups \(from)"])
+            try fill(old.nodes[0])
+            if from > 1 {
+                // Then the groups' ids are not in the order of their slots.
+                #expect(try skein("group split 1 --port \(old.nodes[0].port)").code == 0)
+            }
+            let client = try old.nodes[0].client()
+            let digest = try #require(try client.call("SCRIPT", "LOAD", "return 7").string)
+            let library =
+                "#!lua name=lib\nredis.register_function('eight', function() return 8 end)"
+            #expect(try client.call("FUNCTION", "LOAD", library).string == "lib")
+            #expect(try client.call("CONFIG", "SET", "split-load", "777") == .simple("OK"))
+            #expect(try client.call("ACL", "SETUSER", "ann", "on", ">secret") == .simple("OK"))
+            let session = try #require(try client.call("SKEIN.SESSION", "OPEN").string)
+            func countOnce(_ client: RESPClient) throws {
+                for number in 1...20 {
+                    let reply = try client.call(
+                        "SKEIN.ONCE", session, "\(number)", "INCR", "once\(number)")
+                    #expect(reply == .integer(1))
+                    #expect(try client.call("GET", "once\(number)") == .text("1"))
+                }
+            }
+            try countOnce(client)
+            #expect(
+                eventually(within: .seconds(5), every: .milliseconds(200)) {
+                    try content(of: old.nodes[0]).count == 3 * 40 * 6
+                })
+            let expected = try content(of: old.nodes[0])
+            #expect(try backUp(old.nodes[0]).code == 0)
+
+            let new = try TestCluster(nodes: nodes)
+            let refused = try skein(
+                "restore \(backups.path) --config \(new.nodes[0].configuration.path) --groups 129")
+            #expect(refused.code != 0 && refused.output.contains("1 to 128"), "\(refused.output)")
+            try restore(new, "--groups \(to)")
+            for node in new.nodes { #expect(try content(of: node) == expected) }
+            let here = try new.nodes[0].client()
+            guard case .array(let groups) = try here.call("SKEIN.GROUPS") else {
+                Issue.record("SKEIN.GROUPS lists nothing")
+                return
+            }
+            #expect(groups.count == to)
+            try countOnce(here)
+            for number in 1...20 {
+                #expect(try here.call("EVALSHA", digest, "1", "once\(number)") == .integer(7))
+                #expect(try here.call("FCALL", "eight", "1", "once\(number)") == .integer(8))
+            }
+            #expect(
+                try here.call("CONFIG", "GET", "split-load")
+                    == .array([.text("split-load"), .text("777")]))
+            #expect(try new.nodes[0].client().call("AUTH", "ann", "secret") == .simple("OK"))
+            #expect(try here.call("MSET", "a", "1", "b", "2") == .simple("OK"))
+            for node in new.nodes { node.kill() }
+            try new.start()
+            #expect(try content(of: new.nodes[nodes - 1]) == expected)
+            #expect(try new.nodes[0].client().call("GET", "b") == .text("2"))
         }
 
         @Test func `a backup has each cross-group command whole or not at all`() throws {

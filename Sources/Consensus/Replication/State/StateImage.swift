@@ -101,15 +101,16 @@ public struct StateImageLoader: ~Copyable {
     /// How many bytes each large command still lacks.
     private var missing: [Int] = []
     private var position = 0
-    private var keys = KeyspaceLoader()
+    private var keys: KeyspaceLoader
 
-    public init() {}
+    /// - Parameter merges: whether to add to the keys of lower slots that the state has already.
+    public init(merges: Bool = false) { keys = KeyspaceLoader(merges: merges) }
 
     public var isComplete: Bool { keys.isComplete }
     /// Keys read so far.
     public var keysLoaded: Int { keys.keysLoaded }
 
-    /// Reads the next bytes. The keyspace must be empty before the first call.
+    /// Reads the next bytes. The keyspace must be empty before the first call, unless the loader merges.
     public mutating func load(
         _ bytes: Span<UInt8>, into state: inout ReplicatedState
     ) throws(SnapshotContentError) {

@@ -206,6 +206,14 @@ public struct ScriptRegistry {
         }
     }
 
+    /// Adds the libraries and scripts of another group, as far as the limits allow. A library that is here already stays.
+    public mutating func merge(_ other: ScriptRegistry) {
+        for library in other.libraries where refusal(of: library, replaces: false) == nil {
+            add(library)
+        }
+        for script in other.ordered { add(script.body, isLoaded: script.isLoaded) }
+    }
+
     /// Returns to an earlier state, after a speculative execution.
     public mutating func restore(_ earlier: ScriptRegistry) {
         let version = librariesVersion

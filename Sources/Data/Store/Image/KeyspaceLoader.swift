@@ -48,7 +48,11 @@ public struct KeyspaceLoader: ~Copyable {
     private var previous = Keyspace.Site(database: 0, slot: -1, hash: 0)
     private var previousKey = ByteBuffer()
 
-    public init() {}
+    private let merges: Bool
+
+    /// - Parameter merges: whether the keyspace may have keys already, which must be of lower slots than the image's. It
+    ///   then keeps the later log time.
+    public init(merges: Bool = false) { self.merges = merges }
 
     deinit { open?.destroy() }
 
@@ -141,11 +145,14 @@ public struct KeyspaceLoader: ~Copyable {
             limits.setField(index, to: limit)
         }
         let count = try reader.readCount()
-        invariant(keyspace.isEmpty, "loaded an image into a keyspace with keys")
-        guard logTime >= keyspace.logTime else { throw ImageError.damaged(field: "log time") }
-        keyspace.logTime = logTime
-        keyspace.ahead = ahead
-        keyspace.limits = limits
+        invariant(merges || keyspace.isEmpty, "loaded an image into a keyspace with keys")
+        if logTime >= keyspace.logTime {
+            keyspace.logTime = logTime
+            keyspace.ahead = ahead
+            keyspace.limits = limits
+        } else if !merges || logTime < 0 {
+            throw ImageError.damaged(field: "log time")
+        }
         keysTotal = count
         phase = .key
     }

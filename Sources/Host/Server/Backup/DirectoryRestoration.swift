@@ -2,6 +2,7 @@ internal import Bytes
 internal import Configuration
 internal import Engine
 internal import Glibc
+internal import Raft
 internal import Recovery
 internal import Snapshot
 internal import WAL
@@ -29,7 +30,10 @@ public struct DirectoryRestoration {
     /// - Parameters:
     ///   - file: the path of the node's configuration file.
     ///   - backupKeys: for an encrypted backup; nil for those of the node's `encryption-key-file`.
-    public init(_ backup: String, configuration file: String, backupKeys: KeyFile? = nil) throws {
+    ///   - groups: among how many groups to divide the keys (`BackupDivision`); nil keeps the backup's groups.
+    public init(
+        _ backup: String, configuration file: String, backupKeys: KeyFile? = nil, groups: Int? = nil
+    ) throws {
         let configuration = try ServerCommand.configuration([file]).0
         let members = configuration.members
         // Restoring on two nodes would create two clusters that both serve.
@@ -53,8 +57,11 @@ public struct DirectoryRestoration {
         let node = FirstNode(
             name: me.name, host: me.host, peerPort: UInt16(me.port),
             clientPort: UInt16(configuration.clientPort))
+        let division = try groups.map {
+            try Self.divide(map, check.snapshots, from: source, into: $0)
+        }
         try Self.fill(configuration.dir, keys) {
-            try Self.found(map, check.snapshots, from: source, node, in: $0)
+            try Self.found(map, check.snapshots, from: source, division, node, in: $0)
         }
     }
 
@@ -89,17 +96,49 @@ public struct DirectoryRestoration {
         try directory.sync()
     }
 
+    /// Loads all keys of the backup, to be written as so many groups.
+    private static func divide(
+        _ map: BackupMap, _ snapshots: [SnapshotSummary], from backup: DataDirectory,
+        into groups: Int
+    ) throws -> BackupDivision {
+        let division = try BackupDivision(map, snapshots, groups: groups)
+        for source in division.sources {
+            let path = backup.path(of: source.id.fileName)
+            let read = try BackupFile.forEachChunk(of: source.id, in: backup) {
+                chunk throws(BackupProblem) in
+                do throws(SnapshotContents.Failure) { try division.load(chunk.readable) } catch {
+                    throw .damaged("\(path) cannot be loaded: \(error)")
+                }
+            }
+            guard read == source else {
+                throw BackupProblem.damaged("\(path) has changed while it was read")
+            }
+            do throws(SnapshotContents.Failure) { try division.endSource() } catch {
+                throw BackupProblem.failed(
+                    "\(path) cannot be divided: \(error). Restore it without --groups")
+            }
+        }
+        return division
+    }
+
     private static func found(
         _ map: BackupMap, _ snapshots: [SnapshotSummary], from backup: DataDirectory,
-        _ node: FirstNode,
+        _ division: BackupDivision?, _ node: FirstNode,
         in directory: DataDirectory
     ) throws {
         var random = SystemRandomNumberGenerator()
         var log = try directory.readLog(
             try LogFileSource(directory), DirectoryRecovery.logParameters(), mayRepair: false)
+        let copied = snapshots.filter { division == nil || $0.id.group == .system }
         var recovery = try ClusterRecovery(
-            restoring: map, snapshots, as: node, in: &log, random: random.next())
-        for snapshot in snapshots {
+            restoring: division?.map ?? map, copied.map(\.id) + (division?.snapshots ?? []),
+            as: node,
+            in: &log, random: random.next())
+        if let division {
+            let files = SnapshotWritingFiles(directory)
+            try division.write(for: recovery) { try files.execute($0) }
+        }
+        for snapshot in copied {
             try copy(
                 snapshot, from: backup,
                 as: recovery.header(of: snapshot), to: directory)

@@ -1,0 +1,44 @@
+internal import DequeModule
+
+extension ClientSessions {
+    /// The table of a group that takes over keys from the groups of `tables`. No request that one of them has executed is
+    /// admitted again. So a session that any of them may have removed is expired.
+    ///
+    /// - Parameter lastOpened: the greatest number that any group of the cluster has given to a session.
+    init(merging tables: [ClientSessions], lastOpened: UInt64) {
+        let horizons = Dictionary(
+            tables.flatMap(\.horizons).map { ($0.opener, $0.number) }, uniquingKeysWith: max)
+        self.init(
+            limits: tables.first?.limits ?? Limits(), lastOpened: lastOpened, chain: 0,
+            horizons: horizons.sorted { $0.key < $1.key }.map { ($0.key, $0.value) })
+        let known = tables.map { Set($0.byLastUse.map(\.session)) }
+        let entries = Dictionary(grouping: tables.flatMap(\.byLastUse), by: \.session)
+            .filter { session, _ in
+                zip(tables, known).allSatisfy { table, sessions in
+                    sessions.contains(session) || session.number > table.horizon(of: session.group)
+                }
+            }
+            .values.map(Self.merged)
+        for entry in entries.sorted(by: { Self.order(of: $0) < Self.order(of: $1) }) {
+            _ = restore(entry)
+        }
+        apply(limits)
+    }
+
+    private static func order(of entry: Entry) -> (Int64, UInt32, UInt64) {
+        (entry.lastUsed, entry.session.group, entry.session.number)
+    }
+
+    /// One session's entries of several groups as one. The highest floor holds for all: the client has the replies below it.
+    private static func merged(_ parts: [Entry]) -> Entry {
+        var entry = Entry(session: parts[0].session, lastUsed: parts.map(\.lastUsed).max() ?? 0)
+        entry.floor = parts.map(\.floor).max() ?? 0
+        // Groups that were split from each other have copies of the same reply.
+        for kept in parts.flatMap(\.replies).sorted(by: { $0.sequence < $1.sequence })
+        where kept.sequence > entry.replies.last?.sequence ?? entry.floor {
+            entry.replies.append(kept)
+            entry.replyBytes += kept.reply?.count ?? 0
+        }
+        return entry
+    }
+}

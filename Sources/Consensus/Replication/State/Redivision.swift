@@ -1,0 +1,95 @@
+public import Bytes
+public import Cluster
+internal import Commands
+public import Raft
+internal import Store
+
+/// Turns the images of a backup's groups into images of groups with other slots. It holds all keys in memory.
+///
+/// Keys, scripts and client sessions carry over. What concerns the old nodes' commands does not: deduplication, reassembly
+/// and transactions, of which none is half done in a backup (`BackupMark`). Key affinity is learned anew.
+public final class Redivision {
+    private let seed: SipHash
+    private let sources: [ClusterMap.Group]
+    /// The source that is being loaded. Its keyspace has the keys of the earlier ones, too.
+    private var state: ReplicatedState
+    private var loader = StateImageLoader(merges: true)
+    /// The sessions of each source that is loaded.
+    private var sessions: [ClientSessions] = []
+    private var scripts = ScriptRegistry()
+
+    /// - Parameter sources: the old groups, which cover all slots in ascending order.
+    public init(of sources: [ClusterMap.Group], seed: SipHash) {
+        self.seed = seed
+        self.sources = sources
+        state = Self.emptyState(GroupID(sources[0].id), sources[0].slotsAtBirth, seed)
+    }
+
+    /// Reads the next bytes of the current source's image.
+    public func load(_ bytes: Span<UInt8>) throws(SnapshotContentError) {
+        try loader.load(bytes, into: &state)
+    }
+
+    /// Goes on to the next source. Throws if the image is incomplete, or has other slots than its group.
+    public func endSource() throws(SnapshotContentError) {
+        guard loader.isComplete else { throw SnapshotContentError("it ends in the middle") }
+        guard state.slots == sources[sessions.count].slots else {
+            throw SnapshotContentError("it has other slots than the cluster map says")
+        }
+        sessions.append(state.sessions)
+        scripts.merge(state.context.scripts)
+        guard let source = sources.dropFirst(sessions.count).first else {
+            return state.own(.all)
+        }
+        var next = Self.emptyState(GroupID(source.id), source.slotsAtBirth, seed)
+        swap(&next.context.keyspace, &state.context.keyspace)
+        next.own(source.slotsAtBirth)
+        state = next
+        loader = StateImageLoader(merges: true)
+    }
+
+    /// Takes out the highest slots that are left, and passes their image to `body`.
+    ///
+    /// - Parameters:
+    ///   - slots: they begin at a block (`HashSlot.perBlock`).
+    ///   - chunkBytes: the length of each piece of the image but the last.
+    public func takeImage(
+        of group: GroupID, slots: SlotRange, chunkBytes: Int,
+        _ body: (consuming ByteBuffer) throws -> Void
+    ) rethrows {
+        invariant(sessions.count == sources.count, "groups are divided before all are loaded")
+        var part = Self.emptyState(group, slots, seed)
+        if slots.first.raw == 0 {
+            swap(&part.context.keyspace, &state.context.keyspace)
+        } else {
+            part.context.keyspace = state.context.keyspace.split(at: slots.first)
+        }
+        invariant(part.context.keyspace.ranges == [slots], "groups are taken out of order")
+        let inherited = zip(sources, sessions).filter { source, _ in
+            source.slots.first <= slots.last && slots.first <= source.slots.last
+        }
+        part.sessions = ClientSessions(
+            merging: inherited.map(\.1), lastOpened: sessions.map(\.lastOpened).max() ?? 0)
+        part.context.scripts.restore(scripts)
+        var image = StateImage(of: &part)
+        var stream = ByteBuffer()
+        var isOver = false
+        while !isOver {
+            isOver = image.proceed(&part.context.keyspace, into: &stream, budget: chunkBytes)
+            while stream.count >= (isOver ? 1 : chunkBytes) {
+                let count = min(stream.count, chunkBytes)
+                try body(ByteBuffer(copying: stream.readable.extracting(0..<count)))
+                stream.consume(count)
+            }
+        }
+    }
+
+    private static func emptyState(
+        _ group: GroupID, _ slots: SlotRange, _ seed: SipHash
+    ) -> ReplicatedState {
+        let keyspace = Keyspace(ranges: [slots], hash: seed, limits: EncodingLimits())
+        return ReplicatedState(
+            group: group, slots: slots, sessionKey: seed,
+            context: CommandContext(keyspace: keyspace))
+    }
+}

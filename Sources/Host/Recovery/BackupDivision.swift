@@ -1,0 +1,85 @@
+internal import Bytes
+internal import Cluster
+internal import Raft
+internal import Replication
+public import Snapshot
+
+/// Divides the data of a backup among another number of groups: `skein restore --groups`.
+///
+/// The caller loads each of `sources`, then writes the new snapshots. The new groups are numbered from 1, and have about
+/// equally many slots. Their logs begin after the highest index of the old ones, so that no key's index goes back.
+public struct BackupDivision {
+    /// A keyspace can be divided only between blocks of slots.
+    public static let groupsMax = HashSlot.count / HashSlot.perBlock
+
+    /// The backup's map with the new groups.
+    public let map: BackupMap
+    /// The backup's snapshots of the groups with keys, in the order in which they must be loaded.
+    public let sources: [SnapshotSummary]
+    /// The snapshots of the new groups.
+    public let snapshots: [SnapshotID]
+
+    private let states: Redivision
+
+    /// Throws if `count` is not from 1 to `groupsMax`, or a group has no snapshot.
+    public init(
+        _ backup: BackupMap, _ found: [SnapshotSummary], groups count: Int
+    ) throws(ClusterRecoveryError) {
+        guard 1...Self.groupsMax ~= count else {
+            throw .unusable("a backup can be divided into 1 to \(Self.groupsMax) groups")
+        }
+        let old = backup.map
+        sources = old.groups.compactMap { group in found.first { $0.id.group.raw == group.id } }
+        guard sources.count == old.groups.count else {
+            throw .unusable("the backup lacks the snapshot of a group")
+        }
+        let groups = (0..<count).map { at in
+            let first = at * Self.groupsMax / count * HashSlot.perBlock
+            let end = (at + 1) * Self.groupsMax / count * HashSlot.perBlock
+            return ClusterMap.Group(
+                id: UInt32(at + 1),
+                slots: SlotRange(HashSlot(UInt16(first)), HashSlot(UInt16(end - 1))),
+                placement: Placement(founders: old.founders))
+        }
+        do throws(DecodeError) {
+            map = BackupMap(
+                map: try ClusterMap(
+                    clusterID: old.clusterID, hashSeed: old.hashSeed,
+                    clusterVersion: old.clusterVersion, members: old.members, groups: groups,
+                    founders: old.founders, lastNode: old.lastNode,
+                    replicationFactor: old.replicationFactor, settings: old.settings))
+        } catch { throw .unusable("the new cluster map cannot be made: \(error)") }
+        let index = sources.map(\.id.index).max() ?? 0
+        let term = sources.map(\.id.term).max() ?? 0
+        snapshots = groups.map { SnapshotID(group: GroupID($0.id), index: index, term: term) }
+        states = Redivision(of: old.groups, seed: old.hashSeed)
+    }
+
+    /// Reads the next bytes of the current source's stream.
+    public func load(_ bytes: Span<UInt8>) throws(SnapshotContents.Failure) {
+        do throws(SnapshotContentError) { try states.load(bytes) } catch {
+            throw SnapshotContents.Failure(description: error.reason)
+        }
+    }
+
+    /// Call this after the last bytes of each source.
+    public func endSource() throws(SnapshotContents.Failure) {
+        do throws(SnapshotContentError) { try states.endSource() } catch {
+            throw SnapshotContents.Failure(description: error.reason)
+        }
+    }
+
+    /// Passes the commands that write the new snapshots to `execute`. Call this once, after all sources are loaded.
+    public func write(
+        for recovery: borrowing ClusterRecovery, _ execute: (SnapshotCommand) throws -> Void
+    ) rethrows {
+        for (id, group) in zip(snapshots, map.map.groups).reversed() {
+            let header = recovery.header(of: id)
+            try execute(.begin(header))
+            try states.takeImage(of: id.group, slots: group.slots, chunkBytes: header.chunkBytes) {
+                try execute(.chunk(id, SharedBytes($0)))
+            }
+            try execute(.finish(id))
+        }
+    }
+}
