@@ -132,11 +132,11 @@ class Skein:
 class Redis:
     """A redis-server; without persistence, unless `options` (command-line style) enable it."""
 
-    def __init__(self, *options, parent=None):
+    def __init__(self, *options, parent=None, binary="redis-server"):
         self.port = free_port()
         self.dir = new_directory("skein-redis-", parent)
         self.process = subprocess.Popen(
-            ["redis-server", "--port", str(self.port), "--save", "", "--appendonly", "no", "--dir", self.dir,
+            [binary, "--port", str(self.port), "--save", "", "--appendonly", "no", "--dir", self.dir,
              "--enable-debug-command", "yes", "--loglevel", "warning",
              # It looks so often whose blocking command has timed out.
              "--hz", "500", *options], stdout=subprocess.DEVNULL)

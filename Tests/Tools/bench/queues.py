@@ -28,22 +28,38 @@ def three_nodes(cleanup, options):
     return nodes
 
 
+def join(cleanup, nodes, count):
+    """Starts `count` nodes that join the cluster. Returns their ports and their process ids."""
+    ports, pids = [], []
+    for number in range(nodes.count + 1, nodes.count + 1 + count):
+        ports.append(free_base_port(1))
+        pids.append(spawn_node(cleanup, nodes.dir, "n%d" % number, ports[-1], "--join", "127.0.0.1:%d" % nodes.base).pid)
+    return ports, pids
+
+
+def settle(port, count, seconds):
+    """Waits until the cluster has `count` nodes, and no replica or leader has moved for `seconds`. Returns the number of
+    replicas on each node."""
+    layout, since, end = None, time.monotonic(), time.monotonic() + 600
+    while layout is None or time.monotonic() - since < seconds:
+        if time.monotonic() > end:
+            sys.exit("bench: the cluster does not settle on %d nodes: %s" % (count, layout))
+        time.sleep(min(1, seconds / 2))
+        groups = table(port, "SKEIN.GROUPS")
+        now = (len(table(port, "SKEIN.NODES")), [(group["nodes"], group["state"], group["leader"]) for group in groups])
+        if now != layout or now[0] < count or any(group["state"] != "settled" for group in groups):
+            layout, since = now, time.monotonic()
+    return [sum(str(node) in group[0].split(",") for group in layout[1]) for node in range(1, count + 1)]
+
+
 def grow(cleanup, nodes, seconds):
     """Lets two nodes join, and waits until nothing has moved for `seconds`. Returns the replicas on each node."""
-    for name in ("n4", "n5"):
-        spawn_node(cleanup, nodes.dir, name, free_base_port(1), "--join", "127.0.0.1:%d" % nodes.base)
-    layout, since = None, time.monotonic()
-    while time.monotonic() - since < seconds:
-        time.sleep(1)
-        groups = table(nodes.base, "SKEIN.GROUPS")
-        now = (len(table(nodes.base, "SKEIN.NODES")), [(group["nodes"], group["state"]) for group in groups])
-        if now != layout or now[0] < 5:
-            layout, since = now, time.monotonic()
-    return [sum(str(node) in voters.split(",") for voters, _ in layout[1]) for node in range(1, 6)]
+    join(cleanup, nodes, 2)
+    return settle(nodes.base, 5, seconds)
 
 
-def fill(nodes):
-    load(nodes.base, numbered(0, 200_000, b"SET", b"key:@", b"x" * 1000))
+def fill(nodes, megabytes=200):
+    load(nodes.base, numbered(0, megabytes * 1000, b"SET", b"key:@", b"x" * 1000))
 
 
 def sidekiq(cleanup, options):

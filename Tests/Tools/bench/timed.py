@@ -1,0 +1,153 @@
+"""Load that runs for a given time instead of a given number of requests, so that a slow server takes no longer."""
+
+import contextlib
+import selectors
+import subprocess
+import sys
+import tempfile
+import threading
+import time
+from typing import NamedTuple
+
+from ..nodes import spawn
+from ..resp import connect, info, reply_timeout
+from .loading import load, numbered, wait
+from .throughput import VALUE, Contender
+
+KEYS = 100_000
+KEY = "small:__rand_int__"  # redis-benchmark draws a number below KEYS for each occurrence
+WARM_UP_SECONDS = 0.3
+
+
+def fill_keys(port):
+    """Sets every key that `KEY` can stand for."""
+    load(port, numbered(0, KEYS, b"SET", b"small:@", VALUE.encode()))
+
+
+class Clients(threading.Thread):
+    """Clients that each repeat `request` and wait for its reply, spread over `ports`, in one thread. For what
+    redis-benchmark cannot send. To be cheap it parses nothing: a reply ends after `lines` lines, or with an error or a
+    null array. Leaving the `with` block waits for the replies in flight; then `replies` and `errors` are complete."""
+
+    def __init__(self, ports, count, request, lines):
+        super().__init__(daemon=True)
+        self.request, self.lines, self.replies, self.errors, self.is_stopping = request, lines, [], [], False
+        self.selector = selectors.DefaultSelector()
+        for number in range(count):
+            self.selector.register(connect(ports[number % len(ports)]), selectors.EVENT_READ, bytearray())
+
+    def __enter__(self):
+        self.start()
+        return self
+
+    def __exit__(self, *_):
+        self.is_stopping = True
+        self.join()
+
+    def run(self):
+        for key in self.selector.get_map().values():
+            key.fileobj.sendall(self.request)
+        while self.selector.get_map():
+            ready = self.selector.select(reply_timeout)
+            for key, _ in ready:
+                try:
+                    self.receive(key.fileobj, key.data)
+                except OSError as error:
+                    self.close(key.fileobj, str(error))
+            if not ready:
+                for key in list(self.selector.get_map().values()):
+                    self.close(key.fileobj, "no reply within %g s" % reply_timeout)
+        self.selector.close()
+
+    def receive(self, client, reply):
+        data = client.recv(1 << 16)
+        if not data:
+            return self.close(client, "the server closed the connection")
+        reply += data
+        if not reply.endswith(b"\n"):
+            return
+        if reply.startswith(b"-") or b"\n-" in reply:
+            self.errors.append(reply[reply.index(b"-"):].decode().strip())
+        elif reply.count(b"\n") >= self.lines or reply.endswith(b"*-1\r\n"):
+            self.replies.append(bytes(reply))
+        else:
+            return
+        reply.clear()
+        if self.is_stopping:
+            self.close(client)
+        else:
+            client.sendall(self.request)
+
+    def close(self, client, *errors):
+        self.errors += errors
+        self.selector.unregister(client)
+        client.close()
+
+
+class Workload(NamedTuple):
+    """`command` is sent by redis-benchmark. With a `request` of several commands, whose reply has `lines` lines, it only
+    names the one to count. `clients` are for all nodes together; None leaves the number to the caller."""
+    command: list
+    pipeline: int = 1
+    clients: int = None
+    request: bytes = None
+    lines: int = 0
+
+
+@contextlib.contextmanager
+def running(workload, ports, clients):
+    """Keeps up the load during the `with` block. Exits if a client got an error."""
+    clients = workload.clients or clients
+    if workload.request:
+        with Clients(ports, clients, workload.request, workload.lines) as generator:
+            yield
+        if generator.errors:
+            sys.exit("bench: %d errors, first: %s" % (len(generator.errors), generator.errors[0]))
+        return
+    with contextlib.ExitStack() as cleanup:
+        errors = cleanup.enter_context(tempfile.TemporaryFile("w+"))
+        processes = [
+            spawn(cleanup, "redis-benchmark", "-p", str(port), "-c", str(len(range(number, clients, len(ports)))),
+                  "-P", str(workload.pipeline), "-r", str(KEYS), "-n", "2000000000", "--csv", *workload.command,
+                  stdout=subprocess.DEVNULL, stderr=errors)
+            for number, port in enumerate(ports[:clients])]
+        try:
+            yield
+        finally:
+            # It ends at the first error reply.
+            if any(process.poll() is not None for process in processes):
+                errors.seek(0)
+                sys.exit("bench: redis-benchmark %s failed:\n%s" % (workload.command[0], errors.read()))
+
+
+class TimedContender(Contender):
+    """Servers with clients on all of `ports`."""
+
+    def __init__(self, name, server, ports, pids):
+        super().__init__(name, server, ports[0], pids)
+        self.ports = ports
+
+    def calls(self, command):
+        """For each port: how often its clients have sent the command, and when that was read."""
+        def count(port):
+            line = info(port, "commandstats").get("cmdstat_" + command.lower(), "calls=0")
+            return int(line.split(",")[0].split("=")[1])
+        return [(count(port), time.monotonic()) for port in self.ports]
+
+    def measure_for(self, seconds, workload, clients):
+        """Returns (requests per second, CPU microseconds per request)."""
+        command = workload.command[0]
+        idle = self.calls(command)
+        with running(workload, self.ports, clients):
+            wait(lambda: self.calls(command)[0][0] > idle[0][0], "%s executes no %s" % (self.name, command))
+            time.sleep(WARM_UP_SECONDS)
+            first, used, begun = self.calls(command), self.cpu_seconds(), time.monotonic()
+            time.sleep(seconds)
+            cores = (self.cpu_seconds() - used) / (time.monotonic() - begun)
+            rate = sum((calls - before) / (now - then) for (before, then), (calls, now) in zip(first, self.calls(command)))
+        return rate, cores / rate * 1e6 if rate else float("inf")
+
+
+def alternating(rounds, contenders):
+    """Each contender once per round, in reverse order every other round, so that a drift of the machine favours none."""
+    return [contender for number in range(rounds) for contender in contenders[::-1 if number % 2 else 1]]
