@@ -125,6 +125,7 @@ extension Directive {
                     throw ValueError("a name without blanks is needed")
                 }
             }),
+        .integer("io-threads", \.ioThreads, 1...128, .atStart),
         .integer("tcp-backlog", \.tcpBacklog, 1...65535, .atStart),
         .integer("tcp-keepalive", \.tcpKeepaliveSeconds, 0...Int(Int32.max), .atRunTime),
         .integer("timeout", \.timeoutSeconds, 0...Int(Int32.max), .atRunTime),
@@ -278,7 +279,7 @@ extension Directive {
         "aof-use-rdb-preamble", "appenddirname", "appendfilename", "auto-aof-rewrite-min-size",
         "auto-aof-rewrite-percentage", "crash-log-enabled",
         "crash-memcheck-enabled", "dbfilename", "disable-thp", "dynamic-hz",
-        "hll-sparse-max-bytes", "hz", "io-threads", "io-threads-do-reads",
+        "hll-sparse-max-bytes", "hz", "io-threads-do-reads",
         "jemalloc-bg-thread", "latency-monitor-threshold", "latency-tracking",
         "lazyfree-lazy-eviction", "lazyfree-lazy-expire", "lazyfree-lazy-server-del",
         "lazyfree-lazy-user-del", "lazyfree-lazy-user-flush", "lfu-decay-time",

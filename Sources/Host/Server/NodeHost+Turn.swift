@@ -110,6 +110,7 @@ extension NodeHost {
         swap(&engine.outbox.sessionsToClose, &spare.sessions)
         for session in spare.sessions { clients.close(session) }
         spare.sessions.removeAll(keepingCapacity: true)
+        clients.endTurn()
     }
 
     /// Arrays that are swapped with the outbox's, so that a turn allocates none.

@@ -16,7 +16,7 @@ internal import WAL
 /// engine, and once per turn, just before the loop sleeps, the host carries out the engine's outbox
 /// (NodeHost+Turn). Sockets, threads and files belong to the host's parts, each in its own file:
 ///
-///     clients         sessions' sockets             ClientListener, ClientConnection
+///     clients         sessions' sockets             ClientListener, ClientConnection, IOThread
 ///     cluster         the cluster port              ClusterListener, ConnectionGreeting
 ///     links           the peers' sockets            PeerLinks, RelayedDial, PeerDial
 ///     relays          connections between peers     PeerRelays
@@ -94,7 +94,7 @@ public final class NodeHost {
             bytes: min(
                 ServerLimits.reserveSegments * segmentBytes,
                 (places.directory.totalBytes ?? .max) / ServerLimits.reserveShare))
-        clients = ClientListener(self, places.clientListeners)
+        clients = try ClientListener(self, places.clientListeners)
         cluster = ClusterListener(self, places.clusterListeners)
         links = PeerLinks(self, from: places.bind)
         relays = PeerRelays(self, from: places.bind)
@@ -283,6 +283,7 @@ public final class NodeHost {
         }
         links.probeDirectPaths()
         var facts = facts.reading()
+        facts.clientsMax = DescriptorLimit.clientsMax(ioThreads: engine.configuration.ioThreads)
         facts.diskFreeBytes = directory.freeBytes ?? 0
         facts.diskTotalBytes = directory.totalBytes ?? 0
         facts.diskReserveBytes = reserve.heldBytes

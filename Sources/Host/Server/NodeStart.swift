@@ -225,7 +225,9 @@ extension NodeHost {
         _ configuration: Configuration, _ log: Logger
     ) -> Configuration {
         var configuration = configuration
-        switch DescriptorLimit.ensureCapacity(forClients: configuration.maxclients) {
+        switch DescriptorLimit.ensureCapacity(
+            forClients: configuration.maxclients, ioThreads: configuration.ioThreads)
+        {
         case .sufficient: break
         case .raised(let files): log.info("open-files-raised limit=\(files)")
         case .insufficient(let files, let clients):

@@ -24,6 +24,22 @@ enum ServerLimits {
     /// Clients in their TLS handshake, each with up to 150 KB in OpenSSL; beyond this the oldest is closed.
     static let clientHandshakesMax = 1024
 
+    /// Input at which an I/O thread hands its batch over before the end of its turn. While so much waits for the loop
+    /// thread, the I/O thread blocks. With the batches that are being filled and handled, at most 2 MB are between them.
+    static let inputBatchBytes = 256 * 1024
+    /// The most output of a session that is copied into an I/O thread's batch; more is moved, which costs allocations.
+    static let copiedOutputBytes = 64 * 1024
+    /// Copied output in the batch for an I/O thread, with what the thread is behind. Further output is moved, and counts
+    /// against its session's limits.
+    static let outputBatchBytes = 1 << 20
+    /// A batch keeps this much memory for its next use; a larger buffer is freed.
+    static let idleBatchBytes = 2 << 20
+    /// New sockets on their way to an I/O thread; further ones stay on the loop thread. Otherwise refused connections could
+    /// use up the descriptors while the I/O thread is busy.
+    static let adoptionsMax = 1024
+    /// Descriptors of an I/O thread's event loop.
+    static let ioThreadDescriptors = 6
+
     /// Time limit for an attempt to connect to a peer.
     static let connectTime = Interval.seconds(2)
     /// The same if another member can be asked to relay the connection. A lost SYN is repeated after a second.

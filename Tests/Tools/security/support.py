@@ -137,6 +137,8 @@ class Node:
 
     def write(self):
         lines = ["node-name {name}", "port {port}", "cluster-port {peer_port}", "dir {dir}", "wal-max-size 16mb", *self.lines]
+        if threads := os.environ.get("SKEIN_IO_THREADS"):
+            lines.insert(0, "io-threads " + threads)
         with open(self.file, "w", encoding="utf-8") as file:
             file.write("".join(line.format(**vars(self)) + "\n" for line in lines))
 

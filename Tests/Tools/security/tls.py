@@ -71,6 +71,25 @@ def client_certificates(site):
 
 
 @trial
+def io_threads(site):
+    authority = site.authority()
+    node, = site.cluster(1, "io-threads 3", "tls-port {tls}", *authority.directives(), "tls-auth-clients-user cn",
+                         "user alice on ~* +@all")
+    context, large = authority.context(*authority.issue("alice")), b"x" * 20_000_000
+    clients = [Client(node.tls, tls=context) for _ in range(4)]
+    for client in clients:
+        same(client("ACL", "WHOAMI"), b"$alice")
+    clients[0].ok("SET", "large", large)
+    assert clients[1]("GET", "large") == b"$" + large
+    assert is_refused(node.tls, authority.context(*site.authority("other").issue("alice")))
+    node.logs("client-not-authenticated", "issuer")
+    clients[0].ok("CONFIG", "SET", "maxclients", 4)
+    same(Client(node.tls, tls=context).reply(), b"-ERR max number of clients reached")
+    same(clients[0]("CLIENT", "KILL", "USER", "alice"), b":3")
+    assert clients[1].is_closed()
+
+
+@trial
 def directives_at_run_time(site):
     authority, other = site.authority(), site.authority("other")
     node, = site.cluster(1, "tls-port {tls}", *authority.directives(), "tls-auth-clients no")

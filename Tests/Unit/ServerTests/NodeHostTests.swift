@@ -6,24 +6,29 @@ import UV
 @testable import Server
 
 @Suite(.serialized) struct NodeHostTests {
-    private func start(_ directory: TemporaryDirectory, _ directives: String = "") throws
+    private func start(
+        _ directory: TemporaryDirectory, ioThreads: Int = 1, _ directives: String = ""
+    ) throws
         -> RunningNode
     {
-        try RunningNode(directory, port: try RunningNode.freePort(), directives)
+        try RunningNode(
+            directory, port: try RunningNode.freePort(), "io-threads \(ioThreads)\n\(directives)")
     }
 
     private func bulk(_ value: String) -> String { "$\(value.utf8.count)\r\n\(value)\r\n" }
 
-    @Test func `a pipeline is answered in order and survives a restart`() throws {
+    @Test(arguments: [1, 3]) func `a pipeline is answered in order and survives a restart`(
+        ioThreads: Int
+    ) throws {
         let directory = TemporaryDirectory()
-        let node = try start(directory)
+        let node = try start(directory, ioThreads: ioThreads)
         let client = try node.client()
         #expect(
             client.ask(
                 "PING\r\nSET a 1\r\nINCR a\r\nGET a\r\nECHO x\r\n",
                 "+PONG\r\n+OK\r\n:2\r\n\(bulk("2"))\(bulk("x"))"))
         #expect(node.stop() == 0)
-        let again = try start(directory)
+        let again = try start(directory, ioThreads: ioThreads)
         #expect(try again.client().ask("GET a\r\n", bulk("2")))
         #expect(again.stop() == 0)
     }
@@ -43,8 +48,10 @@ import UV
         #expect(try node.client().ask("PING\r\n", "+PONG\r\n"))
     }
 
-    @Test func `a protocol error is answered and ends the connection`() throws {
-        let node = try start(TemporaryDirectory())
+    @Test(arguments: [1, 3]) func `a protocol error is answered and ends the connection`(
+        ioThreads: Int
+    ) throws {
+        let node = try start(TemporaryDirectory(), ioThreads: ioThreads)
         let client = try node.client()
         client.send("*1\r\n$nonsense\r\n")
         #expect(client.receiveAll() == "-ERR Protocol error: invalid bulk length\r\n")
@@ -53,9 +60,11 @@ import UV
         #expect(quitter.receiveAll() == "+PONG\r\n+OK\r\n")
     }
 
-    @Test func `a client that ends its side gets all its replies, then the connection ends`() throws
-    {
-        let node = try start(TemporaryDirectory())
+    @Test(arguments: [1, 3])
+    func `a client that ends its side gets all its replies, then the connection ends`(
+        ioThreads: Int
+    ) throws {
+        let node = try start(TemporaryDirectory(), ioThreads: ioThreads)
         let client = try node.client()
         client.send("SET a 1\r\nGET a\r\nINCR a\r\nGET a")
         client.endSending()
@@ -78,16 +87,17 @@ import UV
         #expect(silent.receiveAll() == "")
     }
 
-    @Test func `a client beyond maxclients gets an error`() throws {
-        let node = try start(TemporaryDirectory(), "maxclients 2")
+    @Test(arguments: [1, 3]) func `a client beyond maxclients gets an error`(ioThreads: Int) throws
+    {
+        let node = try start(TemporaryDirectory(), ioThreads: ioThreads, "maxclients 2")
         let clients = try (0..<2).map { _ in try node.client() }
         for client in clients { #expect(client.ask("PING\r\n", "+PONG\r\n")) }
         #expect(try node.client().receiveAll() == "-ERR max number of clients reached\r\n")
         #expect(clients[0].ask("PING\r\n", "+PONG\r\n"))
     }
 
-    @Test func `a large value goes in and out whole`() throws {
-        let node = try start(TemporaryDirectory())
+    @Test(arguments: [1, 3]) func `a large value goes in and out whole`(ioThreads: Int) throws {
+        let node = try start(TemporaryDirectory(), ioThreads: ioThreads)
         let client = try node.client()
         let value = [UInt8](repeating: 0x61, count: 8 << 20)
         client.send("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$\(value.count)\r\n")
@@ -100,8 +110,11 @@ import UV
         #expect(other.receives("\r\n"))
     }
 
-    @Test func `a client that does not read holds up nobody and gets everything later`() throws {
-        let node = try start(TemporaryDirectory())
+    @Test(arguments: [1, 3])
+    func `a client that does not read holds up nobody and gets everything later`(ioThreads: Int)
+        throws
+    {
+        let node = try start(TemporaryDirectory(), ioThreads: ioThreads)
         let lazy = try node.client()
         let value = String(repeating: "v", count: 100_000)
         #expect(lazy.ask("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n\(bulk(value))", "+OK\r\n"))
@@ -115,8 +128,10 @@ import UV
         #expect(isWhole)
     }
 
-    @Test func `clients that vanish in every way leave the node serving`() throws {
-        let node = try start(TemporaryDirectory())
+    @Test(arguments: [1, 3]) func `clients that vanish in every way leave the node serving`(
+        ioThreads: Int
+    ) throws {
+        let node = try start(TemporaryDirectory(), ioThreads: ioThreads)
         for i in 0..<300 {
             let client = try node.client()
             switch i % 4 {
@@ -134,8 +149,9 @@ import UV
         #expect(header == Array("$".utf8))
     }
 
-    @Test func `the node answers after DEBUG SLEEP`() throws {
-        let node = try start(TemporaryDirectory(), "enable-debug-command local")
+    @Test(arguments: [1, 3]) func `the node answers after DEBUG SLEEP`(ioThreads: Int) throws {
+        let node = try start(
+            TemporaryDirectory(), ioThreads: ioThreads, "enable-debug-command local")
         let (quiescentGroup, other) = (try node.client(), try node.client())
         #expect(other.ask("PING\r\n", "+PONG\r\n"))
         let start = bootInstant()
@@ -144,6 +160,70 @@ import UV
         #expect(other.ask("PING\r\n", "+PONG\r\n"))
         #expect(bootInstant() - start >= .milliseconds(250))
         #expect(quiescentGroup.receives("+OK\r\n"))
+    }
+
+    @Test(arguments: [1, 3]) func `small and large replies keep their order`(ioThreads: Int) throws
+    {
+        let node = try start(TemporaryDirectory(), ioThreads: ioThreads)
+        let client = try node.client()
+        let value = String(repeating: "v", count: 4 * ServerLimits.copiedOutputBytes)
+        #expect(client.ask("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n\(bulk(value))", "+OK\r\n"))
+        // The pauses give each reply a turn of its own, while the socket's queue fills.
+        for round in 0..<50 {
+            for request in ["GET k\r\n", "ECHO \(round)\r\n"] {
+                client.send(request)
+                SystemClock.sleep(.milliseconds(1))
+            }
+        }
+        for round in 0..<50 { #expect(client.receives(bulk(value) + bulk("\(round)"))) }
+    }
+
+    @Test(arguments: [1, 3]) func `a killed client's successor gets only its own replies`(
+        ioThreads: Int
+    ) throws {
+        let node = try start(TemporaryDirectory(), ioThreads: ioThreads)
+        let killer = try node.client()
+        for round in 0..<100 {
+            let victim = try node.client()
+            #expect(victim.ask("ECHO \(round)\r\n", bulk("\(round)")))
+            victim.send(String(repeating: "PING\r\n", count: 100))
+            #expect(killer.ask("CLIENT KILL TYPE normal\r\n", ":1\r\n"))
+            #expect(victim.receive(1000).count <= 700)
+        }
+    }
+
+    @Test(arguments: [1, 3]) func `a subscriber that does not read is closed at its limit`(
+        ioThreads: Int
+    ) throws {
+        let node = try start(
+            TemporaryDirectory(), ioThreads: ioThreads, "client-output-buffer-limit pubsub 1mb 0 0")
+        let (subscriber, publisher) = (try node.client(), try node.client())
+        #expect(subscriber.ask("SUBSCRIBE c\r\n", "*3\r\n\(bulk("subscribe"))\(bulk("c")):1\r\n"))
+        let request = "PUBLISH c \(String(repeating: "m", count: 10_000))\r\n"
+        let isClosed = (0..<5000).contains { _ in
+            publisher.send(request)
+            return publisher.receive(4) == Array(":0\r\n".utf8)
+        }
+        #expect(isClosed)
+        withExtendedLifetime(subscriber) {}
+    }
+
+    @Test(arguments: [1, 3]) func `input waits in the kernel while the loop is busy`(ioThreads: Int)
+        throws
+    {
+        let node = try start(
+            TemporaryDirectory(), ioThreads: ioThreads, "enable-debug-command local")
+        let (blocker, writer) = (try node.client(), try node.client())
+        #expect(writer.ask("PING\r\n", "+PONG\r\n"))
+        let value = [UInt8](repeating: 0x61, count: 64 << 20)
+        let start = bootInstant()
+        blocker.send("DEBUG SLEEP 1\r\n")
+        SystemClock.sleep(.milliseconds(100))
+        writer.send("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$\(value.count)\r\n")
+        writer.send(value)
+        #expect(bootInstant() - start >= .milliseconds(900))
+        #expect(writer.ask("\r\n", "+OK\r\n"))
+        #expect(blocker.receives("+OK\r\n"))
     }
 
     @Test func `three nodes serve as one, even if one stops`() throws {

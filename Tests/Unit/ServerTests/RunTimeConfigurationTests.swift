@@ -88,7 +88,7 @@ import UV
         let expected = """
             -ERR CONFIG SET failed (possibly related to argument 'maxclients') - The operating \
             system is not able to handle the specified number of clients, try with \
-            \(DescriptorLimit.clientsMax)\r\n
+            \(DescriptorLimit.clientsMax(ioThreads: 1))\r\n
             """
         #expect(client.receives(expected))
         #expect(client.ask("CONFIG SET maxclients 5\r\n", "+OK\r\n"))

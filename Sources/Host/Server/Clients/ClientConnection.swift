@@ -3,23 +3,50 @@ internal import Engine
 internal import NodeCore
 internal import UV
 
-/// Connects a client's socket with its session in the engine. Loop thread only.
+/// Where a connection comes from.
+struct ClientOrigin {
+    let port: ClientPort
+    let address: Address
+    let local: String
+    var descriptor: Int32
+}
+
+/// Connects a client's socket with its session in the engine. Loop thread only, wherever the socket is.
+///
+/// `ClientSocket` describes the functions that act on the socket. No event arrives after `refuse`, `leave` or `end`.
+protocol ClientConnection: AnyObject {
+    var origin: ClientOrigin { get }
+    /// `.none` until the client is admitted.
+    var session: SessionID { get set }
+
+    func start(_ settings: SocketSettings)
+    /// Writes the session's output. Returns false if the connection is known to be broken.
+    func flush() -> Bool
+    func setPaused(_ isPaused: Bool)
+    func refuse(_ line: String)
+    func leave()
+    func end()
+}
+
+/// A connection whose socket is on the loop thread.
 ///
 /// The engine owns the buffers: reads go directly into the session's input, and writes come
 /// directly from its output. Only bytes that the kernel does not accept at once move to the
 /// stream's queue.
-final class ClientConnection: TCPStreamOwner {
+final class DirectConnection: ClientConnection, ClientSocket {
     private unowned let host: NodeHost
-    let session: SessionID
+    let origin: ClientOrigin
+    var session = SessionID.none
     let stream: TCPStream
-    /// Limits how long a closed session's queued bytes may take to leave.
-    private var linger: Timer?
+    var linger: Timer?
 
-    init(_ host: NodeHost, _ session: SessionID, _ stream: TCPStream) {
+    init(_ host: NodeHost, _ origin: ClientOrigin, _ stream: TCPStream) {
         self.host = host
-        self.session = session
+        self.origin = origin
         self.stream = stream
     }
+
+    func handshakeEnded(_ result: HandshakeResult) { host.clients.handshakeEnded(self, result) }
 
     func readBuffer(for _: TCPStream) -> UnsafeMutableRawBufferPointer {
         host.engine.inputTail(of: session, minimum: ServerLimits.clientReadBytes)
@@ -34,18 +61,10 @@ final class ClientConnection: TCPStreamOwner {
         host.engine.inputEnded(session, now: SystemClock.reading())
     }
 
-    func stream(_: TCPStream, failed _: UVError) { lost() }
+    func broke() { host.clients.lost(session) }
 
-    func streamWrote(_: TCPStream) {
-        if linger == nil {
-            host.engine.outputQueued(
-                stream.queuedBytes, for: session, now: SystemClock.reading())
-        } else if stream.queuedBytes == 0 {
-            end()
-        }
-    }
+    func queueShrank() { reportQueue() }
 
-    /// Writes the session's output. Returns false if the connection is broken.
     func flush() -> Bool {
         var isGone = false
         if stream.queuedBytes == 0 {
@@ -62,28 +81,12 @@ final class ClientConnection: TCPStreamOwner {
         guard !isGone else { return false }
         if host.engine.output(of: session) > 0 {
             stream.write(host.engine.takeOutput(of: session))
-            host.engine.outputQueued(
-                stream.queuedBytes, for: session, now: SystemClock.reading())
+            reportQueue()
         }
         return true
     }
 
-    /// Closes the connection after its queue is written, or after `lingerTime`. The engine has
-    /// already closed the session.
-    func leave() {
-        stream.pauseReading()
-        guard stream.queuedBytes > 0 else { return end() }
-        linger = Timer(stream.loop) { [unowned self] in end() }
-        linger?.start(after: ServerLimits.lingerTime)
-    }
-
-    /// Closes the connection at once.
-    func end() {
-        linger?.close()
-        stream.close()
-    }
-
-    private func lost() {
-        if linger == nil { host.clients.lost(session) } else { end() }
+    private func reportQueue() {
+        host.engine.outputQueued(stream.queuedBytes, for: session, now: SystemClock.reading())
     }
 }

@@ -26,19 +26,23 @@ final class ClientListener {
     private unowned let host: NodeHost
     private let listeners: [(port: ClientPort, listener: TCPListener)]
     /// Connections in their TLS handshake, oldest first.
-    private var handshaking: [TCPStream] = []
+    private var handshaking: [any ClientConnection] = []
     private var refusals = RepeatedLines()
     /// Indexed by `SessionID.index`. Invariant: each connection's session has the index of its
     /// slot.
-    private var connections: [ClientConnection?] = []
+    private var connections: [(any ClientConnection)?] = []
+    /// Empty with `io-threads 1`.
+    private var threads: [IOThread] = []
 
-    init(_ host: NodeHost, _ listeners: [(port: ClientPort, listener: TCPListener)]) {
+    init(_ host: NodeHost, _ listeners: [(port: ClientPort, listener: TCPListener)]) throws(UVError)
+    {
         self.host = host
         self.listeners = listeners
+        for number in 1..<host.engine.configuration.ioThreads {
+            threads.append(try IOThread(host, name: "skein-io-\(number)"))
+        }
         for (port, listener) in listeners {
-            listener.onConnection = { [unowned self] in
-                if port.isSecure { shakeHands($0, at: port) } else { accept($0, at: port) }
-            }
+            listener.onConnection = { [unowned self] in accept($0, at: port) }
             listener.onFailure = { [unowned self] error in
                 self.host.say(.warning, "client-not-accepted error=\"\(error)\"")
             }
@@ -51,50 +55,64 @@ final class ClientListener {
             \.listener.address)
     }
 
-    private func shakeHands(_ stream: TCPStream, at port: ClientPort) {
-        guard let security = host.credentials.clients, let address = stream.peerAddress else {
+    private func accept(_ stream: TCPStream, at port: ClientPort) {
+        let security = port.isSecure ? host.credentials.clients : nil
+        guard let address = stream.peerAddress, security != nil || !port.isSecure else {
             return stream.close()
         }
-        // They need descriptors like clients, and must leave some.
-        let limit = min(
-            ServerLimits.clientHandshakesMax, max(1, host.engine.configuration.maxclients / 2))
-        if handshaking.count >= limit { handshaking.removeFirst().close() }
-        handshaking.append(stream)
-        stream.setNoDelay()
-        stream.startTLS(security, as: .server, within: ServerLimits.clientHandshakeTime) {
-            [unowned self] error in
-            handshaking.removeAll { $0 === stream }
-            guard let error else { return accept(stream, at: port) }
-            let line = "client-not-authenticated addr=\(address.host) reason=\"\(error.reason)\""
+        let origin = ClientOrigin(
+            port: port, address: address, local: stream.localAddress?.description ?? "",
+            descriptor: stream.descriptor)
+        let thread = threads.min { $0.connectionCount < $1.connectionCount }
+        let connection: any ClientConnection =
+            thread?.adopt(stream, from: origin) ?? DirectConnection(host, origin, stream)
+        // The engine's copy, because CONFIG SET may have changed it.
+        let configuration = host.engine.configuration
+        if port.isSecure {
+            // They need descriptors like clients, and must leave some.
+            let limit = min(ServerLimits.clientHandshakesMax, max(1, configuration.maxclients / 2))
+            if handshaking.count >= limit { handshaking.removeFirst().end() }
+            handshaking.append(connection)
+        } else if !admit(connection, certificateName: nil) {
+            return
+        }
+        let keepAlive = UInt32(clamping: configuration.tcpKeepaliveSeconds)
+        connection.start(SocketSettings(keepAliveSeconds: keepAlive, security: security))
+    }
+
+    func handshakeEnded(_ connection: any ClientConnection, _ result: HandshakeResult) {
+        handshaking.removeAll { $0 === connection }
+        switch result {
+        case .established(let name): admit(connection, certificateName: name)
+        case .failed(let reason):
+            connection.end()
+            let address = connection.origin.address.host
+            let line = "client-not-authenticated addr=\(address) reason=\"\(reason)\""
             if refusals.admits(line, now: bootInstant()) { host.say(.notice, line) }
         }
     }
 
-    private func accept(_ stream: TCPStream, at port: ClientPort) {
-        guard let address = stream.peerAddress else { return stream.close() }
-        // The engine's copy, because CONFIG SET may have changed it.
-        let configuration = host.engine.configuration
+    /// Opens the connection's session. Returns false if the client is refused instead.
+    @discardableResult
+    private func admit(_ connection: any ClientConnection, certificateName: [UInt8]?) -> Bool {
+        let (origin, configuration) = (connection.origin, host.engine.configuration)
         let isOpen = !configuration.protectedMode || !host.engine.admitsAnonymous
-        guard isOpen || address.isLoopback else {
-            return refuse(stream, Self.protectedModeText)
+        guard isOpen || origin.address.isLoopback else {
+            connection.refuse(Self.protectedModeText)
+            return false
         }
         let session = host.engine.open(
-            address: address.description, local: stream.localAddress?.description ?? "",
-            descriptor: stream.descriptor, isInClusterMode: port.isInClusterMode,
-            isSecure: port.isSecure,
-            now: SystemClock.reading())
+            address: origin.address.description, local: origin.local,
+            descriptor: origin.descriptor, isInClusterMode: origin.port.isInClusterMode,
+            isSecure: origin.port.isSecure, now: SystemClock.reading())
         guard let session else {
-            return refuse(stream, "-ERR max number of clients reached\r\n")
+            connection.refuse("-ERR max number of clients reached\r\n")
+            return false
         }
-        if configuration.tls.userField == .cn, let name = stream.tls?.peerName {
-            host.engine.logIn(session, byCertificate: name)
+        if configuration.tls.userField == .cn, let certificateName {
+            host.engine.logIn(session, byCertificate: certificateName)
         }
-        stream.setNoDelay()
-        stream.readBytesPerTurn = ServerLimits.readBytesPerTurn
-        let keepAlive = UInt32(clamping: configuration.tcpKeepaliveSeconds)
-        if keepAlive > 0 { stream.setKeepAlive(after: keepAlive) }
-        let connection = ClientConnection(host, session, stream)
-        stream.owner = connection
+        connection.session = session
         let index = Int(session.index)
         if index >= connections.count {
             connections.append(
@@ -102,19 +120,10 @@ final class ClientListener {
         }
         invariant(connections[index] == nil, "a session index given out twice")
         connections[index] = connection
-        stream.startReading()
+        return true
     }
 
-    private func refuse(_ stream: TCPStream, _ text: StaticString) {
-        var reply = ByteBuffer()
-        reply.append(text)
-        // The send buffer of a new socket has space for a line; if the write fails, closing is
-        // enough.
-        _ = try? stream.tryWrite(reply.readable)
-        stream.close()
-    }
-
-    private func connection(of session: SessionID) -> ClientConnection? {
+    private func connection(of session: SessionID) -> (any ClientConnection)? {
         let index = Int(session.index)
         guard index < connections.count, let connection = connections[index],
             connection.session == session
@@ -139,8 +148,7 @@ final class ClientListener {
     /// Stops or resumes reading when the engine's input limit for this client is reached or has
     /// space again.
     func setPaused(_ session: SessionID, _ isPaused: Bool) {
-        guard let stream = connection(of: session)?.stream else { return }
-        if isPaused { stream.pauseReading() } else { stream.startReading() }
+        connection(of: session)?.setPaused(isPaused)
     }
 
     /// The connection broke or ended.
@@ -155,14 +163,20 @@ final class ClientListener {
         host.engine.close(session)
     }
 
-    /// Closes all listeners and connections at the end of the process.
+    /// Hands the turn's output and commands to the I/O threads.
+    func endTurn() {
+        for thread in threads { thread.endTurn() }
+    }
+
+    /// Closes all listeners and connections, and ends the I/O threads, at the end of the process.
     func closeAll() {
         for (_, listener) in listeners { listener.close() }
         for connection in connections { connection?.end() }
         connections = []
+        for thread in threads { thread.stop() }
     }
 
-    private static let protectedModeText: StaticString = """
+    private static let protectedModeText = """
         -DENIED Skein is running in protected mode: it has no password, so only clients on this \
         machine are served. To be reached from elsewhere, set protected-mode no in the \
         configuration file, but only in a network that strangers cannot enter.\r\n

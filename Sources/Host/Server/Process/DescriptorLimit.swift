@@ -12,11 +12,12 @@ enum DescriptorLimit {
     /// Frees space for `clients` clients and the process's own files. Raises the soft limit to the
     /// hard one, so that CONFIG SET maxclients has space too, and the hard limit if necessary and
     /// permitted.
-    static func ensureCapacity(forClients clients: Int) -> Outcome {
-        let wanted = clients + ServerLimits.reservedDescriptors
+    static func ensureCapacity(forClients clients: Int, ioThreads: Int = 1) -> Outcome {
+        let reserved = reserved(ioThreads: ioThreads)
+        let wanted = clients + reserved
         var limit = rlimit()
         guard getrlimit(resource, &limit) == 0 else {
-            return .insufficient(files: 1024, clients: 1024 - ServerLimits.reservedDescriptors)
+            return .insufficient(files: 1024, clients: 1024 - reserved)
         }
         let hard = limit.rlim_max
         let wasSufficient = limit.rlim_cur >= rlim_t(wanted)
@@ -29,14 +30,18 @@ enum DescriptorLimit {
         if wasSufficient { return .sufficient }
         let files = Int(clamping: limit.rlim_cur)
         if files >= wanted { return .raised(to: files) }
-        return .insufficient(files: files, clients: files - ServerLimits.reservedDescriptors)
+        return .insufficient(files: files, clients: files - reserved)
     }
 
     /// The number of clients that the current limit allows.
-    static var clientsMax: Int {
+    static func clientsMax(ioThreads: Int) -> Int {
         var limit = rlimit()
         guard getrlimit(resource, &limit) == 0 else { return 0 }
-        return max(1, Int(clamping: limit.rlim_cur) - ServerLimits.reservedDescriptors)
+        return max(1, Int(clamping: limit.rlim_cur) - reserved(ioThreads: ioThreads))
+    }
+
+    private static func reserved(ioThreads: Int) -> Int {
+        ServerLimits.reservedDescriptors + (ioThreads - 1) * ServerLimits.ioThreadDescriptors
     }
 
     private static var resource: __rlimit_resource_t { __rlimit_resource_t(RLIMIT_NOFILE.rawValue) }

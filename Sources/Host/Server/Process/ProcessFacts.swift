@@ -18,7 +18,6 @@ struct ProcessFacts {
         facts.commit = BuildVersion.commit
         facts.isModified = BuildVersion.isModified
         facts.system = Self.system()
-        facts.clientsMax = DescriptorLimit.clientsMax
         facts.systemBytes = sysconf(Int32(_SC_PHYS_PAGES)) * pageBytes
         facts.startBytes = memory().resident
         facts.memoryBytes = memoryLimit()

@@ -61,7 +61,8 @@ final class NodeProcess {
         let handle = try FileHandle(forWritingTo: output)
         try handle.seekToEnd()
         let process = Process()
-        let command = launcher + [Binary.path, configuration.path] + overrides
+        let threads = Binary.environment["SKEIN_IO_THREADS"].map { ["--io-threads", $0] } ?? []
+        let command = launcher + [Binary.path, configuration.path] + threads + overrides
         process.executableURL = URL(filePath: command[0])
         process.arguments = Array(command.dropFirst())
         process.environment = Binary.environment.merging(environment) { $1 }
