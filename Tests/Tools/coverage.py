@@ -31,9 +31,9 @@ def measure(names):
                    cwd=ROOT, env=dict(os.environ, SKEIN_ONLY="Store"), stdout=sys.stderr, check=True)
     shutil.rmtree(COUNTS, ignore_errors=True)
     os.makedirs(COUNTS)
-    # With %m, all processes of one program add their counts to one file.
+    # One file per process. With %m they would merge their counts themselves, which corrupts those of inlined functions.
     environment = dict(os.environ, SKEIN_SERVER=SERVER, SKEIN_SIM=SIMULATOR, SKEIN_SLOWDOWN="3",
-                       LLVM_PROFILE_FILE=os.path.join(COUNTS, "%m.profraw"))
+                       LLVM_PROFILE_FILE=os.path.join(COUNTS, "%p.profraw"))
     for name in names:
         with open(os.path.join(PLACE, name + ".log"), "w") as log:
             done = subprocess.run(RUNS[name], cwd=ROOT, env=environment, stdout=log, stderr=log)
@@ -41,12 +41,18 @@ def measure(names):
         print("%s: %s" % (name, "FAILED, see " + log.name if done.returncode else "passed"), flush=True)
 
 
+def llvm(tool):
+    """The path of an LLVM tool of Swift's toolchain. The system's may not read the compiler's format."""
+    paths = json.loads(subprocess.run(["swiftc", "-print-target-info"], stdout=subprocess.PIPE, check=True).stdout)["paths"]
+    return os.path.normpath(os.path.join(paths["runtimeResourcePath"], "..", "..", "bin", "llvm-" + tool))
+
+
 def lines_by_file():
     """Returns (covered, all) for each source file, by its path in the repository."""
     merged = os.path.join(COUNTS, "all.profdata")
-    subprocess.run(["llvm-profdata", "merge", "-sparse", "--failure-mode=all", "-o", merged,
+    subprocess.run([llvm("profdata"), "merge", "-sparse", "--failure-mode=all", "-o", merged,
                     *glob.glob(os.path.join(COUNTS, "*.profraw"))], check=True)
-    report = subprocess.run(["llvm-cov", "export", "-summary-only", "-instr-profile", merged, TESTS[0], "-object", SERVER,
+    report = subprocess.run([llvm("cov"), "export", "-summary-only", "-instr-profile", merged, TESTS[0], "-object", SERVER,
                              "-object", os.path.join(PROGRAMS, "skein")], stdout=subprocess.PIPE, check=True)
     return {os.path.relpath(each["filename"], ROOT): (each["summary"]["lines"]["covered"], each["summary"]["lines"]["count"])
             for each in json.loads(report.stdout)["data"][0]["files"]}

@@ -17,6 +17,13 @@ extension Scenario {
             "move-past-dead-node", "a node that is down is not chosen for a replica",
             options: { weighing(nodes: 5, groups: 1) }, play: passDeadNode),
         Scenario(
+            "move-keeps-source",
+            "the receiver of a replica gets no entries: the source keeps its own, and votes",
+            options: { weighing(nodes: 4, groups: 1) }, play: keepSource),
+        Scenario(
+            "far-leader-dies", "a node without a replica learns of the next leader",
+            options: { weighing(nodes: 4, groups: 1) }, play: loseFarLeader),
+        Scenario(
             "move-undone",
             "the move of an idle group is taken back before it has begun, and the map learns that",
             options: { weighing(nodes: 4, groups: 1) }, play: undoMove),
@@ -49,6 +56,30 @@ extension Scenario {
         try stage.expect(moves.contains("receiver-down"), "SKEIN.BALANCE says \(moves)")
         stage.start(4)
         try stage.awaitHolders([1, 2, 4], within: .seconds(10))
+    }
+
+    private static func keepSource(_ stage: Stage) throws(ScenarioError) {
+        let leader = try stage.waitForLeader()
+        let source = leader == 3 ? 2 : 3
+        stage.simulation.network.stash(.appends, from: leader, to: 4)
+        try stage.drain(source)
+        try stage.wait("node 4 to be chosen") { stage.reading(4) != nil }
+        stage.pass(.seconds(1))
+        try stage.expect(stage.reading(source) != nil, "a voter has dropped its replica")
+        stage.met("moves that hang", times: stage.simulation.network.stashed(from: leader, to: 4))
+        stage.simulation.network.releaseStash(from: leader, to: 4, now: stage.simulation.now)
+        try stage.awaitHolders(stage.others(than: source), within: .seconds(10))
+    }
+
+    private static func loseFarLeader(_ stage: Stage) throws(ScenarioError) {
+        let leader = try stage.waitForLeader()
+        try stage.call(1, to: 4, ClientCommand("INCR", "n"))
+        stage.met("nodes without a replica", times: stage.reading(4) == nil ? 1 : 0)
+        stage.kill(leader)
+        _ = try stage.waitForLeader(except: leader)
+        let reply = try stage.call(1, ClientCommand("INCR", "n"), within: .milliseconds(200))
+        try stage.expect(reply == .integer(2), "INCR: \(reply.summary)")
+        stage.start(leader)
     }
 
     private static func chooseAgain(_ stage: Stage) throws(ScenarioError) {

@@ -1,4 +1,5 @@
 internal import Bytes
+internal import PeerProtocol
 internal import RESP
 internal import Raft
 internal import Snapshot
@@ -18,6 +19,22 @@ extension Scenario {
             "split-parent-leaves",
             "a group moves away before the one split off it has a snapshot: a restart loses neither",
             options: { weighing(nodes: 4, groups: 1) }, play: parentLeavesUnsavedChild),
+        Scenario(
+            "split-child-saved-first",
+            "the snapshot of a new group fails: its parent takes none until that has succeeded",
+            options: shortLogs, play: childSavedFirst),
+        Scenario(
+            "split-lost-write",
+            "a write is lost on its way to a group that is then split: the client's next one waits for it",
+            play: splitBehindLostWrite),
+        Scenario(
+            "split-map-first",
+            "a node knows of a split before the group's leader does: its transactions do not wait",
+            options: { weighing(nodes: 3, groups: 2) }, play: splitKnownEarly),
+        Scenario(
+            "split-late-swap",
+            "SWAPDB reaches one group after its split: the other one does not swap again",
+            options: { weighing(nodes: 3, groups: 2) }, play: splitBeforeSwap),
     ]
 
     private static func hasLogged(_ stage: Stage, _ node: Int, _ text: String) -> Bool {
@@ -113,6 +130,83 @@ extension Scenario {
         try stage.expect(
             try stage.call(1, to: node, ClientCommand("STRLEN", name)).number == 20_000,
             "a key is lost")
+    }
+
+    private static func childSavedFirst(_ stage: Stage) throws(ScenarioError) {
+        func saved(_ node: Int) -> Set<UInt32> {
+            Set(stage.simulation.nodes[node].snapshots.ids.map(\.group.raw))
+        }
+        try stage.call(1, to: 1, ClientCommand("SET", key("k", in: 7), "v"))
+        for node in stage.nodes { stage.simulation.nodes[node].snapshots.changesLeft = 0 }
+        try split(stage, 1, at: 4, through: 1)
+        try awaitGroup(stage, 2)
+        stage.pass(.milliseconds(200))
+        for node in stage.nodes { stage.simulation.nodes[node].snapshots.changesLeft = .max }
+        try stage.fill((0..<12).map { key("k\($0)", in: 0) }, bytes: 2500)
+        stage.met("unsaved children", times: stage.nodes.count { !saved($0).contains(2) })
+        try stage.wait("a snapshot of the parent", within: .seconds(60)) {
+            stage.nodes.contains { saved($0).contains(1) }
+        }
+        try stage.expect(
+            stage.nodes.allSatisfy { saved($0).contains(2) || !saved($0).contains(1) },
+            "a snapshot covers a split whose child has none")
+    }
+
+    private static func splitBehindLostWrite(_ stage: Stage) throws(ScenarioError) {
+        let leader = try stage.waitForLeader()
+        let (origin, list) = (stage.others(than: leader)[0], key("list", in: 7))
+        try stage.connect(1, to: origin)
+        stage.simulation.network.stash(.kinds([.forward]), from: origin, to: leader)
+        stage.send(1, ClientCommand("RPUSH", list, "first"))
+        stage.pass(.milliseconds(10))
+        stage.met("lost writes", times: stage.simulation.network.stashed(from: origin, to: leader))
+        stage.simulation.network.dropStash(from: origin, to: leader)
+        try split(stage, 1, at: 4, through: leader)
+        try awaitGroup(stage, 2)
+        try stage.require(stage.replies(1).isEmpty, "the write was repeated before the split")
+        stage.send(1, ClientCommand("RPUSH", list, "second"))
+        let lengths = try stage.awaitReplies(1)
+        try stage.expect(lengths == [.integer(1), .integer(2)], "the list grew to \(lengths)")
+    }
+
+    private static func splitKnownEarly(_ stage: Stage) throws(ScenarioError) {
+        try stage.connect(1, to: 1)
+        try stage.awaitBalance()
+        let group: UInt32 = stage.leader(of: 1) == stage.leader(of: 0) ? 2 : 1
+        guard let leader = stage.leader(of: group), let system = stage.leader(of: 0),
+            leader != system
+        else { throw .precondition("one node leads all groups") }
+        stage.simulation.network.stash(.appends, from: system, to: leader)
+        try split(stage, group, at: 4 * Int(group) - 2, through: leader)
+        try stage.wait("the map to have the split") {
+            stage.simulation.nodes[system].process?.placements.count == 3
+        }
+        try stage.connect(1, to: system)
+        let increment = ClientCommand("INCR", key("n", in: 4 * Int(group) - 4))
+        stage.send(1, ClientCommand("MULTI"), increment, ClientCommand("EXEC"))
+        let reply = try stage.awaitReplies(1, within: .milliseconds(100)).last
+        try stage.expect(reply == .array([.integer(1)]), "EXEC: \(reply?.summary ?? "")")
+        stage.met("transactions before the split", times: stage.reading(leader, 3) == nil ? 1 : 0)
+        stage.simulation.network.releaseStash(from: system, to: leader, now: stage.simulation.now)
+        try awaitGroup(stage, 3)
+    }
+
+    private static func splitBeforeSwap(_ stage: Stage) throws(ScenarioError) {
+        try stage.connect(1, to: 1)
+        try stage.fill((0..<8).map { key("k", in: $0) }, bytes: 1)
+        guard let leader = stage.leader(of: 1) else { throw .precondition("no leader") }
+        let origin = stage.others(than: leader)[0]
+        try stage.connect(1, to: origin)
+        stage.simulation.network.stash(.kinds([.forward]), from: origin, to: leader)
+        stage.send(1, ClientCommand("SWAPDB", "0", "1"))
+        try split(stage, 1, at: 2, through: leader)
+        try awaitGroup(stage, 3)
+        stage.met("late writes", times: stage.simulation.network.stashed(from: origin, to: leader))
+        stage.simulation.network.releaseStash(from: origin, to: leader, now: stage.simulation.now)
+        try stage.expect(try stage.awaitReplies(1) == [.simple("OK")], "SWAPDB has failed")
+        let left = try stage.call(1, ClientCommand("DBSIZE"))
+        try stage.expect(
+            left == .integer(0), "\(left.summary) keys were swapped twice, or not at all")
     }
 
     private static func splitAbandonedByLeader(_ stage: Stage) throws(ScenarioError) {

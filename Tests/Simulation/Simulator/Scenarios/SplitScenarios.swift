@@ -53,7 +53,7 @@ extension Scenario {
             options: relaxed, play: splitWhileRelaxedPowerFails),
     ]
 
-    private static func shortLogs() -> SwarmOptions {
+    static func shortLogs() -> SwarmOptions {
         var options = threeNodes()
         options.walMaxSize = 64 << 10
         options.segmentBytes = 8 << 10
