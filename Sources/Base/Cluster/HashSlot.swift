@@ -42,7 +42,21 @@ public struct HashSlot: Hashable, Comparable, Sendable {
     /// CRC-16/XMODEM: polynomial 0x1021, initial value 0, nothing reflected.
     static func crc16(_ bytes: Span<UInt8>) -> UInt16 {
         var crc: UInt16 = 0
-        for i in bytes.indices {
+        var done = 0
+        while bytes.count - done >= 8 {
+            var quotient: UInt64 = 0
+            for i in 0..<8 { quotient = quotient << 8 | UInt64(bytes[done &+ i]) }
+            // 64 division steps at once. With s = x^-4 + x^-11 + x^-16, the polynomial is x^16 (1 + s), and over GF(2)
+            // 1 / (1 + s) = (1 + s) (1 + s^2) (1 + s^4) ...
+            quotient ^= UInt64(crc) << 48
+            quotient ^= quotient >> 4 ^ quotient >> 11 ^ quotient >> 16
+            quotient ^= quotient >> 8 ^ quotient >> 22 ^ quotient >> 32
+            quotient ^= quotient >> 16 ^ quotient >> 44
+            quotient ^= quotient >> 32
+            crc = UInt16(truncatingIfNeeded: quotient << 12 ^ quotient << 5 ^ quotient)
+            done += 8
+        }
+        for i in done..<bytes.count {
             // Eight division steps at once. The polynomial has so few terms that this beats a table.
             var quotient = crc >> 8 ^ UInt16(bytes[i])
             quotient ^= quotient >> 4

@@ -50,20 +50,20 @@ public struct SplitPolicy: Sendable {
         // While every node has every group, it also applies every write, however the slots are divided.
         let nodes = map.holders.count { !$0.isWitness }
         guard let total, nodes > map.replicationFactor else { return nil }
-        // Three and a half groups for each node spread evenly enough. That is never a power of two, so equal halves are not
-        // at the edge, where chance would split some of them.
-        let parts = 7 * nodes
+        // Every group costs an entry and messages in each turn, so split only until no group has more than one node's share.
+        // Halving then leaves each node one or two groups to lead. The margins keep chance from splitting some of the equal
+        // groups; rates waver more than sizes.
         if shareBytes > 0,
             let slot = Self.middle(
                 of: sizes, in: slots, avoiding: protected,
-                ifAbove: max(shareBytes, 2 * total.bytes / parts))
+                ifAbove: max(shareBytes, 17 * total.bytes / (16 * nodes)))
         {
             return (slot, .share)
         }
         if rate > 0,
             let slot = Self.middle(
                 of: rates, in: slots, avoiding: protected,
-                ifAbove: max(rate, 2 * total.rate / parts))
+                ifAbove: max(rate, 7 * total.rate / (5 * nodes)))
         {
             return (slot, .load)
         }

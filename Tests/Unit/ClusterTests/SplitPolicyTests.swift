@@ -65,11 +65,12 @@ import Testing
         #expect(decide(1 << 24, 10...120) == "forced size 64")
     }
 
-    @Test func `more nodes get a few groups each, if there is enough to share`() throws {
+    @Test func `more nodes get one or two groups each, if there is enough to share`() throws {
         #expect(try outcome(nodes: 5) { _ in GroupLoad(bytes: 1000, rate: 100) } == [0])
-        #expect(try outcome(nodes: 4) { _ in GroupLoad(bytes: 4 << 20) }.count == 16)
-        #expect(try outcome(nodes: 5) { _ in GroupLoad(bytes: 4 << 20) }.count == 32)
-        #expect(try outcome(nodes: 4) { _ in GroupLoad(rate: 100_000) }.count == 16)
+        for (nodes, groups) in [(UInt16(4), 4), (5, 8), (6, 8), (8, 8), (9, 16)] {
+            #expect(try outcome(nodes: nodes) { _ in GroupLoad(bytes: 4 << 20) }.count == groups)
+        }
+        #expect(try outcome(nodes: 4) { _ in GroupLoad(rate: 100_000) }.count == 4)
         #expect(try outcome(nodes: 5, most: 6) { _ in GroupLoad(bytes: 1 << 30) }.count == 6)
     }
 

@@ -1,4 +1,5 @@
 internal import Bytes
+internal import PeerProtocol
 
 /// Groups split by themselves when that is of use, and not otherwise.
 extension Scenario {
@@ -35,9 +36,20 @@ extension Scenario {
         try stage.fill(keys, bytes: 1000)
         try stage.awaitBalance()
         try expectGroups(stage, 3)
-        // Only the system group's leader knows of the limit, as if the others had old maps.
-        stage.simulation.operate("CONFIG SET split-max-groups 5", at: stage.leader(of: 0) ?? 1)
-        splitAutomatically(stage, "split-size 7000")
+        // The other leaders suggest splits while there is space for them, and the suggestions arrive when there is none.
+        let system = stage.leader(of: 0) ?? 1
+        for node in stage.others(than: system) {
+            stage.simulation.network.stash(.kinds([.request]), from: node, to: system)
+        }
+        stage.simulation.operate(
+            "CONFIG SET auto-split yes split-max-groups 5 split-size 7000", at: system)
+        try stage.read(keys, times: 1, seconds: 3)
+        for node in stage.others(than: system) {
+            stage.met(
+                "late suggestions", times: stage.simulation.network.stashed(from: node, to: system))
+            stage.simulation.network.releaseStash(from: node, to: system, now: stage.simulation.now)
+            stage.pass(.milliseconds(20))
+        }
         try stage.read(keys, times: 1, seconds: 8)
         try expectGroups(stage, 5)
         splitAutomatically(stage, "split-max-groups 100")
