@@ -18,14 +18,14 @@ extension Coordinator {
     private static let batchJobsMax = 32
     /// How long a job waits for others at most.
     private static let gatheringTime = Interval.milliseconds(3)
-    /// How long a batch may take to get its locks.
+    /// How long a batch, or an attempt with riders, may take to get its locks.
     static let batchTimeout = Interval.milliseconds(250)
 
     /// Begins a job whose turn has come, alone or with others.
     func admit(_ job: Job) {
         let now = environment.now
         guard now >= nextBatch.closedUntil, now < job.startedAt + Self.batchTimeout,
-            !job.isTransaction, job.once == nil,
+            !job.isTransaction, job.once == nil, job.turn.followers.isEmpty, !isContended(job),
             [.assign(onlyIfAbsent: false), .collect, .count].contains(
                 job.commands[0].spec.crossGroup),
             job.commands[0].words.reduce(0, { $0 + $1.count + 8 }) <= Self.batchedBytesMax

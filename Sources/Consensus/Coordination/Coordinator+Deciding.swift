@@ -17,11 +17,16 @@ extension Coordinator {
 
     /// All locks are held, and the reply is known.
     func conclude(_ job: Job, _ attempt: Attempt, _ reply: Reply) {
-        var response = reply
-        if let runner = attempt.scripts.take() {
-            response = runner.announcements + reply
-            scratchKeyspace.takeBack(runner)
+        func announced(_ reply: Reply, of job: Job) -> Reply {
+            attempt.scripts.map { $0.announcements(of: job) + reply } ?? reply
         }
+        let own = job.riders.isEmpty ? [reply] : reply.elements
+        invariant(own.count == 1 + job.riders.count, "not one reply for each job")
+        for (rider, reply) in zip(job.riders, own.dropFirst()) {
+            rider.committedReply = announced(reply, of: rider)
+        }
+        let response = announced(own[0], of: job)
+        takeBackRunner(of: attempt)
         guard !job.isAbandoned else {
             abort(attempt)
             return finish(job, .nullArray(job.version))
@@ -31,7 +36,7 @@ extension Coordinator {
         }
         endTurn(of: job)
         // There is nothing to commit. The reply holds unless the attempt was taken for an orphan and lost locks.
-        send(.abort, attempt.id, to: attempt.groups) { [unowned self, response] replies in
+        send(.abort, attempt.id, to: attempt.groups) { [unowned self] replies in
             guard isCurrent(attempt, of: job) else { return }
             guard replies.allSatisfy({ $0 == .verdict(.done) }) else {
                 return failed(job, attempt, replies)
@@ -87,13 +92,16 @@ extension Coordinator {
         switch job.phase {
         case .staging(let attempt):
             abort(attempt, hasStepsInFlight: true)
+            dropRiders(of: job, isSuspect: true)
             let error = attempt.rounds < Self.manyRounds ? Self.downError : Self.tooSlowError
             if job.isBatch { dissolve(job) } else { finish(job, .error(error)) }
         case .queued, .pausing: finish(job, .error(Self.downError))
         // The groups' leaders find out.
-        case .deciding: finish(job, .error(Self.uncertainError))
+        case .deciding:
+            for rider in job.riders { rider.committedReply = .error(Self.uncertainError) }
+            finish(job, .error(Self.uncertainError))
         case .committing(let reply): finish(job, reply)
-        case .new, .gathering, .waiting, .replied:
+        case .new, .gathering, .popping, .waiting, .replied:
             invariantFailed("a transaction is late that does not run")
         }
     }
@@ -110,5 +118,10 @@ extension Coordinator {
         outbox.append(.reply(reply, job: job.number))
         endTurn(of: job)
         leaveLine(job)
+        if !job.riders.isEmpty { counts.batched += 1 + job.riders.count }
+        for rider in exchange(&job.riders, with: []) {
+            guard let own = rider.committedReply else { invariantFailed("a rider has no reply") }
+            finish(rider, own)
+        }
     }
 }

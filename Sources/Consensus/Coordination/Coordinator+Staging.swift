@@ -8,12 +8,19 @@ internal import Replication
 //
 // The first attempt asks all groups at once and waits for no lock. If it meets one, it releases everything, and later
 // attempts wait for the locks of one group after the other.
+//
+// A job whose keys are contended first waits for those in its lowest group, the *gate*. Jobs of other nodes with the same
+// keys wait there too, so it usually gets the rest at once, and the jobs behind it have had time to become its riders.
 extension Coordinator {
     /// Pauses between attempts double up to this, in milliseconds.
     private static let pauseMax: UInt64 = 32
 
     func attempt(_ job: Job) {
-        let attempt = Attempt(nextNumber(), at: job, environment)
+        guard job.unlockedAttemptsLeft == 0 else { return attemptUnlocked(job) }
+        let gate = job.failures == 0 && isContended(job) ? knownLocks(of: job).prefix(1) : []
+        // The decision releases the home's locks, a round before the others.
+        let home = job.once == nil ? gate.first?.group : nil
+        let attempt = Attempt(nextNumber(), at: job, home: home, environment)
         job.phase = .staging(attempt)
         watchDeadline(of: job)
         for watch in job.conditions {
@@ -26,12 +33,27 @@ extension Coordinator {
             attempt.conditions = []
             return follow(.reply(.nullArray(job.version)), job, attempt)
         }
-        if job.runsScripts {
-            attempt.scripts = scratchKeyspace.lendRunner(for: job, seed: random.next())
-            guard attempt.scripts != nil else { return pause(job) }
-        }
+        if job.runsScripts, !lendRunner(to: attempt, of: job) { return pause(job) }
         if awaitAllGroups(job, attempt) { return }
-        lock(job.failures == 0 ? [] : knownLocks(of: job)[...], job, attempt)
+        lock(job.failures == 0 ? gate : knownLocks(of: job)[...], job, attempt)
+    }
+
+    /// False if all interpreters are in use.
+    func lendRunner(to attempt: Attempt, of job: Job) -> Bool {
+        attempt.scripts = scratchKeyspace.lendRunner(for: job, seed: random.next())
+        return attempt.scripts != nil
+    }
+
+    func takeBackRunner(of attempt: Attempt) {
+        if let runner = attempt.scripts.take() { scratchKeyspace.takeBack(runner) }
+    }
+
+    func plan(_ job: Job, _ attempt: Attempt) -> Plan {
+        Planner(
+            environment: attempt.environment, scratchKeyspace: scratchKeyspace,
+            scripts: attempt.scripts, search: job.scriptSearch, home: attempt.home,
+            defersCopies: attempt.defersCopies
+        ).plan(job)
     }
 
     /// What the job is known to need: one call for each group, ascending.
@@ -49,21 +71,19 @@ extension Coordinator {
     /// Waits for the locks in their order, and then begins with the commands.
     func lock(_ locks: ArraySlice<Call>, _ job: Job, _ attempt: Attempt) {
         guard let next = locks.first else {
-            let planner = Planner(
-                environment: attempt.environment, scratchKeyspace: scratchKeyspace,
-                scripts: attempt.scripts,
-                search: job.scriptSearch,
-                home: attempt.home)
-            return follow(planner.plan(job), job, attempt)
+            takeRiders(job, attempt)
+            let isRow = job.isTransaction || job.runsScripts || !job.riders.isEmpty
+            return isRow && job.mispredictions < Self.mispredictionsMax
+                ? beginPrediction(job, attempt) : follow(plan(job, attempt), job, attempt)
         }
         stage([next], waits: true, job, attempt) { [unowned self] _ in
             lock(locks.dropFirst(), job, attempt)
         }
     }
 
-    private func follow(_ plan: Plan, _ job: Job, _ attempt: Attempt) {
-        var plan = plan
-        while case .ask(let calls, _, let then) = plan, calls.isEmpty { plan = then([]) }
+    /// Goes on with a plan, staging one round after the other.
+    func follow(_ plan: Plan, _ job: Job, _ attempt: Attempt) {
+        let plan = plan.skippingEmptyRounds()
         if let lines = attempt.scripts?.takeLines(), !lines.isEmpty {
             outbox.append(.log(lines, attempt.home))
         }
@@ -156,7 +176,12 @@ extension Coordinator {
     func failed(_ job: Job, _ attempt: Attempt, _ replies: [StepReply]) {
         abort(attempt, hasStepsInFlight: replies.contains(.unknown))
         if job.isBatch { return dissolve(job) }
-        for case .error(let error) in replies {
+        job.unlockedAttemptsLeft = 0
+        let errors = replies.compactMap { if case .error(let error) = $0 { error } else { nil } }
+        let wasShared = !job.riders.isEmpty
+        dropRiders(of: job, isSuspect: !errors.isEmpty || replies.contains(.unknown))
+        if let error = errors.first {
+            if wasShared { return self.attempt(job) }
             let discarded = Reply("-EXECABORT Transaction discarded because of: ".utf8)
             return finish(job, job.isTransaction ? discarded + error.dropFirst() : error)
         }
@@ -173,11 +198,12 @@ extension Coordinator {
         }
         job.failures += 1
         counts.retries += 1
-        if job.failures == 1, replies.contains(.verdict(.locked)) { return self.attempt(job) }
-        pause(job)
+        guard replies.contains(.verdict(.locked)) else { return pause(job) }
+        noteConflict(of: job)
+        if job.failures == 1 { self.attempt(job) } else { pause(job) }
     }
 
-    private func pause(_ job: Job) {
+    func pause(_ job: Job) {
         endTurn(of: job)
         let longest = min(Self.pauseMax, 2 << UInt64(min(job.failures, 8)))
         job.phase = .pausing(
@@ -189,7 +215,7 @@ extension Coordinator {
     ///
     /// - Parameter hasStepsInFlight: they must not take locks afterwards.
     func abort(_ attempt: Attempt, hasStepsInFlight: Bool = false) {
-        if let runner = attempt.scripts.take() { scratchKeyspace.takeBack(runner) }
+        takeBackRunner(of: attempt)
         send(hasStepsInFlight ? .resolve : .abort, attempt.id, to: attempt.groups)
     }
 }

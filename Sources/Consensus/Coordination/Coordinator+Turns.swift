@@ -3,10 +3,28 @@ internal import Cluster
 
 // Jobs of one node that name the same keys take turns here, which costs nothing. In the groups they would take locks
 // away from each other, and then need a round for each group. Correctness does not depend on this.
+//
+// The job whose turn it is takes those that wait behind it along as *riders*: their commands follow its own in one
+// transaction, and all are replied to after its commit (group commit). They are concurrent, so that is one of their
+// possible orders. If the attempt fails, the riders wait again. If it was for an error or a delay, each then runs alone.
 extension Coordinator {
-    /// Begins a job, or queues it behind the newest one for each of its keys.
+    private static let ridersMax = 63
+    /// For how long keys count as contended after a conflict, and how many are remembered.
+    private static let contentionTime = Interval.seconds(1)
+    private static let contendedKeysMax = 1024
+
+    /// Begins a job, or begins it again after a wait.
     func start(_ job: Job) {
         (job.startedAt, job.failures) = (environment.now, 0)
+        guard job.mayBeUnlocked, job.isReadOnly || job.waitsUntil != nil else {
+            return takeTurn(job)
+        }
+        (job.wasUnlocked, job.unlockedAttemptsLeft) = (true, Self.unlockedAttemptsMax)
+        attemptUnlocked(job)
+    }
+
+    /// Admits a job that needs locks, or queues it behind the newest one for each of its keys.
+    func takeTurn(_ job: Job) {
         guard !job.isReadOnly else { return admit(job) }
         for command in job.commands {
             for position in command.keys {
@@ -36,5 +54,63 @@ extension Coordinator {
             due.append { [unowned self] in admit(follower) }
         }
         (job.turn.keys, job.turn.followers) = ([], [])
+        job.riders.forEach(endTurn)
+    }
+
+    // MARK: Riders
+
+    /// Takes the jobs along that wait only for this one, or for each other.
+    func takeRiders(_ job: Job, _ attempt: Attempt) {
+        guard !job.turn.followers.isEmpty, job.mayShare else { return }
+        var (next, passed) = (0, [UInt64: Int]())
+        while next <= job.riders.count {
+            for follower in (next == 0 ? job : job.riders[next - 1]).turn.followers {
+                passed[follower.number, default: 0] += 1
+                guard passed[follower.number] == follower.turn.ahead, case .queued = follower.phase,
+                    job.riders.count < Self.ridersMax, follower.mayShare,
+                    attempt.scripts != nil || !follower.runsScripts
+                else { continue }
+                follower.phase = .new
+                job.riders.append(follower)
+            }
+            next += 1
+        }
+        guard !job.riders.isEmpty else { return }
+        attempt.givesWayAt = environment.now + Self.batchTimeout
+        watchDeadline(of: job)
+    }
+
+    /// The job's attempt is aborted.
+    ///
+    /// - Parameter isSuspect: one of the jobs may have caused that, and must not delay the others again.
+    func dropRiders(of job: Job, isSuspect: Bool) {
+        guard !job.riders.isEmpty else { return }
+        if isSuspect { job.runsAlone = true }
+        for rider in exchange(&job.riders, with: []) {
+            (rider.runsAlone, rider.committedReply) = (isSuspect, nil)
+            if rider.turn.ahead > 0 {
+                rider.phase = .queued
+                watchDeadline(of: rider)
+            } else {
+                due.append { [unowned self] in admit(rider) }
+            }
+        }
+    }
+
+    // MARK: Contention between nodes
+
+    func noteConflict(of job: Job) {
+        if contendedUntil.count > Self.contendedKeysMax { contendedUntil = [:] }
+        for key in job.turn.keys.prefix(Self.contendedKeysMax) {
+            contendedUntil[key] = environment.now + Self.contentionTime
+        }
+    }
+
+    /// Whether most of the job's keys have been in conflicts lately.
+    func isContended(_ job: Job) -> Bool {
+        guard !contendedUntil.isEmpty else { return false }
+        let now = environment.now
+        let count = job.turn.keys.count { contendedUntil[$0].map { now < $0 } ?? false }
+        return 2 * count > job.turn.keys.count
     }
 }

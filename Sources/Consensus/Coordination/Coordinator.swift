@@ -22,10 +22,12 @@ public import Scripting
 /// 3. A transaction waits for a lock only while all its other locks are in groups with lower ids. So there is no deadlock.
 ///    Only a backup's mark breaks this rule, for a limited time.
 ///
+/// Commands that only read, and blocking pops, need none of this (`Coordinator+Reads`).
+///
 /// Like the engine, it does no I/O. The node takes `outbox`, reports answers, and calls `proceed`.
 public final class Coordinator {
-    /// What the coordinator needs to know of its node.
-    public struct Environment {
+    /// What the coordinator needs to know of its node at one moment. A class, because every attempt and plan keeps one.
+    public final class Environment {
         let origin: Origin
         let map: ClusterMap
         let slotsEnds: [GroupID: UInt16]
@@ -34,15 +36,16 @@ public final class Coordinator {
         let date: Int64
         let timeout: Interval
         /// Groups without a majority, as far as this node knows.
-        public var unavailableGroups: [GroupID] = []
+        let unavailableGroups: [GroupID]
 
         /// - Parameters:
         ///   - slotsEnds: each group's last slot plus one.
         ///   - timeout: `request-timeout`.
         public init(
             origin: Origin, map: ClusterMap, slotsEnds: [GroupID: UInt16], now: Instant,
-            date: Int64, timeout: Interval
+            date: Int64, timeout: Interval, unavailableGroups: [GroupID]
         ) {
+            self.unavailableGroups = unavailableGroups
             (self.origin, self.map, self.slotsEnds) = (origin, map, slotsEnds)
             (self.now, self.date, self.timeout) = (now, date, timeout)
         }
@@ -55,6 +58,10 @@ public final class Coordinator {
     public enum Effect {
         /// Log a step. One that `locks` had better not wait for a leader, because other keys stay locked meanwhile.
         case step([UInt8], GroupID, round: UInt32, locks: Bool)
+        /// Have the leader execute a `ReadStep`.
+        case read([UInt8], GroupID, round: UInt32)
+        /// Log a command as an ordinary write.
+        case pop([[UInt8]], GroupID, round: UInt32, database: Int, RESPVersion)
         /// Wait until a blocking command would get something.
         case peek([[UInt8]], GroupID, round: UInt32, database: Int)
         case endPeeks(round: UInt32)
@@ -66,8 +73,11 @@ public final class Coordinator {
     /// For INFO, since the start of the process.
     public struct Counts {
         public internal(set) var commands = 0
-        /// Those of them that shared their first attempt with others.
+        /// Those of them that shared an attempt with others.
         public internal(set) var batched = 0
+        /// Those that were read without locks, and the attempts at that which met a write.
+        public internal(set) var unlocked = 0
+        public internal(set) var conflicts = 0
         /// Attempts that met a lock or a group that could not take them.
         public internal(set) var retries = 0
         /// Transactions that were ended here for a coordinator that was gone or late.
@@ -79,6 +89,7 @@ public final class Coordinator {
         var replies: [StepReply?]
         var missing: Int
         var byteCount = 0
+        var isPop = false
         let then: ([StepReply]) -> Void
 
         init(_ groups: [GroupID], then: @escaping ([StepReply]) -> Void) {
@@ -94,6 +105,9 @@ public final class Coordinator {
     var jobs: [UInt64: Job] = [:]
     /// By the digest of a key, the last job in turn for it.
     var newestJobs: [UInt64: Job] = [:]
+    /// By the digest of a key, until when it counts as contended.
+    var contendedUntil: [UInt64: Instant] = [:]
+    let readSteps = ReadSteps()
     var lines = WaitingLines()
     var nextBatch = NextBatch()
     /// What is being ended for other coordinators.
@@ -107,8 +121,12 @@ public final class Coordinator {
     var due: [() -> Void] = []
     /// Scripts that wait for their next slice, in round-robin order.
     var pausedScripts: [() -> Void] = []
-    /// When `tick` must be called at the latest.
-    public private(set) var deadline = Instant.distantFuture
+    /// What `proceed` tries again in the next turn, without causing one.
+    private var polls: [() -> Void] = []
+    private var pollAt = Instant.distantFuture
+    private var jobsDeadline = Instant.distantFuture
+    /// When `tick` and `proceed` must be called at the latest.
+    public var deadline: Instant { min(jobsDeadline, pollAt) }
 
     public init(_ environment: Environment, seed: UInt64, scriptMemory: ScriptMemory) {
         self.environment = environment
@@ -117,7 +135,12 @@ public final class Coordinator {
             hash: environment.map.hashSeed, scriptMemory: scriptMemory)
     }
 
-    public var hasWork: Bool { !due.isEmpty || !pausedScripts.isEmpty || !outbox.isEmpty }
+    /// Whether `proceed` should be called at once.
+    public var hasWork: Bool {
+        !due.isEmpty || !pausedScripts.isEmpty || !outbox.isEmpty || readSteps.hasWork
+    }
+    /// Whether it should be called in any turn, because it waits for this node's replicas.
+    public var isPolling: Bool { !polls.isEmpty }
     /// Clients that wait in blocking commands.
     public var blockedCount: Int { lines.jobCount }
 
@@ -141,14 +164,26 @@ public final class Coordinator {
         return job.number
     }
 
-    /// Takes a group's reply to a step or a peek.
+    /// What a round has sent, and so how its replies are to be reported.
+    public enum RoundKind { case step, read, pop }
+
+    public func kind(ofRound number: UInt32) -> RoundKind {
+        readSteps.isInFlight(number) ? .read : rounds[number]?.isPop == true ? .pop : .step
+    }
+
+    /// Takes a leader's reply to a `ReadStep`; empty if there is none.
+    public func receive(read reply: Span<UInt8>, round number: UInt32) {
+        readSteps.receive(reply, to: number)
+    }
+
+    /// Takes a group's reply to a step or a peek. For a pop it is its one reply, or a verdict if it was not executed.
     public func receive(_ reply: StepReply, of group: GroupID, round number: UInt32) {
         guard let round = rounds[number] else { return peeked(round: number) }
         guard let at = round.groups.firstIndex(of: group), round.replies[at] == nil else {
             invariantFailed("\(group) answered a step twice, or was not asked")
         }
         round.byteCount += reply.byteCount
-        round.replies[at] = round.byteCount > StepReply.bytesMax ? .tooLong : reply
+        round.replies[at] = round.byteCount > StepReply.bytesMax && !round.isPop ? .tooLong : reply
         round.missing -= 1
         guard round.missing == 0 else { return }
         rounds[number] = nil
@@ -158,16 +193,33 @@ public final class Coordinator {
     /// Goes on with all that has its replies. Scripts run for one slice.
     ///
     /// - Parameter receivers: for PUBLISH in scripts.
-    public func proceed(receivers: @escaping ReceiverCount) {
+    public func proceed(receivers: @escaping ReceiverCount, local: LocalRead) {
         scratchKeyspace.beginSlice(receivers: receivers)
         defer { scratchKeyspace.endSlice() }
         for _ in pausedScripts.indices where scratchKeyspace.instructions > 0 {
             pausedScripts.removeFirst()()
         }
-        let work = due
-        due = []
-        for each in work { each() }
+        due += exchange(&polls, with: [])
+        pollAt = .distantFuture
+        for _ in 0..<Self.localRoundsPerTurn {
+            guard !due.isEmpty || readSteps.hasWork else { break }
+            for each in exchange(&due, with: []) { each() }
+            readSteps.continueRounds()
+            readSteps.flush(local) { group, bytes in
+                let round = nextRound()
+                outbox.append(.read(bytes, group, round: round))
+                return round
+            }
+        }
         considerBatch()
+    }
+
+    /// Rounds in a row that this node's replicas serve in one turn: a few milliseconds.
+    private static let localRoundsPerTurn = 256
+
+    func poll(_ body: @escaping () -> Void) {
+        polls.append(body)
+        pollAt = min(pollAt, environment.now + .milliseconds(5))
     }
 
     /// Ends pauses and waits, and the commands that have been running since `limit` or longer.
@@ -196,10 +248,12 @@ public final class Coordinator {
                 job.startedAt = now
             }
         }
-        deadline = jobs.values.reduce(.distantFuture) { min($0, $1.deadline(timeout)) }
+        jobsDeadline = jobs.values.reduce(.distantFuture) { min($0, $1.deadline(timeout)) }
     }
 
-    func watchDeadline(of job: Job) { deadline = min(deadline, job.deadline(environment.timeout)) }
+    func watchDeadline(of job: Job) {
+        jobsDeadline = min(jobsDeadline, job.deadline(environment.timeout))
+    }
 
     func nextNumber() -> UInt64 {
         lastNumber += 1
@@ -225,7 +279,18 @@ public final class Coordinator {
         rounds[round] = Round(steps.map(\.group), then: then)
     }
 
-    /// The same for a step that has nothing but the transaction's id.
+    /// Has a group execute a call as an ordinary write.
+    func send(pop call: Call, then: @escaping (StepReply) -> Void) {
+        let (number, round) = (nextRound(), Round([call.group]) { then($0[0]) })
+        round.isPop = true
+        rounds[number] = round
+        outbox.append(
+            .pop(
+                call.words, call.group, round: number, database: call.operation.database,
+                call.operation.version))
+    }
+
+    /// Sends a step that has nothing but the transaction's id.
     func send(
         _ action: TransactionStep.Action, _ id: TransactionID, to groups: [GroupID],
         then: (([StepReply]) -> Void)? = nil

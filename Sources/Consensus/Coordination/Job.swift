@@ -9,7 +9,7 @@ internal import Replication
 /// A client's command or transaction, through all attempts at it.
 final class Job {
     enum Phase {
-        /// An attempt is about to begin, or the job's batch makes one.
+        /// An attempt is about to begin, or the job's batch or the job that it rides with makes one.
         case new
         /// Behind other jobs of this node.
         case queued
@@ -20,6 +20,8 @@ final class Job {
         case deciding(Attempt)
         /// It is committed, and the other groups are told.
         case committing(Reply)
+        /// A blocking command has found an element, and has sent the write that takes it.
+        case popping
         /// Between two attempts.
         case pausing(until: Instant)
         /// A blocking command has found nothing.
@@ -43,6 +45,17 @@ final class Job {
     var phase = Phase.new
     /// The digests of its keys, how many jobs it waits for, and which wait for it: see `Coordinator.start`.
     var turn: (keys: [UInt64], ahead: Int, followers: [Job]) = ([], 0, [])
+    /// The jobs that share its current attempt: see `Coordinator+Turns`.
+    var riders: [Job] = []
+    /// For a rider, its reply if the attempt commits.
+    var committedReply: Reply?
+    /// An attempt that it shared has failed.
+    var runsAlone = false
+    /// Attempts without locks that it may still make, and whether it has made any: see `Coordinator+Reads`.
+    var unlockedAttemptsLeft = 0
+    var wasUnlocked = false
+    /// See `Coordinator+Predicting`.
+    var mispredictions = 0
     var startedAt = Instant(nanoseconds: 0)
     /// Attempts in a row that could not be completed.
     var failures = 0
@@ -115,6 +128,18 @@ final class Job {
         }
     }
 
+    /// Whether it can do without the log if it writes nothing.
+    var mayBeUnlocked: Bool {
+        once == nil && conditions.isEmpty && !commands.contains(where: \.concernsAllGroups)
+    }
+
+    /// Whether it can share an attempt. Its own outcome must not depend on the attempt's, and it must be small.
+    var mayShare: Bool {
+        !runsAlone && !isBatch && waitsUntil == nil && mayBeUnlocked
+            && mispredictions < Coordinator.mispredictionsMax
+            && commands.reduce(0) { $1.words.reduce($0) { $0 + $1.count + 8 } } <= 64 << 10
+    }
+
     var runsScripts: Bool { commands.contains { $0.spec.script != nil } }
 
     /// Its group is the home. That group, or the one it was split off, also has the reply to an earlier SKEIN.ONCE.
@@ -122,7 +147,8 @@ final class Job {
 
     func deadline(_ timeout: Interval) -> Instant {
         switch phase {
-        case .new, .replied: .distantFuture
+        // The route times a pop out.
+        case .new, .popping, .replied: .distantFuture
         case .waiting: waitsUntil ?? .distantFuture
         case .pausing(let until): min(until, startedAt + timeout)
         case .gathering(let until): until
@@ -151,12 +177,21 @@ final class Attempt {
     var replyBytes = 0
     /// The rounds that were answered.
     var rounds = 0
-    /// When it stops waiting in several groups at once: see `Coordinator+Mark`.
+    /// For an attempt without locks, the rounds that must be validated, and whether the leaders execute them.
+    var reads: [ReadRound] = []
+    var readsAtLeaders = false
+    /// Its rounds cost little, so that only a script with many calls gains from `KeyCopies`.
+    var defersCopies = false
+    /// When it fails if it has not reached the decision: it has riders, reads without locks, or waits in several groups at
+    /// once (`Coordinator+Mark`).
     var givesWayAt = Instant.distantFuture
 
-    init(_ number: UInt64, at job: Job, _ environment: Coordinator.Environment) {
+    /// - Parameter home: by default the group of the first key.
+    init(
+        _ number: UInt64, at job: Job, home: GroupID? = nil, _ environment: Coordinator.Environment
+    ) {
         id = TransactionID(origin: environment.origin, number: number)
-        home = job.firstKey.map(environment.group) ?? environment.groups[0]
+        self.home = home ?? job.firstKey.map(environment.group) ?? environment.groups[0]
         isShared = job.isReadOnly
         self.environment = environment
     }

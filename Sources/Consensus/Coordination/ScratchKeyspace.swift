@@ -6,7 +6,7 @@ internal import Replication
 internal import Scripting
 internal import Store
 
-/// Where the coordinator executes commands and scripts itself: a keyspace that is empty between two uses.
+/// Where the coordinator executes commands and scripts itself: a keyspace that only `execute` leaves keys in.
 final class ScratchKeyspace {
     /// Transactions with scripts that run at a time, each with an interpreter. Others wait before they take locks.
     private static let runnersMax = 32
@@ -19,13 +19,16 @@ final class ScratchKeyspace {
     private var spareRunners: [ScriptRunner] = []
     private var lentRunners = 0
     private let scriptMemory: ScriptMemory
+    private let hash: SipHash
 
     init(hash: SipHash, scriptMemory: ScriptMemory) {
-        self.scriptMemory = scriptMemory
+        (self.hash, self.scriptMemory) = (hash, scriptMemory)
         context = CommandContext(
             keyspace: Keyspace(ranges: [.all], hash: hash, limits: EncodingLimits()))
         context.mode = .apply
     }
+
+    func makeEmpty() -> ScratchKeyspace { ScratchKeyspace(hash: hash, scriptMemory: scriptMemory) }
 
     func beginSlice(receivers: @escaping ReceiverCount) {
         instructions = ReplicationLimits.scriptInstructionsPerTurn
@@ -54,12 +57,20 @@ final class ScratchKeyspace {
             context.keyspace.endSpeculation()
             context.keyspace.reclaim(budget: .max)
         }
-        return commands.map { words in
-            beginReply(to: command, limit: StepReply.bytesMax)
-            let packed = PackedRequest(words)
-            LoggedTransaction.runOne(packed.request, &context)
-            return takeReply() ?? .error(StepReply.tooLongError)
-        }
+        return commands.map { run($0, like: command) }
+    }
+
+    /// Executes one command, and keeps its effect.
+    func execute(_ words: [Word], like command: Command) -> Reply {
+        defer { context.keyspace.reclaim(budget: .max) }
+        return run(words, like: command)
+    }
+
+    private func run(_ words: [Word], like command: Command) -> Reply {
+        beginReply(to: command, limit: StepReply.bytesMax)
+        let packed = PackedRequest(words)
+        LoggedTransaction.runOne(packed.request, &context)
+        return takeReply() ?? .error(StepReply.tooLongError)
     }
 
     func beginReply(to command: Command, limit: Int) {
@@ -79,10 +90,7 @@ final class ScratchKeyspace {
         guard lentRunners < Self.runnersMax else { return nil }
         lentRunners += 1
         let runner = spareRunners.popLast() ?? ScriptRunner(memory: scriptMemory)
-        (runner.slots, runner.isMonitored, runner.user) = (
-            job.scriptSlots, job.isMonitored, job.user
-        )
-        runner.seeds = SeededGenerator(seed: seed)
+        runner.begin(job, seed: seed)
         return runner
     }
 

@@ -38,6 +38,12 @@ public enum ReplicationLimits {
     /// Instructions of Lua that scripts may execute in one turn: a few milliseconds. Longer scripts span
     /// several turns, so that the node's other groups and its links go on.
     public static let scriptInstructionsPerTurn = 300_000
+    /// Instructions that a script may execute as a read. A longer one runs again through the log, where it can be killed.
+    static let readScriptInstructionsMax = 50_000
+    /// Bytes of replies to one `ReadStep`. The transactions whose replies do not fit take locks.
+    static let readStepReplyBytesMax = 8 << 20
+    /// A `WriteHistory` that no validation has used for this much log time is dropped.
+    static let historyIdleMilliseconds: Int64 = 60_000
     /// Bytes of commands that may wait for scripts in one group. Beyond it, they wait at their origins.
     static let scriptQueueBytesMax = 4 << 20
     /// After so many bytes of entries a batch with scripts ends, and the rest forms the next one.
@@ -67,6 +73,8 @@ public enum ReplicationLimits {
     static let stagedBytesMax = 512 << 20
     /// Elements and pieces of 64 bytes in a value that a script's coordinator gets a copy of. It must ask about larger ones.
     static let copiedEffortMax = 64
+    /// The same for a key that the transaction has used many times.
+    static let largeCopyEffortMax = 64 << 10
     /// Commands that wait for locks in one group, and their bytes. That is two of the deepest pipelines. Beyond it, their
     /// origins send everything again until there is space.
     static let lockQueueCommandsMax = 8192

@@ -60,6 +60,8 @@ public struct CommandContext: ~Copyable {
     public var events: KeyspaceEvents?
     /// Which watched keys they change; nil unless this replica leads and WATCH is in use.
     public var changes: ChangeFeed?
+    /// Which keys they name; nil unless this replica leads and validates cross-group reads.
+    public var history: WriteHistory?
     /// Elements that the logged command or its whole transaction has examined; see `mayLookAt`.
     public var lookedAt = 0
     private let addressOnly = AddressOnly()

@@ -62,6 +62,16 @@ public struct CommandSpec: Sendable {
     /// The distance between keys.
     public var keyStep: Int { keys.legacyRange.step }
 
+    /// Whether it writes or publishes, so that a script that calls it is no read.
+    public var hasEffect: Bool {
+        if case .node(.publish) = scope { true } else { isWrite }
+    }
+
+    /// Whether it is EVAL, EVALSHA or FCALL, or one of their read-only variants.
+    public var runsScript: Bool {
+        script == .evaluate || script == .evaluateKnown || script == .call
+    }
+
     /// Whether the command accepts this number of arguments, including the name.
     public func accepts(argumentCount: Int) -> Bool {
         arity >= 0 ? argumentCount == arity : argumentCount >= -arity
@@ -91,6 +101,9 @@ public struct CommandSpec: Sendable {
             CrashContext.note(command: name)
             if context.keyspace.isSpeculating, isWrite, !context.maySpeculate(self, request) {
                 return .done
+            }
+            if let history = context.history, isWrite, !context.keyspace.isSpeculating {
+                history.note(self, request)
             }
         }
         let outcome = handler(&context, request)

@@ -62,8 +62,8 @@ struct ScriptCommands: ~Copyable {
         case wrote
         /// A message, which leaves with the effects.
         case published(TopicKind, compared: Int)
-        /// See `Outcome.needsTime`.
-        case needsTime
+        /// See `ScriptProgress.needsLog`.
+        case needsLog
         /// See `RemoteCalls`.
         case waits
     }
@@ -116,7 +116,7 @@ struct ScriptCommands: ~Copyable {
         guard stopReason == nil else { return SKEIN_STOP }
         switch result {
         case .refused: return SKEIN_REFUSED
-        case .needsTime: return SKEIN_STOP
+        case .needsLog: return SKEIN_STOP
         case .waits: return SKEIN_WAIT
         case .replied, .wrote, .published: return SKEIN_REPLY
         }
@@ -150,7 +150,7 @@ struct ScriptCommands: ~Copyable {
         let database = database
         let result = execute(spec, request, seed: seed, &context)
         switch result {
-        case .needsTime, .waits: return result
+        case .needsLog, .waits: return result
         case .refused: calls.countRejected(spec)
         case .replied, .wrote, .published:
             calls.count(spec, hasFailed: isError)
@@ -162,6 +162,7 @@ struct ScriptCommands: ~Copyable {
     private mutating func execute(
         _ spec: CommandSpec, _ request: Request, seed: UInt64, _ context: inout CommandContext
     ) -> Result {
+        if context.mode == .read, spec.hasEffect { return .needsLog }
         if case .node(let command) = spec.scope { return serveHere(command, request, context) }
         if spec.awaits == .stream, spec.mayWait(request) {
             reply.openError("ERR ")
@@ -172,7 +173,7 @@ struct ScriptCommands: ~Copyable {
         }
         call.observer?(request, spec)
         if let remote = call.remote, remote.isRemote(request, spec) { return ask(remote, request) }
-        guard run(spec, request, seed: seed, &context) == .done else { return .needsTime }
+        guard run(spec, request, seed: seed, &context) == .done else { return .needsLog }
         if reply.isCut {
             // The script must not go on from a write that it cannot be told about.
             if spec.isWrite { stopReason = "ERR The reply of a write is too long for a script" }

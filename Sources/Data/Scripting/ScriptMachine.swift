@@ -17,9 +17,9 @@ public enum ScriptProgress: Sendable, Equatable {
     case refused(ScriptProblem)
     /// The script has exceeded a limit. The caller must roll back its writes.
     case aborted(ScriptProblem)
-    /// A read found a key that is past due, see `Outcome.needsTime`. The script has ended without a
-    /// reply and must run again; only possible in the mode `.read`.
-    case needsTime
+    /// Only in the mode `.read`: the script was about to write or publish, or has found a key that is past due (see
+    /// `Outcome.needsTime`). It has ended without a reply or an effect.
+    case needsLog
 }
 
 /// Compiles and runs scripts and functions in Lua 5.1, one at a time and in slices.
@@ -225,7 +225,7 @@ public struct ScriptMachine: ~Copyable {
                 return end(.aborted(ScriptProblem(text: interpreter.output.text)), keeps: false)
             case SKEIN_STOPPED:
                 let problem = interpreter.stopReason.map(ScriptProblem.init)
-                return end(problem.map { .aborted($0) } ?? .needsTime, keeps: interpreter.cancel())
+                return end(problem.map { .aborted($0) } ?? .needsLog, keeps: interpreter.cancel())
             default: break
             }
             if case .calling = phase {

@@ -34,14 +34,17 @@ extension Clients {
         let item = router.routes[group].respond(
             queue, sequence, waitLimit: context.configuration.queueWaitLimit, now: context.now.boot)
         guard let item else { return false }
-        router.moved.add(
-            MovedCommands.Command(
-                group: group, item: item,
-                // A read between writes keeps its position by going through the log.
-                queue: queue == .placedReads || isReturned
-                    ? .writes : queue == .followerReads ? .reads : queue,
-                isReturned: isReturned,
-                bytes: bytes, client: client, large: large))
+        let moved = MovedCommands.Command(
+            group: group, item: item,
+            // A read between writes keeps its position by going through the log.
+            queue: queue == .placedReads || isReturned
+                ? .writes : queue == .followerReads ? .reads : queue,
+            isReturned: isReturned, wasLogged: queue == .writes,
+            bytes: bytes, client: client, large: large)
+        if queue == .reads, isReturned, moved.withCommand({ $0.flags.contains(.scripted) }) {
+            dispatcher.habits.noteMiss(moved.withRequest(ScriptHabits.slot))
+        }
+        router.moved.add(moved)
         sessions[index].pipeline.inProgress.end(group)
         sessions[index].pipeline.inProgress.begin(.writes, .undetermined)
         sessions[index].pipeline.moved += 1
@@ -111,7 +114,9 @@ extension Clients {
         of moved: MovedCommands.Command, _ router: borrowing Router,
         _ context: borrowing NodeContext
     ) -> GroupID? {
-        if moved.isReturned, moved.withCommand({ $0.flags.contains(.scripted) }) { return nil }
+        if moved.isReturned, moved.wasLogged, moved.withCommand({ $0.flags.contains(.scripted) }) {
+            return nil
+        }
         switch router.owner(of: moved, context) {
         case .one(let group): return group
         case .any: return moved.group

@@ -106,13 +106,20 @@ extension Clients {
             var transaction: TransactionQueue?
             if let index { transaction = sessions[index].pipeline.completing }
             dispatcher.announce(response.extracting(0..<ahead), within: transaction, &context)
-            for denial in dispatcher.gate.scriptDenials {
-                if let index { dispatcher.note(denial, in: "lua", of: &sessions[index], &context) }
+            if let index {
+                dispatcher.auditScriptCalls(of: &sessions[index], &context)
+            } else {
+                for count in dispatcher.gate.scriptCalls {
+                    dispatcher.gate.audit.record(count, of: nil, context)
+                }
+                (dispatcher.gate.scriptDenials, dispatcher.gate.scriptCalls) = ([], [])
             }
-            for count in dispatcher.gate.scriptCalls {
-                dispatcher.gate.audit.record(count, of: index.map { sessions[$0].audited }, context)
-            }
-            (dispatcher.gate.scriptDenials, dispatcher.gate.scriptCalls) = ([], [])
+        }
+        if let index, let script = sessions[index].pipeline.observedScript,
+            script.ticket == item.ticket
+        {
+            sessions[index].pipeline.observedScript = nil
+            dispatcher.habits.note(script.slot, ahead: response.extracting(0..<ahead))
         }
         if let index, status == .tooLong {
             dispatcher.drop(&sessions[index], reason: .longReply, &context)
@@ -172,10 +179,10 @@ extension Clients {
 
     /// Advances the coordinator, and delivers the replies of its finished jobs.
     public mutating func runCoordinator(
-        _ router: inout Router, _ replicas: borrowing LocalReplicas, _ context: inout NodeContext
+        _ router: inout Router, _ replicas: inout LocalReplicas, _ context: inout NodeContext
     ) {
         let subscriptions = dispatcher.bus.pubsub
-        let replies = router.runCoordinator(replicas, &context) {
+        let replies = router.runCoordinator(&replicas, &context) {
             subscriptions.countReceivers(of: $0, $1)
         }
         for (item, reply) in replies {
@@ -312,7 +319,7 @@ extension Clients {
         since: Instant, _ router: inout Router, _ context: inout NodeContext
     ) {
         if let round = session.round {
-            router.timeOut(round: round, of: group)
+            router.timeOut(round: round, of: group, wasSent: error != Self.downError)
             return
         }
         context.diagnostics.count(.timedOutCommands)

@@ -25,7 +25,7 @@ extension Engine {
         clients.endLeaseReads(leasesHold: leasesHold, &context)
         clients.confirmSubscriptions(&context)
         runReady(mayRead: false)
-        if router.hasCoordinatorWork { clients.runCoordinator(&router, groups.replicas, &context) }
+        if router.isCoordinatorDue { clients.runCoordinator(&router, &groups.replicas, &context) }
         maintainCluster()
         endTurnOfGroups()
         clients.noteRequeued(&router)

@@ -17,6 +17,8 @@ public struct MovedCommands {
         public let queue: OriginQueue
         /// See `ReplyStatus.returned`. It needs no newer map.
         public let isReturned: Bool
+        /// It was sent as a write. A script that is returned then needs the coordinator, and otherwise only the log.
+        public let wasLogged: Bool
         /// The command, encoded as in a run.
         let bytes: [UInt8]
         /// Set for a blocking command.
@@ -26,12 +28,14 @@ public struct MovedCommands {
 
         public init(
             group: GroupID, item: CommandQueue.Item, queue: OriginQueue, isReturned: Bool,
+            wasLogged: Bool,
             bytes: [UInt8], client: BlockedClients.Client?, large: LargeCommand?
         ) {
             self.group = group
             self.item = item
             self.queue = queue
             self.isReturned = isReturned
+            self.wasLogged = wasLogged
             self.bytes = bytes
             self.client = client
             self.large = large

@@ -125,7 +125,8 @@ public struct Route: ~Copyable {
                 session: session, ticket: ticket, after: previous, command: command, now: now)
         case .reads:
             return reads.append(
-                request, flags: flags, database: database, slotsEnd: slotsEnd, session: session,
+                request, kind, flags: flags, database: database, slotsEnd: slotsEnd,
+                session: session,
                 ticket: ticket, after: previous, command: command, now: now)
         case .followerReads:
             return followerReads.append(

@@ -261,7 +261,7 @@ extension Router {
         guard replicas[group].needsReadIndex, let target = routes[group].target,
             target.node != context.id, peers.isLinked(target.node)
         else { return }
-        let (number, wantsTime) = replicas[group].requestReadIndex()
+        let (number, wantsTime) = replicas[group].requestReadIndex(now: context.now.boot)
         let request = ReadIndexFrame(
             term: target.term, stream: routes[group].followerReads.stream, number: number,
             wantsTime: wantsTime)

@@ -13,13 +13,16 @@ final class Fleet {
         /// Where each member's clients connect.
         var members: [(address: String, port: Int)]
         var clientsPerMember = 3
+        /// Whether transactions have keys of several groups. All acknowledged writes must be durable then.
+        var spansGroups = false
         var seed: UInt64
     }
 
     private enum State { case idle, ready, waiting }
 
     private struct InFlight {
-        var workload: Int
+        /// Nil for a command that only accompanies a call, such as MULTI.
+        var workload: Int?
         var token: Int
     }
 
@@ -51,11 +54,14 @@ final class Fleet {
     init(_ settings: Settings, _ board: FleetBoard) {
         self.settings = settings
         self.board = board
-        workloads = [
-            RegisterWorkload(keys: 4), ListWorkload(keys: 3), CounterWorkload(keys: 3),
-            MultiKeyWorkload(keys: 2),
-            RegisterWorkload(keys: 1, expiring: true, largeChance: 0.05, largeBytesMax: 100_000),
-        ]
+        workloads =
+            [
+                RegisterWorkload(keys: 4), ListWorkload(keys: 3), CounterWorkload(keys: 3),
+                MultiKeyWorkload(keys: 2, spansGroups: settings.spansGroups),
+                RegisterWorkload(
+                    keys: 1, expiring: true, largeChance: 0.05, largeBytesMax: 100_000),
+                StaleReadWorkload(keys: 2),
+            ] + (settings.spansGroups ? [TransferWorkload(pairs: 3, usesMulti: true)] : [])
         watches = settings.members.map { Watch(address: $0.address, port: $0.port) }
         var chance = SeededGenerator(seed: settings.seed)
         for member in settings.members.indices {
@@ -126,8 +132,11 @@ final class Fleet {
             let workload = Int(clients[number].random.below(UInt64(workloads.count)))
             let call = workloads[workload].step(
                 session: session(number), now: now, random: &clients[number].random)
-            clients[number].inFlight.append(InFlight(workload: workload, token: call.token))
-            bytes += call.command.encoded
+            for (at, command) in (call.behind + [call.command] + call.ahead).enumerated() {
+                clients[number].inFlight.append(
+                    InFlight(workload: at == call.behind.count ? workload : nil, token: call.token))
+                bytes += command.encoded
+            }
         }
         clients[number].state = .waiting
         clients[number].replied = 0
@@ -178,8 +187,9 @@ final class Fleet {
             {
                 let call = clients[number].inFlight[clients[number].replied]
                 clients[number].replied += 1
+                guard let workload = call.workload else { continue }
                 let outcome = Outcome(of: reply)
-                workloads[call.workload].finish(call.token, outcome, now: now)
+                workloads[workload].finish(call.token, outcome, now: now)
                 board.note(outcome, at: now)
             }
         } catch {
@@ -200,7 +210,8 @@ final class Fleet {
     /// The connection is gone, so the outcome of the calls in flight is unknown.
     private func lose(_ number: Int, now: Moment) {
         for call in clients[number].inFlight.dropFirst(clients[number].replied) {
-            workloads[call.workload].finish(call.token, .unknown, now: now)
+            guard let workload = call.workload else { continue }
+            workloads[workload].finish(call.token, .unknown, now: now)
             board.note(.unknown, at: now)
         }
         clients[number].inFlight.removeAll(keepingCapacity: true)

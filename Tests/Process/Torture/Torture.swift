@@ -32,6 +32,9 @@ struct Torture: ParsableCommand {
     @Option(help: "Clients of each member.")
     var clients = 3
 
+    @Option(help: "Groups with keys. With more than one, transactions span them.")
+    var groups = 4
+
     @Option(help: "Only these faults, by name, with commas between them.")
     var faults: String?
 
@@ -56,12 +59,14 @@ struct Torture: ParsableCommand {
         let (available, firewall, hasDisks) = try allowed(in: root)
         let cluster = try Cluster(
             Self.members, basePort: basePort, in: root, server: server,
-            directives: ["wal-max-size 16mb", "replication-factor 5"] + directive,
+            directives: ["wal-max-size 16mb", "replication-factor 5", "initial-groups \(groups)"]
+                + directive,
             diskMegabytes: hasDisks ? Self.diskMegabytes : nil, firewall: firewall)
         try cluster.start()
         let board = FleetBoard(members: Self.members)
         let settings = Fleet.Settings(
             members: cluster.members.map { ($0.address, $0.port) }, clientsPerMember: clients,
+            spansGroups: groups > 1,
             seed: seed)
         let thread = Thread { Fleet(settings, board).run() }
         thread.stackSize = 64 << 20

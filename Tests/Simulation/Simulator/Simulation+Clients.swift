@@ -88,6 +88,7 @@ extension Simulation {
         for (workload, call) in calls {
             for command in call.behind { bytes += sent(command, of: -1, 0, client: number) }
             bytes += sent(call.command, of: workload, call.token, client: number)
+            for command in call.ahead { bytes += sent(command, of: -1, 0, client: number) }
         }
         trace.mix(bytes: bytes.span)
         clients[number].state = .waiting

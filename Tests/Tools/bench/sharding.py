@@ -76,7 +76,10 @@ def workers(nodes, queues, count):
 
 def idle(cleanup, options):
     nodes = sixteen_groups(cleanup, options)
-    before = log_entries(nodes.ports)
+    # Consistency checks go on for a while after the start.
+    before = -1
+    while before != (before := log_entries(nodes.ports)):
+        time.sleep(2)
     with workers(nodes, keys_apart(nodes.port, b"q", 5), options.idle_workers) as waiting:
         time.sleep(max(options.seconds, BRPOP_SECONDS + 0.5))
     entries = log_entries(nodes.ports) - before

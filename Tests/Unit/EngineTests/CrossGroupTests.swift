@@ -102,17 +102,30 @@ import Testing
                 == "*203\r\n" + String(repeating: "+OK\r\n", count: 201) + "$1\r\n7\r\n$-1\r\n")
     }
 
+    @Test func `a long chain of commands on the same keys takes few rounds`() throws {
+        let node = try Self.node(groups: 4)
+        let client = try node.open()
+        _ = node.ask("RPUSH a " + (0..<3000).map { "\($0) " }.joined() + "\r\n", client)
+        let moves = Array(repeating: "RPOPLPUSH a b", count: 2990)
+        #expect(try execute(moves, on: node, turns: 60).hasSuffix("$2\r\n11\r\n$2\r\n10\r\n"))
+        #expect(
+            node.ask("LLEN a\r\nLLEN b\r\nLINDEX b 0\r\n", client) == ":10\r\n:2990\r\n$2\r\n10\r\n"
+        )
+    }
+
     @Test func `a transaction with too many rounds is not told to try again`() throws {
         var configuration = Configuration()
         (configuration.initialGroups, configuration.requestTimeout) = (4, .seconds(10))
         let node = try SingleNode(configuration)
         let client = try node.open()
-        _ = node.ask("RPUSH a " + String(repeating: "x ", count: 500) + "\r\n", client)
-        let moves = Array(repeating: "RPOPLPUSH a b", count: 500)
+        // A key with an expiry is never copied.
+        _ = node.ask(
+            "RPUSH a " + String(repeating: "x ", count: 1200) + "\r\nEXPIRE a 1000\r\n", client)
+        let moves = Array(repeating: "RPOPLPUSH a b", count: 1200)
         #expect(
             try execute(moves, on: node, turns: 600).hasPrefix(
                 "-ERR The transaction or script has too many"))
-        #expect(node.ask("LLEN a\r\n", client) == ":500\r\n")
+        #expect(node.ask("LLEN a\r\n", client) == ":1200\r\n")
     }
 
     @Test(arguments: Form.allCases) func `replies and events are those of one group`(form: Form)
@@ -253,7 +266,8 @@ import Testing
         #expect(cluster.expect("+OK\r\n", to: "CONFIG SET request-timeout 300\r\n", client) == nil)
         let script = "redis.call('SETEX', 'a', 100, 1) redis.call('TTL', 'a') while true do end"
         cluster.send(command("EVAL", script, "2", "a", "b"), holder)
-        cluster.run(milliseconds: 200)
+        // It takes its locks once its speculative run has used a quarter of the timeout.
+        cluster.run(milliseconds: Int(Configuration().requestTimeout.milliseconds) / 4 + 200)
         #expect(cluster.ask("GET a\r\n", client).hasPrefix("-TRYAGAIN The read timed out"))
         #expect(cluster.ask("SET a 2\r\n", client).hasPrefix("-UNCERTAIN "))
     }

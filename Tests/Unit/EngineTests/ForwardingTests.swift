@@ -317,16 +317,20 @@ import Testing
         let none = resp == 3 ? "_\r\n" : "$-1\r\n"
         let due = cluster.now.wall + 3000
         for tag in 0..<8 {
-            let sent = (0..<500).map { "SET {t\(tag)}\($0) 1 PXAT \(due)\r\n" }.joined()
+            let sent = (0..<2000).map { "SET {t\(tag)}\($0) 1 PXAT \(due)\r\n" }.joined()
             #expect(
-                cluster.expect(String(repeating: "+OK\r\n", count: 500), to: sent, client) == nil)
+                cluster.expect(String(repeating: "+OK\r\n", count: 2000), to: sent, client) == nil)
         }
         #expect(cluster.ask("SET alive 1\r\n", client) == "+OK\r\n")
         cluster.run(milliseconds: Int(due - cluster.now.wall))
         for _ in 0..<3 {
             #expect(cluster.expect("$5\r\nalive\r\n", to: "RANDOMKEY\r\n", client) == nil)
         }
-        #expect(cluster.now.wall < due + 100, "so late that no dead key is left")
+        let expired = cluster.ask("INFO stats\r\n", client).split(separator: "\r\n").first {
+            $0.hasPrefix("expired_keys:")
+        }
+        #expect(
+            Int(expired?.dropFirst(13) ?? "") ?? .max < 16000, "so late that no dead key is left")
         #expect(cluster.ask("DEL alive\r\nRANDOMKEY\r\n", client) == ":1\r\n" + none)
         #expect(cluster.ask("GET {t1}1\r\n", client) == none)
     }

@@ -139,7 +139,8 @@ import Testing
         let client = try EdgeClient()
         for directive in Configuration().get(["*"]) {
             for edge in Self.edges {
-                try client.check(["CONFIG", "SET", directive.name, edge])
+                // With a `request-timeout` of 1 ms an abort times out too. Its locks then stay for the next value, 33 s.
+                try client.check(["CONFIG", "SET", directive.name, edge], turns: 2000)
             }
             try client.check(["CONFIG", "SET", directive.name, directive.value])
         }
@@ -158,7 +159,7 @@ private final class EdgeClient {
     }
 
     /// Sends the setup and a command, and expects one reply to each.
-    func check(_ command: [String]) throws {
+    func check(_ command: [String], turns: Int = 200) throws {
         let setup = NumericEdgeTests.setup.map { $0.split(separator: " ").map(String.init) }
         // Not before every command, so that some work on what earlier ones left.
         let commands = (sent % 5 == 0 ? setup : []) + [command]
@@ -168,12 +169,15 @@ private final class EdgeClient {
         node.send(text, session)
         var bytes: [UInt8] = []
         let last = Array("$\(mark.utf8.count)\r\n\(mark)\r\n".utf8)
-        for _ in 0..<200 where !bytes.suffix(last.count).elementsEqual(last) {
+        for _ in 0..<turns where !bytes.suffix(last.count).elementsEqual(last) {
             node.turn()
             node.engine.writeOutput(of: session) { span in
                 for at in 0..<span.count { bytes.append(span[at]) }
                 return span.count
             }
+        }
+        guard bytes.suffix(last.count).elementsEqual(last) else {
+            throw TestError.neverHappened("the reply to \(command)")
         }
         var at = 0
         for _ in 0...commands.count { at = try end(of: bytes, from: at) }

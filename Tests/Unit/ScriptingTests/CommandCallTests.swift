@@ -24,7 +24,7 @@ import Testing
         run.context.mode = .read
         run.context.clock = run.context.keyspace.logTime + 600
         run.start(["EVAL_RO", "pcall(redis.call, 'GET', 'a') return 1", "0"])
-        #expect(run.finish() == .needsTime)
+        #expect(run.finish() == .needsLog)
         #expect(run.takeReply() == "")
         run.context.keyspace.logTime = run.context.clock
         #expect(run("return redis.call('GET', 'a')") == "$-1\r\n")

@@ -27,6 +27,7 @@ struct Command {
             invariantFailed("a cross-group command that is not in the table")
         }
         var keys: [Int] = []
+        keys.reserveCapacity(min(request.count, 16))
         spec.keys.forEachKey(of: request) { keys.append($0) }
         words = request.copied
         ignoresMaxMemory = !spec.flags.contains(.denyoom)
@@ -39,6 +40,14 @@ struct Command {
     }
 
     var name: String { spec.name.description }
+
+    /// Whether it goes to all groups, whatever its arguments.
+    var concernsAllGroups: Bool {
+        switch spec.scope {
+        case .everyGroup, .node(.snapshot(.mark)): true
+        case .keyed, .node, .container: false
+        }
+    }
 
     /// The names of all keys that it can use; nil if they cannot be known. Commands on scripts count as using all.
     var usedKeys: [Word]? {
@@ -67,10 +76,10 @@ struct Command {
 }
 
 /// A command for one group, within a transaction.
-struct Call {
+struct Call: Equatable {
     let group: GroupID
     let operation: Operation
-    let words: [Word]
+    var words: [Word]
 
     /// Only locks keys; all of the group if `keys` is nil.
     static func locking(_ keys: [Word]?, in group: GroupID) -> Call {

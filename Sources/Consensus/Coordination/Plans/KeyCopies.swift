@@ -3,8 +3,10 @@ internal import RESP
 internal import Raft
 internal import Replication
 
-/// Copies of the small keys that one run of a script has locked. Most of its calls are answered from them, without a
-/// round. Their writes go to the groups with the next round that is needed.
+/// Copies of keys that one run of a script, or of a long MULTI, has locked. Most calls are executed on them, without a round.
+/// Their writes go to the groups with the next round that is needed.
+///
+/// A group executes all earlier writes again for each round, so without copies a chain of calls takes quadratic time.
 final class KeyCopies {
     private struct Key: Hashable {
         let database: Int
@@ -23,92 +25,143 @@ final class KeyCopies {
         "zrevrangebyscore",
         "zadd", "zincrby", "zrem", "zremrangebyscore", "zremrangebyrank", "zpopmin", "zpopmax",
     ]
-    /// Beyond so many copies, and bytes of one, calls go to the groups.
+    /// Beyond so many copies, calls go to the groups.
     private static let keysMax = 256
-    private static let valueBytesMax = 16 << 10
+    /// A large key is copied after so many calls on it, while all copies so far have fewer bytes than this.
+    private static let callsBeforeLargeCopy = 128
+    private static let fetchedBytesMax = 4 << 20
+    /// Bytes that calls on copies may look at and reply. Later calls go to the groups, which enforce the limits on both.
+    private static let effortMax = 64 << 20
     /// Writes that wait for the next round. Beyond it, they get one of their own.
     private static let writesMax = 256
 
-    private let scratchKeyspace: ScratchKeyspace
+    private let makeKeyspace: () -> ScratchKeyspace
+    private lazy var keyspace = makeKeyspace()
     private let group: (Word) -> GroupID
-    /// The reply of DUMP for each key.
-    private var values: [Key: Reply] = [:]
+    /// The keys whose state in `keyspace` is current, and for others the calls that have needed them.
+    private var copied = Set<Key>()
+    private var misses: [Key: Int] = [:]
+    private var (fetchedBytes, effort) = (0, 0)
     private var writes: [Call] = []
+    /// Rounds that still fetch no copies.
+    private var roundsWithoutCopies: Int
 
-    init(_ scratchKeyspace: ScratchKeyspace, group: @escaping (Word) -> GroupID) {
-        (self.scratchKeyspace, self.group) = (scratchKeyspace, group)
+    /// - Parameter isDeferred: the first rounds cost less than copies would.
+    init(like model: ScratchKeyspace, isDeferred: Bool, group: @escaping (Word) -> GroupID) {
+        (makeKeyspace, self.group) = (model.makeEmpty, group)
+        roundsWithoutCopies = isDeferred ? 64 : 0
     }
 
-    /// The same plan, with the rounds left out that the copies can answer.
+    /// The same plan, without the rounds that can be executed on the copies. Their writes wait for a later `ask`.
     func shorten(_ plan: Plan) -> Plan {
-        guard case .ask(let calls, _, let then) = plan else { return plan }
-        let commands = calls.map {
-            Command($0.words, database: $0.operation.database, version: $0.operation.version)
+        var plan = plan.skippingEmptyRounds()
+        while case .ask(let calls, let isLast, let then) = plan {
+            guard roundsWithoutCopies == 0 else {
+                roundsWithoutCopies -= 1
+                return isLast ? plan : .first(calls) { self.shorten(then($0)) }
+            }
+            guard writes.count < Self.writesMax else {
+                // In a round of their own, which needs no prediction.
+                return ask([]) { [plan] _ in self.shorten(plan) }
+            }
+            let commands = calls.map {
+                Command($0.words, database: $0.operation.database, version: $0.operation.version)
+            }
+            guard effort < Self.effortMax,
+                calls.count <= Self.writesMax, zip(commands, calls).allSatisfy(isServable)
+            else {
+                for (command, call) in zip(commands, calls) where command.spec.isWrite {
+                    if isServable(command, as: call), effort < Self.effortMax {
+                        _ = apply(command)
+                    } else {
+                        forget(command)
+                    }
+                }
+                return ask(calls, copying: commands) { self.shorten(then($0)) }
+            }
+            plan = then(zip(commands, calls).compactMap(execute)).skippingEmptyRounds()
         }
-        guard writes.count < Self.writesMax, commands.allSatisfy(isServable) else {
-            for command in commands where command.spec.isWrite { forget(command) }
-            return ask(calls, copying: commands) { self.shorten(then($0)) }
-        }
-        var replies: [Reply] = []
-        for (call, command) in zip(calls, commands) {
-            let reply = execute(command, as: call)
-            if call.operation.use.hasReply { replies.append(reply) }
-        }
-        values = values.filter { $0.value.count <= Self.valueBytesMax }
-        return shorten(then(replies))
+        return plan
     }
 
     /// A round with the waiting writes and these calls, which also fetches the keys of the commands.
     func ask(_ calls: [Call], copying commands: [Command] = [], then: @escaping ([Reply]) -> Plan)
         -> Plan
     {
-        let wanted = commands.flatMap(keys).filter { values[$0] == nil }.prefix(
-            Self.keysMax - values.count)
-        let fetches = wanted.map {
-            Call(
-                group: group($0.name),
-                operation: Operation(.copy, database: $0.database, version: .two),
-                words: [word("DUMP"), $0.name])
+        guard roundsWithoutCopies == 0 else { return .first(calls, then: then) }
+        var (wanted, fetches, hasLarge): ([Key], [Call], Bool) = ([], [], false)
+        for key in commands.flatMap(keys)
+        where !copied.contains(key) && copied.count + wanted.count < Self.keysMax {
+            guard let use = nextFetch(of: key, mayBeLarge: !hasLarge) else { continue }
+            if use == .copyLarge { hasLarge = true }
+            wanted.append(key)
+            fetches.append(
+                Call(
+                    group: group(key.name),
+                    operation: Operation(use, database: key.database, version: .two),
+                    words: [word("DUMP"), key.name]))
         }
         defer { writes = [] }
         return .first(writes + calls + fetches) { replies in
-            for (key, value) in zip(wanted, replies.suffix(wanted.count)) where !value.isError {
-                self.values[key] = value
+            for (key, dump) in zip(wanted, replies.suffix(wanted.count)) where !dump.isError {
+                self.keep(dump, as: key)
             }
             return then(replies.dropLast(wanted.count))
         }
+    }
+
+    private func nextFetch(of key: Key, mayBeLarge: Bool) -> Operation.Use? {
+        misses[key, default: 0] += 1
+        if misses[key] == 1 { return .copy }
+        // One large copy per round, because its size is not known yet.
+        guard misses[key]?.isMultiple(of: Self.callsBeforeLargeCopy) == true, mayBeLarge,
+            fetchedBytes < Self.fetchedBytesMax
+        else { return nil }
+        return .copyLarge
+    }
+
+    private func keep(_ dump: Reply, as key: Key) {
+        let words =
+            dump.bulk.map { [word("RESTORE"), key.name, word("0"), $0, word("REPLACE")] }
+            ?? [word("DEL"), key.name]
+        let command = Command(words, database: key.database, version: .two)
+        guard !keyspace.execute(command.words, like: command).isError else { return }
+        copied.insert(key)
+        misses[key] = nil
+        fetchedBytes += dump.count
     }
 
     private func keys(of command: Command) -> [Key] {
         command.keys.map { Key(database: command.database, name: command.words[$0]) }
     }
 
-    private func isServable(_ command: Command) -> Bool {
-        (Self.plain.contains(command.name) || command.name == "set" && command.words.count == 3)
-            && keys(of: command).allSatisfy { values[$0] != nil }
+    private func isServable(_ command: Command, as call: Call) -> Bool {
+        command.spec.isWrite == call.operation.use.isKept
+            && (Self.plain.contains(command.name)
+                || command.name == "set" && command.words.count == 3)
+            && keys(of: command).allSatisfy(copied.contains)
     }
 
     /// Drops what a write in a group may change. MOVE and COPY write to other databases, FLUSHALL to all keys.
     private func forget(_ command: Command) {
         let names = Set(keys(of: command).map(\.name))
-        values = values.filter { !names.isEmpty && !names.contains($0.key.name) }
+        copied = copied.filter { !names.isEmpty && !names.contains($0.name) }
     }
 
-    private func execute(_ command: Command, as call: Call) -> Reply {
-        let keys = keys(of: command)
-        let restorations = keys.compactMap { key in
-            values[key]?.bulk.map { [word("RESTORE"), key.name, word("0"), $0, word("REPLACE")] }
-        }
-        let written = call.operation.use.isKept ? keys : []
-        let replies = scratchKeyspace.replies(
-            to: restorations + [command.words] + written.map { [word("DUMP"), $0.name] },
-            like: command)
-        for (key, value) in zip(written, replies.suffix(written.count)) { values[key] = value }
-        if !written.isEmpty {
+    private func apply(_ command: Command) -> Reply {
+        let reply = keyspace.execute(command.words, like: command)
+        effort += reply.count + 64 * keyspace.context.lookedAt
+        return reply
+    }
+
+    /// Returns the reply, if the call asks for one.
+    private func execute(_ command: Command, as call: Call) -> Reply? {
+        let reply = apply(command)
+        if call.operation.use.isKept {
             var operation = call.operation
             operation.use = .writeBlindly
             writes.append(Call(group: call.group, operation: operation, words: call.words))
         }
-        return replies[restorations.count]
+        return call.operation.use.hasReply ? reply : nil
     }
 }

@@ -4,7 +4,7 @@ internal import Replication
 /// How a command goes on, in terms of commands that each concern one group.
 enum Plan {
     case reply(Reply)
-    /// One round. `then` gets the replies of the calls that are answered, and returns a reply if the round `isLast`.
+    /// One round. `then` gets the replies of the calls that are answered, and makes no further calls if the round `isLast`.
     case ask([Call], isLast: Bool, then: ([Reply]) -> Plan)
     /// A script has used up its slice.
     case pause(then: () -> Plan)
@@ -32,6 +32,12 @@ enum Plan {
         }
     }
 
+    func skippingEmptyRounds() -> Plan {
+        var plan = self
+        while case .ask(let calls, _, let then) = plan, calls.isEmpty { plan = then([]) }
+        return plan
+    }
+
     /// Whether its reply may take more than one round.
     private var goesOn: Bool {
         switch self {
@@ -40,32 +46,59 @@ enum Plan {
         }
     }
 
-    /// Plans that follow each other, with an array of their replies. As many as possible share their rounds: a plan waits
-    /// only for earlier ones that take several rounds and may use the same keys.
+    /// Plans that follow each other. As many as possible share their rounds: a plan waits only for earlier ones that take
+    /// several rounds and may use the same keys.
     ///
     /// - Parameters:
     ///   - keys: those of the plan at a position; nil if it may use any.
     ///   - make: the plan at a position.
+    ///   - merge: makes one reply of theirs.
     static func row(
-        of count: Int, after earlier: [Reply] = [], keys: @escaping (Int) -> [Word]?,
-        _ make: @escaping (Int) -> Plan
+        of count: Int, keys: @escaping (Int) -> [Word]?, make: @escaping (Int) -> Plan,
+        merge: @escaping ([Reply]) -> Reply
     ) -> Plan {
-        guard earlier.count < count else { return .reply(.array(earlier)) }
-        var plans: [Plan] = []
-        var busy = Set<Word>()
-        for position in earlier.count..<count {
-            if !busy.isEmpty, keys(position).map(busy.isDisjoint) != true { break }
-            let plan = make(position)
-            plans.append(plan)
-            guard plan.goesOn else { continue }
-            guard let own = keys(position), !own.isEmpty else { break }
-            busy.formUnion(own)
+        Row(count: count, keys: keys, make: make, merge: merge).next()
+    }
+
+    private final class Row {
+        private let count: Int
+        private let keys: (Int) -> [Word]?
+        private let make: (Int) -> Plan
+        private let merge: ([Reply]) -> Reply
+        private var replies: [Reply] = []
+
+        init(
+            count: Int, keys: @escaping (Int) -> [Word]?, make: @escaping (Int) -> Plan,
+            merge: @escaping ([Reply]) -> Reply
+        ) {
+            (self.count, self.keys, self.make, self.merge) = (count, keys, make, merge)
         }
-        return sideBySide(plans) { row(of: count, after: earlier + $0, keys: keys, make) }
+
+        func next() -> Plan {
+            guard replies.count < count else { return .reply(merge(replies)) }
+            var plans: [Plan] = []
+            var busy = Set<Word>()
+            for position in replies.count..<count {
+                if !busy.isEmpty, keys(position).map(busy.isDisjoint) != true { break }
+                let plan = make(position)
+                plans.append(plan)
+                guard plan.goesOn else { continue }
+                guard let own = keys(position), !own.isEmpty else { break }
+                busy.formUnion(own)
+            }
+            return sideBySide(plans, areLast: replies.count + plans.count == count) {
+                self.replies += $0
+                return self.next()
+            }
+        }
     }
 
     /// Takes the next round of all plans together, in their order, until each has its reply.
-    private static func sideBySide(_ plans: [Plan], then: @escaping ([Reply]) -> Plan) -> Plan {
+    ///
+    /// - Parameter areLast: `then` makes no calls.
+    private static func sideBySide(
+        _ plans: [Plan], areLast: Bool, then: @escaping ([Reply]) -> Plan
+    ) -> Plan {
         var (calls, replies, isAsking): ([Call], [Reply], Bool) = ([], [], false)
         for plan in plans {
             switch plan {
@@ -84,10 +117,11 @@ enum Plan {
         guard isAsking else {
             return .pause {
                 sideBySide(
-                    plans.map { if case .pause(let rest) = $0 { rest() } else { $0 } }, then: then)
+                    plans.map { if case .pause(let rest) = $0 { rest() } else { $0 } },
+                    areLast: areLast, then: then)
             }
         }
-        return .first(calls) { responses in
+        return .ask(calls, isLast: areLast && !plans.contains(where: \.goesOn)) { responses in
             var rest = responses[...]
             let next = plans.map { plan in
                 guard case .ask(let own, _, let follow) = plan else { return plan }
@@ -95,7 +129,7 @@ enum Plan {
                 defer { rest = rest.dropFirst(count) }
                 return follow(Array(rest.prefix(count)))
             }
-            return sideBySide(next, then: then)
+            return sideBySide(next, areLast: areLast, then: then)
         }
     }
 }

@@ -11,15 +11,52 @@ internal import Scripting
 final class ScriptRunner {
     fileprivate var machine: ScriptMachine
     fileprivate var effects = ScriptEffects()
-    var slots = SlotRange.all
-    var isMonitored = false
-    var user: User?
-    var seeds = SeededGenerator(seed: 0)
+    fileprivate private(set) var slots = SlotRange.all
+    fileprivate private(set) var isMonitored = false
+    fileprivate private(set) var user: User?
+    fileprivate var seeds = SeededGenerator(seed: 0)
+    private var seed: UInt64 = 0
+    /// The job whose scripts run, and the one that began the attempt.
+    private var job: UInt64?
+    private var first: Job?
+    /// By job, the announcements of those whose scripts have ended, and their lines for the log.
+    private var finished: [UInt64: [UInt8]] = [:]
+    private var lines: [ScriptLogLine] = []
 
     init(memory: ScriptMemory) { machine = ScriptMachine(memory: memory) }
 
-    /// What stands in front of the client's reply: see `Announcement`.
-    var announcements: [UInt8] {
+    func begin(_ job: Job, seed: UInt64) {
+        (first, self.seed) = (job, seed)
+        restart()
+    }
+
+    /// Forgets what scripts have done since `begin`. The same calls and replies then lead to the same results.
+    func restart() {
+        if machine.isRunning { machine.abandon() }
+        effects.removeAll()
+        (job, finished, lines, seeds) = (nil, [:], [], SeededGenerator(seed: seed))
+        if let first { run(for: first) }
+    }
+
+    /// The next scripts are this job's.
+    func run(for next: Job) {
+        guard next.number != job else { return }
+        if let job {
+            finished[job] = announcements
+            effects.takeLines(into: &lines)
+            effects.removeAll()
+        }
+        (job, slots, isMonitored, user) = (
+            next.number, next.scriptSlots, next.isMonitored, next.user
+        )
+    }
+
+    /// What stands in front of a client's reply: see `Announcement`.
+    func announcements(of client: Job) -> [UInt8] {
+        client.number == job ? announcements : finished[client.number] ?? []
+    }
+
+    private var announcements: [UInt8] {
         var bytes = ByteBuffer()
         Self.announce(effects, in: &bytes)
         return bytes.copyBytes()
@@ -34,16 +71,15 @@ final class ScriptRunner {
     }
 
     func takeLines() -> [ScriptLogLine] {
-        var lines: [ScriptLogLine] = []
         effects.takeLines(into: &lines)
-        return lines
+        return exchange(&lines, with: [])
     }
 
     /// - Parameter bytesMax: of compiled code that stays cached.
     func reset(keepingUpTo bytesMax: Int) {
-        if machine.isRunning { machine.abandon() }
+        first = nil
+        restart()
         if machine.byteCount > bytesMax { machine.dropCache() }
-        effects.removeAll()
     }
 }
 
@@ -79,7 +115,8 @@ extension Planner {
         let text = command.words[1]
         let lookup = command.call(
             .ask, [command.words[0], text, word("0")], in: firstGroup(of: command))
-        let copies = KeyCopies(scratchKeyspace, group: environment.group)
+        let copies = KeyCopies(
+            like: scratchKeyspace, isDeferred: defersCopies, group: environment.group)
         return copies.ask(locks + [lookup], copying: [command]) { replies in
             func run(_ code: Word?) -> Plan {
                 let remote = RemoteCalls { _, _ in true }
@@ -210,7 +247,7 @@ extension Planner {
         case .refused(let problem):
             return .reply(scratchKeyspace.reply(to: command) { $0.error(text: problem.text) })
         case .aborted(let problem): return .fail(.error(problem.text))
-        case .compiled, .checked, .needsTime: invariantFailed("a script ended without a result")
+        case .compiled, .checked, .needsLog: invariantFailed("a script ended without a result")
         }
         guard let question = remote.question else {
             return .pause { resume(command, remote, copies) }

@@ -11,22 +11,53 @@ internal import Store
 /// A command goes to its keys wherever that is possible, so that its cost does not depend on the size of the values. Only
 /// commands that combine whole values copy them (`Planner+Copies`).
 struct Planner {
+    /// A MULTI with more commands may use `KeyCopies`.
+    private static let shortRowMax = 64
+
     let environment: Coordinator.Environment
     let scratchKeyspace: ScratchKeyspace
     let scripts: ScriptRunner?
     let search: ScriptSearch
     let home: GroupID
+    /// See `Attempt.defersCopies`.
+    let defersCopies: Bool
 
+    /// With riders, the reply is an array with that of each job.
     func plan(_ job: Job) -> Plan {
         let commands = job.commands
-        if job.isTransaction {
-            return .row(of: commands.count, keys: { commands[$0].usedKeys }) {
-                plan(commands[$0], place: $0)
-            }
+        if job.isTransaction || !job.riders.isEmpty {
+            let jobs = [job] + job.riders
+            let row = plan(row: jobs)
+            // Scripts make their own copies.
+            guard case .ask(_, isLast: false, _) = row, commands.count > Self.shortRowMax,
+                !jobs.contains(where: \.runsScripts)
+            else { return row }
+            let copies = KeyCopies(
+                like: scratchKeyspace, isDeferred: true, group: environment.group)
+            return copies.shorten(row).then { reply in copies.ask([]) { _ in .reply(reply) } }
         }
         guard job.waitsUntil != nil else { return plan(commands[0]) }
         if commands[0].spec.awaits == .stream { return awaitEntries(job) }
         return spread(commands[0], hasWaited: job.hasWaited)
+    }
+
+    private func plan(row jobs: [Job]) -> Plan {
+        let commands = jobs.flatMap { job in job.commands.indices.map { (job: job, place: $0) } }
+        return .row(of: commands.count) {
+            commands[$0].job.commands[commands[$0].place].usedKeys
+        } make: {
+            let (job, place) = commands[$0]
+            if job.commands[place].spec.script != nil { scripts?.run(for: job) }
+            return plan(job.commands[place], place: place)
+        } merge: { replies in
+            var rest = replies[...]
+            let own = jobs.map { job in
+                defer { rest = rest.dropFirst(job.commands.count) }
+                return job.isTransaction
+                    ? Reply.array(Array(rest.prefix(job.commands.count))) : rest[rest.startIndex]
+            }
+            return jobs.count == 1 ? own[0] : .array(own)
+        }
     }
 
     /// - Parameter place: the command's position in its transaction.
@@ -124,15 +155,22 @@ struct Planner {
     }
 
     private func get(_ command: Command) -> Plan {
-        .last(calls("MGET", command)) { parts in
-            var values = [Reply](repeating: [], count: command.keys.count)
-            for (part, reply) in zip(divide(command), parts) {
-                for (position, value) in zip(part.keys, reply.elements) {
-                    values[position - 1] = value
-                }
+        var calls: [Call] = []
+        // For each key, the position of its call.
+        var places: [Int] = []
+        calls.reserveCapacity(min(command.keys.count, environment.map.groups.count))
+        places.reserveCapacity(command.keys.count)
+        for position in command.keys {
+            let (owner, key) = (group(command, position), command.words[position])
+            if let at = calls.firstIndex(where: { $0.group == owner }) {
+                calls[at].words.append(key)
+                places.append(at)
+            } else {
+                places.append(calls.count)
+                calls.append(command.call(nil, [command.words[0], key], in: owner))
             }
-            return .array(values)
         }
+        return .last(calls) { [places] in .interleaving($0, by: places) }
     }
 
     /// A command on all keys, within a transaction or a script.

@@ -24,6 +24,30 @@ extension Reply {
         }
     }
 
+    /// One array with the elements of several arrays of bulk strings and nulls.
+    ///
+    /// - Parameter order: for each element, the position of the array whose next one it is.
+    static func interleaving(_ parts: [Reply], by order: [Int]) -> Reply {
+        var merged = ByteBuffer()
+        merged.reserve(parts.reduce(16) { $0 + $1.count })
+        merged.append("*\(order.count)\r\n")
+        var starts = parts.map(\.lineEnd)
+        for at in order {
+            let (part, start) = (parts[at], starts[at])
+            var end = start
+            while part[end] != UInt8(ascii: "\n") { end += 1 }
+            if part[start] == UInt8(ascii: "$"),
+                let length = IntegerText.parse(part.span.extracting(start + 1..<end - 1)),
+                length >= 0
+            {
+                end += Int(length) + 2
+            }
+            merged.append(part.span.extracting(start..<end + 1))
+            starts[at] = end + 1
+        }
+        return merged.copyBytes()
+    }
+
     static func sum(_ parts: [Reply]) -> Reply { integer(parts.reduce(0) { $0 + $1.number }) }
 
     static func elements(of array: Span<UInt8>) -> [Reply] {

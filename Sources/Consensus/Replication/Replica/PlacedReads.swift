@@ -223,7 +223,7 @@ extension ReplicatedState {
                 continue
             }
             switch delivery.placed.execute(position, &self) {
-            case .locked, .divided:
+            case .needsLog, .divided:
                 // It was placed while there was one group. Later it would see the write behind it.
                 context.reply.error(
                     "TRYAGAIN The group was split meanwhile, the command was not executed")

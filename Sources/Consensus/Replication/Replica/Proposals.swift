@@ -1,7 +1,9 @@
 internal import Access
 internal import Bytes
 internal import Commands
+internal import RESP
 internal import Raft
+internal import Scripting
 
 /// What a leader collects for its next entries, and which of its own entries are in flight.
 struct Proposals: ~Copyable {
@@ -27,6 +29,11 @@ struct Proposals: ~Copyable {
     var events: KeyspaceEvents?
     /// The reply to the script that was killed meanwhile.
     var killedReply: String?
+    /// What scripts may still execute as reads in this turn. Beyond it, they go through the log.
+    var readInstructions = ReplicationLimits.scriptInstructionsPerTurn
+    /// Reused by these scripts.
+    var readEffects = ScriptEffects()
+    var readReply = ReplyWriter()
     /// This node's ACL users, for the scripts that it runs as leader.
     var users = UserTable.initial
     /// Why nothing may grow now, for scripts.

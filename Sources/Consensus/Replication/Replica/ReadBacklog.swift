@@ -11,6 +11,8 @@ struct ReadBacklog: ~Copyable {
     struct Item {
         var origin: Origin
         var sequence: UInt64
+        /// It is a `ReadStep`.
+        var isStep: Bool
         var flags: LoggedCommand.Flags
         var database: Int
         /// See `CommandPayload`.
@@ -40,6 +42,8 @@ struct ReadBacklog: ~Copyable {
     var isEmpty: Bool { items.isEmpty }
     var byteCount: Int { bytes.count }
     var first: Item? { items.first }
+    /// The newest round that a read has; 0 if none has one.
+    var lastRound: UInt64 { items.count > waiting ? items[items.count - waiting - 1].round : 0 }
 
     mutating func append(
         _ command: borrowing LoggedCommand, sequence: UInt64, origin: Origin, queue: OriginQueue,
@@ -47,7 +51,8 @@ struct ReadBacklog: ~Copyable {
     ) {
         items.append(
             Item(
-                origin: origin, sequence: sequence, flags: command.flags,
+                origin: origin, sequence: sequence, isStep: command.kind == .step,
+                flags: command.flags,
                 database: Int(command.database), slotsEnd: command.slotsEnd, queue: queue,
                 order: ReadOrder(command, sequence, stream: stream),
                 length: command.arguments.count))
@@ -104,6 +109,16 @@ struct ReadBacklog: ~Copyable {
     func executeFirst(_ state: inout ReplicatedState) -> ReplicatedState.WaitedRead {
         guard let first = items.first else { invariantFailed("no read to execute") }
         return state.read(bytes.readable.extracting(0..<first.length))
+    }
+
+    /// The arguments of the first read.
+    func copyFirst() -> [[UInt8]] {
+        let arguments = bytes.readable.extracting(first: first?.length ?? 0)
+        var decoder = ArgumentDecoder()
+        guard (try? decoder.decode(arguments)) != nil else {
+            invariantFailed("a checked read cannot be read")
+        }
+        return decoder.request(over: arguments).copied
     }
 
     mutating func removeFirst() {

@@ -1,4 +1,4 @@
-internal import Bytes
+public import Bytes
 public import PeerProtocol
 public import Raft
 
@@ -24,6 +24,7 @@ struct ReadIndexRequests {
     var asked: UInt64 = 0
     /// A read met a key that has expired by the leader's clock, but not by the log's time.
     var isTimeWanted = false
+    var freshness = Freshness()
     /// At the leader: requests without a reply.
     var waiting: [Waiting] = []
     /// At the leader: answers to be sent.
@@ -76,13 +77,14 @@ extension Replica {
 
     // MARK: The follower
 
-    /// Whether reads wait that no request covers.
-    public var needsReadIndex: Bool { backlog.waiting > 0 }
+    /// Whether reads wait that no request covers, or stale reads need a newer proof.
+    public var needsReadIndex: Bool { backlog.waiting > 0 || readIndex.freshness.isWanted }
 
     /// Makes one request for all reads that have none. The leader's reply goes to `receive(_: ReadIndexReplyFrame)`.
-    public mutating func requestReadIndex() -> (number: UInt64, wantsTime: Bool) {
+    public mutating func requestReadIndex(now: Instant) -> (number: UInt64, wantsTime: Bool) {
         invariant(!isLeader && needsReadIndex, "a request for the index that no read needs")
         readIndex.asked += 1
+        readIndex.freshness.asked(readIndex.asked, now: now, applied: state.applied)
         backlog.assign(round: readIndex.asked, index: .max)
         defer { readIndex.isTimeWanted = false }
         return (readIndex.asked, readIndex.isTimeWanted)
@@ -93,6 +95,7 @@ extension Replica {
     public mutating func receive(_ reply: ReadIndexReplyFrame) -> Bool {
         guard reply.number <= readIndex.asked else { return false }
         guard !isLeader else { return true }
+        readIndex.freshness.replied(to: reply.number, index: reply.index)
         backlog.confirm(round: reply.number, index: reply.index, clock: reply.clock)
         return true
     }

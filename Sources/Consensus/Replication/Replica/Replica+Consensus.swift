@@ -125,7 +125,7 @@ extension Replica {
             consistencyCheck.forget()
             timeline.forget()
             proposals.forgetLeadership()
-            state.context.changes = nil
+            (state.context.changes, state.context.history) = (nil, nil)
             if !isLeader || waiters.term != core.term { waiters = Waiters(term: core.term) }
             state.context.usesKnownSince = moment.clock
         }
@@ -145,6 +145,7 @@ extension Replica {
     /// Ends the turn: `effects` has all that the core wants done.
     public mutating func endTurn(_ moment: Moment) {
         proposals.isRefusing = false
+        proposals.readInstructions = ReplicationLimits.scriptInstructionsPerTurn
         core.endTurn(now: moment.now, liveness: moment.liveness, effects: &effects)
     }
 

@@ -181,7 +181,7 @@ extension Replica {
             if !isAlone { proposeConsistencyCheck(groups: groups, moment) }
         }
         confirmIndexRequests(moment)
-        beginReadRound()
+        beginReadRound(moment)
     }
 
     /// Names due waiters in an entry of their own, ahead of the commands that wait.

@@ -20,6 +20,8 @@ extension Replica {
         /// The read must wait in the backlog: it met a key that has expired by the clock, but not by the log's time, or
         /// it is a WATCH or a WAIT. Or its keys are locked or in another group, which the client's node will learn then.
         case mustWait
+        /// A script must go through the log. Nothing was written.
+        case needsLog
     }
 
     /// Executes a read on the state with the leader's clock, and appends the reply to `output`.
@@ -36,15 +38,20 @@ extension Replica {
         guard state.hasSlots(upTo: slotsEnd), ReplicatedState.owns(request, spec, state.slots),
             !state.isLocked(reading: request, spec)
         else { return .mustWait }
-        state.context.mode = .read
-        state.context.prepare(flags, database: database)
-        state.context.clock = clock
         usedLease = true
-        if state.sampler.countCommand() { state.sampler.sample(request, .command) }
         swap(&state.context.reply.bytes, &output)
         defer { swap(&state.context.reply.bytes, &output) }
         state.context.reply.limitReply(to: limit)
-        guard spec.run(&state.context, request) == .done else { return .mustWait }
+        if spec.script != nil {
+            guard read(script: request, spec, flags: flags, database: database, clock: clock) else {
+                return .needsLog
+            }
+        } else {
+            state.context.mode = .read
+            state.context.prepare(flags, database: database)
+            state.context.clock = clock
+            guard spec.run(&state.context, request) == .done else { return .mustWait }
+        }
         return state.context.reply.isCut ? .tooLong : .done
     }
 
@@ -124,15 +131,23 @@ extension Replica {
         }
     }
 
-    /// Starts one ReadIndex round for all reads that arrived in this turn.
+    /// Confirms all reads that arrived in this turn: by the lease if it holds, and otherwise by one ReadIndex round.
     ///
     /// A WATCH also waits until the last entry is applied. The client's later reads then see
     /// everything that was proposed before, and the leader compares only what comes after.
-    mutating func beginReadRound() {
+    ///
+    /// - Parameter moment: its time must have been read after the reads arrived.
+    mutating func beginReadRound(_ moment: Moment) {
         // Commands that are being tried out come before a WATCH, and have no index yet.
         let hasWatches = watches.waiting > 0 && !isRunningScript
         guard backlog.waiting > 0 || hasWatches, core.committedInTerm else { return }
-        let round = core.beginReadRound()
+        // Under the lease they join the last confirmed round, unless earlier reads wait for a later one.
+        var round = core.confirmedReadRound
+        if round < max(1, backlog.lastRound, watches.lastRound)
+            || !core.holdsLease(now: moment.now, liveness: moment.liveness)
+        {
+            round = core.beginReadRound()
+        }
         backlog.assign(round: round, index: core.commit)
         guard hasWatches else { return }
         watches.assign(round: round, index: core.lastIndex)
@@ -178,10 +193,12 @@ extension Replica {
                     item.flags.contains(.countsReplicas) ? positions(upTo: item.index) : nil
                 state.context.random = SeededGenerator(seed: random.next())
                 state.context.reply.limitReply(to: delivery.replyLimit)
-                let outcome = backlog.executeFirst(&state)
+                let outcome =
+                    item.isStep || item.flags.contains(.scripted)
+                    ? executeCopy(of: item, clock: time) : backlog.executeFirst(&state)
                 if outcome == .moved || outcome == .divided { status = .moved }
                 // In the log it gets its turn, and here it would hold up all other reads.
-                if outcome == .locked { status = .returned }
+                if outcome == .needsLog { status = .returned }
                 guard outcome != .pastDue else {
                     state.context.reply.bytes.truncate(to: start)
                     if clock != nil {
@@ -205,6 +222,32 @@ extension Replica {
         return nil
     }
 
+    /// Executes the first read of the backlog, a `ReadStep` or a script. These need more of the replica than its state.
+    private mutating func executeCopy(of item: ReadBacklog.Item, clock: Int64)
+        -> ReplicatedState.WaitedRead
+    {
+        let packed = PackedRequest(backlog.copyFirst())
+        return execute(item, packed.request, clock: clock)
+    }
+
+    private mutating func execute(_ item: ReadBacklog.Item, _ request: Request, clock: Int64)
+        -> ReplicatedState.WaitedRead
+    {
+        guard !item.isStep else {
+            perform(readStep: request[0], clock: clock, limit: delivery.replyLimit, asLeader: true)
+            return .done
+        }
+        guard case .found(let spec) = CommandTable.resolve(request) else {
+            invariantFailed("a checked script is not in the table")
+        }
+        // The log tells whether its keys have moved, and lets it wait for locks.
+        let isDone =
+            ReplicatedState.owns(request, spec, state.slots)
+            && !state.isLocked(reading: request, spec)
+            && read(script: request, spec, flags: item.flags, database: item.database, clock: clock)
+        return isDone ? .done : .needsLog
+    }
+
     private func positions(upTo committed: LogIndex) -> ReplicaPositions? {
         guard isLeader else { return nil }
         return ReplicaPositions(committed: committed, followers: followersWithKeys.map(\.match))
@@ -220,8 +263,8 @@ extension ReplicatedState {
         case moved
         /// Some of them do.
         case divided
-        /// A transaction has locked some of them. There is no reply.
-        case locked
+        /// A transaction has locked some of them, or a script cannot run as a read. There is no reply.
+        case needsLog
     }
 
     /// Executes a read that waited.
@@ -244,8 +287,7 @@ extension ReplicatedState {
             own.add(request, spec, sessionKey, in: slots)
             return own.keys.isEmpty ? .moved : .divided
         }
-        if isLocked(reading: request, spec) { return .locked }
-        if sampler.countCommand() { sampler.sample(request, .command) }
+        if isLocked(reading: request, spec) { return .needsLog }
         return spec.run(&context, request) == .done ? .done : .pastDue
     }
 }

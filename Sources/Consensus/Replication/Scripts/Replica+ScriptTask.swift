@@ -205,7 +205,7 @@ extension Replica {
     }
 
     /// Finds the commands of a script that this group cannot execute now; nil if no coordinator could either.
-    private func remoteCalls() -> RemoteCalls? {
+    func remoteCalls() -> RemoteCalls? {
         guard let slots = state.slots, slots != .all || state.hasLocks else {
             return nil
         }

@@ -36,7 +36,9 @@ extension Replica {
         var instructions = scriptInstructions
         defer { scriptInstructions = instructions }
         do throws(DecodeError) {
-            while try proceed(&batch, &instructions) {}
+            repeat {
+                while try proceed(&batch, &instructions) {}
+            } while batch.task == nil && batch.beginDeferredSteps()
         } catch {
             invariantFailed("a checked run cannot be read: \(error)")
         }
@@ -154,7 +156,16 @@ extension Replica {
         let command = try LoggedCommand(from: &reader)
         let number = header.first + UInt64(batch.done)
         var goesOn = true
-        if batch.task == nil {
+        if command.kind == .step, batch.scriptsLeft > 0, !command.flags.contains(.large),
+            try verdict(on: command, from: header.origin, at: batch.time) == nil
+        {
+            let end = batch.position + reader.offset
+            batch.deferStep(
+                runs.readable.extracting(batch.position..<end), number: number, of: header)
+        } else if command.kind == .step, !batch.deferredSteps.isEmpty {
+            // Steps keep their order.
+            return false
+        } else if batch.task == nil {
             proposals.scriptStartedAt = nil
             proposals.runsFunction = false
             switch try begin(command, number, header, &batch) {

@@ -25,6 +25,11 @@ struct ScriptBatch: ~Copyable {
     var lastCondition: Int
     /// Its commands have filled keys that clients wait for. It ends before a command that may take the elements.
     var owesWaiters = false
+    /// Transaction steps that came in front of scripts, as runs. The speculative execution cannot include a step, so they
+    /// are logged behind the scripts instead of ending the batch.
+    var deferredSteps = ByteBuffer()
+    /// What is left of the commands while `runs` holds those steps.
+    var remainder = ByteBuffer()
     var admitted = AdmittedCommands()
     var entries: BatchEntries
     /// The script in progress.
@@ -59,7 +64,26 @@ struct ScriptBatch: ~Copyable {
             header.encode(into: &rest)
         }
         rest.append(runs.readable.extracting(position..<runs.count))
+        rest.append(remainder.readable)
         return rest
+    }
+
+    /// Puts a step aside.
+    ///
+    /// - Parameter bytes: the encoded command.
+    mutating func deferStep(_ bytes: Span<UInt8>, number: UInt64, of run: RunHeader) {
+        RunHeader(origin: run.origin, replied: run.replied, first: number, count: 1)
+            .encode(into: &deferredSteps)
+        deferredSteps.append(bytes)
+    }
+
+    /// Makes the deferred steps the last commands of the batch. False if there are none.
+    mutating func beginDeferredSteps() -> Bool {
+        guard !deferredSteps.isEmpty else { return false }
+        remainder = rest()
+        runs = deferredSteps.take()
+        (position, header, done, scriptsLeft, lastCondition) = (0, nil, 0, 0, 0)
+        return true
     }
 
     /// The number of commands with scripts in some runs.

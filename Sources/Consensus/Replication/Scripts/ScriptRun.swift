@@ -160,6 +160,8 @@ extension ReplicatedState {
         else { throw .invalid("effect") }
         if spec.script != nil {
             try context.scripts.adopt(request)
+            // A script is known by its digest, so one more changes no result.
+            if request.matches(0, "function") { context.history?.noteWriteOfAll() }
         } else {
             _ = spec.run(&context, request)
         }

@@ -18,7 +18,7 @@ public enum CommandKind: UInt8 {
     /// What scripts have written, instead of the command that ran them (`ScriptRun`). Only leaders
     /// log it.
     case effects = 5
-    /// A `TransactionStep`.
+    /// A `TransactionStep`; among reads, a `ReadStep`.
     case step = 6
     /// In place of a command whose script needs keys that are locked or in other groups. Only leaders log it.
     case returned = 7

@@ -40,7 +40,7 @@ internal import Store
 /// - 32: on reads: the command is WATCH. On waiters: the client has waited before. With 128: the origin has monitors.
 /// - 64: the leader found the watched keys of this transaction unchanged. Without this flag, a
 ///   transaction that begins with WATCH changes nothing, and its reply is nil. On waiters: it only peeks.
-/// - 128: the command runs scripts. The leader executes it, and logs a `ScriptRun` instead.
+/// - 128: the command runs scripts. The leader executes it, and logs a `ScriptRun` instead, unless it came as a read.
 enum CommandPayload {
     static let version: UInt8 = 3
     private static let versionWithCeilings: UInt8 = 4

@@ -19,6 +19,11 @@ extension ReplicatedState {
         defer { CrashContext.note(entry: 0, ofGroup: 0) }
         context.events?.entry = index
         context.changes?.entry = index
+        if let history = context.history {
+            history.entry = index
+            let idle = context.keyspace.logTime - history.usedAt
+            if idle > ReplicationLimits.historyIdleMilliseconds { context.history = nil }
+        }
         guard version == EntryRecord.formatVersion, let kind = EntryKind(rawValue: kind) else {
             failure =
                 "entry \(index) of \(group) has kind \(kind), format \(version): newer than this program"
@@ -41,7 +46,9 @@ extension ReplicatedState {
                 delivery.checkDigests.append(
                     (index, consistencyCheck(try ConsistencyCheckPayload(decoding: payload))))
             case .configuration: try applySettings(payload)
-            case .split: try applySplit(payload, &delivery)
+            case .split:
+                context.history?.noteWriteOfAll()
+                try applySplit(payload, &delivery)
             case .closing: try applyClosing(payload)
             case .affinity: try applyAffinity(payload)
             case .guardedEffects, .session, .commit, .abort:

@@ -222,7 +222,7 @@ public struct ReplicatedState: ~Copyable {
             if context.keyspace.isImaging { context.keyspace.abandonImage() }
             context.keyspace.reset()
             context.allocation = AllocationBudget()
-            context.changes = nil
+            (context.changes, context.history) = (nil, nil)
         }
     }
 }

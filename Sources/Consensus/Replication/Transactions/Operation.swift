@@ -7,7 +7,7 @@ internal import Store
 ///
 /// Keys outside the group's slots are *guests*: copies that the coordinator restores for a command like SINTERSTORE, and
 /// deletes right behind it. They are not locked, and cause no events.
-public struct Operation {
+public struct Operation: Equatable {
     /// What happens besides the locking of the command's keys.
     public enum Use: UInt8, Sendable {
         /// Nothing. A WATCH with its mark is a condition of the step.
@@ -20,8 +20,11 @@ public struct Operation {
         case writeBlindly
         /// A DUMP that is answered with an error if the key is large, is a stream, or can expire.
         case copy
+        /// The same with a higher limit on the size.
+        case copyLarge
 
-        public var hasReply: Bool { self == .ask || self == .write || self == .copy }
+        public var hasReply: Bool { self == .ask || self == .write || isCopy }
+        public var isCopy: Bool { self == .copy || self == .copyLarge }
         public var isKept: Bool { self == .write || self == .writeBlindly }
     }
 
@@ -65,7 +68,7 @@ public struct Operation {
     static func version(of list: Span<UInt8>, mayWrite: Bool) -> UInt32? {
         var (version, isAllowed) = (UInt32(1), true)
         let isSound = visit(list) { operation, command, spec, _ in
-            if operation.use == .copy, !command.matches(0, "dump") { isAllowed = false }
+            if operation.use.isCopy, !command.matches(0, "dump") { isAllowed = false }
             version = max(version, spec.since)
             if operation.use.isKept, !mayWrite || spec.script != nil { isAllowed = false }
         }

@@ -98,7 +98,7 @@ extension ReplicatedState {
         let start = context.reply.bytes.count
         context.reply.array(replies)
         if replies > 0 {
-            guard let growth = tryOut(operations, all, behind: part) else {
+            guard let growth = tryOut(operations, all, behind: part, keepsScripts: true) else {
                 context.reply.bytes.truncate(to: start)
                 return context.refuseAllocation()
             }
@@ -135,9 +135,9 @@ extension ReplicatedState {
     /// Executes the part's writes and then the operations, appends the replies to these, and takes all changes back.
     ///
     /// - Returns: the bytes that the operations have allocated, which stay counted; nil if one was refused for memory.
-    private mutating func tryOut(
-        _ operations: Span<UInt8>, _ circumstances: [Circumstances],
-        behind part: TransactionTable.Part
+    mutating func tryOut(
+        _ operations: Span<UInt8>, _ circumstances: [TransactionTable.Circumstances],
+        behind part: TransactionTable.Part, keepsScripts: Bool
     ) -> Int? {
         let events = context.events.take()
         context.keyspace.beginSpeculation()
@@ -151,8 +151,11 @@ extension ReplicatedState {
         Operation.forEach(in: operations) { operation, command, spec, _ in
             defer { next += 1 }
             guard operation.use != .lock else { return }
-            if let script = spec.script { return replyCode(script, command) }
-            if operation.use == .copy, !mayCopy(command[1], in: operation.database) {
+            if let script = spec.script {
+                _ = replyCode(script, command, keepsScript: keepsScripts)
+                return
+            }
+            if operation.use.isCopy, !mayCopy(command[1], for: operation) {
                 return context.reply.error("NOCOPY")
             }
             context.allocation.enforcement = operation.ignoresMaxMemory ? .hard : .both
@@ -175,8 +178,11 @@ extension ReplicatedState {
         return context.allocation.count - counted
     }
 
-    private mutating func mayCopy(_ key: Span<UInt8>, in database: Int) -> Bool {
-        guard let handle = context.keyspace.locate(key, in: database) else { return true }
+    mutating func mayCopy(_ key: Span<UInt8>, for operation: Operation) -> Bool {
+        guard let handle = context.keyspace.locate(key, in: operation.database) else { return true }
+        let effortMax =
+            operation.use == .copy
+            ? ReplicationLimits.copiedEffortMax : ReplicationLimits.largeCopyEffortMax
         // First the elements, because the whole effort takes long to find for many of them.
         let elements: Int =
             switch context.keyspace.kind(of: handle) {
@@ -187,18 +193,23 @@ extension ReplicatedState {
             case .sortedSet: context.keyspace.sortedSet(handle).count
             case .stream: .max
             }
-        return !context.keyspace.isMortal(handle) && elements <= ReplicationLimits.copiedEffortMax
-            && context.keyspace.copyingEffort(handle) <= ReplicationLimits.copiedEffortMax
+        return !context.keyspace.isMortal(handle) && elements <= effortMax
+            && context.keyspace.copyingEffort(handle) <= effortMax
     }
 
     /// Gives the coordinator what it needs to run a script: a function's flags and library, or the text for a digest.
-    private mutating func replyCode(_ script: ScriptCommand, _ command: Request) {
+    /// Returns whether the group knows it.
+    ///
+    /// - Parameter keepsScript: whether the script of an EVAL is added to the registry.
+    mutating func replyCode(_ script: ScriptCommand, _ command: Request, keepsScript: Bool) -> Bool
+    {
         var code: [UInt8]?
         switch script {
         case .evaluate:
-            if !context.scripts.contains(SHA1(of: command[1])) {
-                context.scripts.add(command[1].copied, isLoaded: false)
-            }
+            let isKnown = context.scripts.contains(SHA1(of: command[1]))
+            if keepsScript, !isKnown { context.scripts.add(command[1].copied, isLoaded: false) }
+            context.reply.null()
+            return isKnown
         case .evaluateKnown:
             if let digest = SHA1(hex: command[1]) { code = context.scripts.body(of: digest) }
         case .call:
@@ -207,6 +218,7 @@ extension ReplicatedState {
         case .loadScript, .loadLibrary, .restoreLibraries: break
         }
         if let code { context.reply.bulk(code.span) } else { context.reply.null() }
+        return code != nil
     }
 
     /// Returns the number of elements that they have looked at.

@@ -73,6 +73,11 @@ struct TransactionTable {
         }
     }
 
+    /// Whether a transaction that may write has locked the key with this digest.
+    func isLockedForWriting(_ key: UInt64) -> Bool {
+        !parts.isEmpty && (isAllLocked || locks[key] == Self.exclusive)
+    }
+
     func mayBegin(_ id: TransactionID) -> Bool {
         parts[id] == nil && fences[id.origin.node].map { $0 < id } ?? true
     }

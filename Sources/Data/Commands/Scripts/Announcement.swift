@@ -55,6 +55,16 @@ public struct Announcement: ~Escapable {
         reply.append(list)
     }
 
+    /// The same for scripts that have published nothing.
+    public static func begin(_ reply: inout ByteBuffer, calls: CallReport) {
+        guard !calls.isEmpty else { return }
+        reply.append(0)
+        let start = reply.count
+        reply.append(littleEndian: UInt32(0))
+        calls.encode(into: &reply)
+        reply.overwrite(littleEndian: UInt32(reply.count - start - 4), at: start)
+    }
+
     /// How many bytes of a reply precede its reply: 0 unless scripts have called commands.
     @inlinable
     public static func bytes(aheadOf reply: Span<UInt8>) -> Int {

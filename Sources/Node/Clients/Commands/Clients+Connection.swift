@@ -147,6 +147,37 @@ extension Clients {
         return reply(index, nil, &context)
     }
 
+    /// `SKEIN.CONSISTENCY [LINEARIZABLE | BOUNDED milliseconds | EVENTUAL] [CATCHUP]`
+    public mutating func setConsistency(
+        _ index: Int, _ request: NodeRequest, _ context: inout NodeContext
+    ) -> NodeCommandStep? {
+        guard request.count > 1 else {
+            let text =
+                switch sessions[index].consistency.level {
+                case .linearizable: "linearizable"
+                case .bounded(let bound): "bounded \(bound.milliseconds)"
+                case .eventual: "eventual"
+                }
+            return reply(index, &context) { $0.bulk(Array(text.utf8).span) }
+        }
+        let catchesUp = request.count > 2 && request.word(request.count - 1) == "catchup"
+        switch (request.word(1), request.count - (catchesUp ? 1 : 0)) {
+        case ("linearizable", 2): sessions[index].consistency.level = .linearizable
+        case ("eventual", 2): sessions[index].consistency.level = .eventual
+        case ("bounded", 3):
+            guard let bound = request.integer(2), (1...ReadConsistency.boundMax).contains(bound)
+            else {
+                return reply(
+                    index, "ERR The bound must be 1 to \(ReadConsistency.boundMax) milliseconds",
+                    &context)
+            }
+            sessions[index].consistency.level = .bounded(.milliseconds(bound))
+        default: return reply(index, "ERR syntax error", &context)
+        }
+        if catchesUp { sessions[index].consistency.noteWrite() }
+        return reply(index, nil, &context)
+    }
+
     public mutating func unwatch(_ index: Int, _ context: inout NodeContext) -> NodeCommandStep? {
         sessions[index].watched = WatchedKeys()
         return reply(index, nil, &context)
@@ -212,6 +243,7 @@ extension Clients {
         sessions[index].info.noEvict = false
         sessions[index].noTouch = false
         sessions[index].wantsFollowerReads = false
+        sessions[index].consistency.level = .linearizable
         forgetLogin(index, context)
         dispatcher.monitors.remove(sessions[index].id)
         unsubscribeAll(index)

@@ -56,6 +56,11 @@ extension Dispatcher {
         mayRead: Bool, _ router: inout Router, _ replicas: inout LocalReplicas,
         _ context: inout NodeContext
     ) -> Step {
+        if session.consistency.level != .linearizable,
+            readStale(&session, request, spec, group: group, &replicas, &context)
+        {
+            return .done
+        }
         if session.pipeline.wait == .nothing, replicas.contains(group),
             replicas[group].canReadByLease(now: context.now.boot, liveness: context.liveness)
         {
@@ -77,6 +82,47 @@ extension Dispatcher {
         return queueRead(&session, request, spec, group: group, &router, replicas, &context)
     }
 
+    /// Serves a read from this node's replica if that is as fresh as the session demands. Otherwise the read becomes a
+    /// linearizable one, which also renews the replica's proof.
+    private mutating func readStale(
+        _ session: inout Session, _ request: Request, _ spec: CommandSpec, group: GroupID,
+        _ replicas: inout LocalReplicas, _ context: inout NodeContext
+    ) -> Bool {
+        guard session.pipeline.wait == .nothing, session.leaseMark == nil, replicas.keeps(group),
+            let time = replicas[group].logTime(at: context.moment)?.time
+        else { return false }
+        if let (must, should) = session.consistency.demand(now: context.now.boot),
+            !replicas[group].isFresh(after: must, renewal: should, context.moment)
+        {
+            return false
+        }
+        let before = session.output.count
+        let outcome = replicas[group].readStale(
+            request, spec, flags: session.flags, database: session.database, clock: time,
+            hidesDueKeys: session.consistency.level == .eventual, limit: context.replyLimit,
+            into: &session.output)
+        guard outcome == .done else {
+            session.output.truncate(to: before)
+            return false
+        }
+        context.diagnostics.count(.staleReads)
+        finishInPlace(&session, spec, from: before, isProvisional: false, &context)
+        return true
+    }
+
+    /// Counts a read whose reply begins at `start` in the session's output.
+    private func finishInPlace(
+        _ session: inout Session, _ spec: CommandSpec, from start: Int, isProvisional: Bool,
+        _ context: inout NodeContext
+    ) {
+        let kind = context.diagnostics.commands.judge(
+            session.output.readable.extracting(start..<session.output.count),
+            isProvisional: isProvisional)
+        context.diagnostics.commands.servedInPlace(spec.id, kind, isProvisional: isProvisional)
+        if !session.repliesAreVisible { session.output.truncate(to: start) }
+        session.commandFinished()
+    }
+
     /// Queues a read for the group's leader, or for this node's replica if the session uses
     /// follower reads.
     mutating func queueRead(
@@ -84,7 +130,8 @@ extension Dispatcher {
         _ router: inout Router, _ replicas: borrowing LocalReplicas, _ context: inout NodeContext
     ) -> Step {
         let queue =
-            readsHere(session, group, replicas, context) ? OriginQueue.followerReads : .reads
+            spec.script == nil && readsHere(session, group, replicas, context)
+            ? OriginQueue.followerReads : .reads
         guard maySend(session, queue, group, router, context) else { return .wait }
         if session.pipeline.refusedBehind > 0
             || isOverloaded(group, queue, session, router, context)
@@ -97,18 +144,19 @@ extension Dispatcher {
     /// Executes a read under the leader's lease and appends its reply to the session's output. The
     /// reply is provisional until the lease is checked again at the end of the turn.
     ///
-    /// Returns false, with nothing written, if the read met an expired key that is not deleted yet
-    /// or if there is no log time. The read must be queued then.
-    private mutating func readInPlace(
+    /// Returns false, with nothing written, if the read met an expired key that is not deleted yet,
+    /// if it is a script that needs the log, or if there is no log time. It must be queued then.
+    mutating func readInPlace(
         _ session: inout Session, _ request: Request, _ spec: CommandSpec, group: GroupID,
         _ replicas: inout LocalReplicas, _ context: inout NodeContext
     ) -> Bool {
         guard let time = replicas[group].logTime(at: context.moment)?.time else { return false }
         let before = session.output.count
         let outcome = replicas[group].read(
-            request, spec, flags: session.flags, database: session.database, clock: time,
+            request, spec, flags: flags(of: session, for: spec), database: session.database,
+            clock: time,
             limit: context.replyLimit, into: &session.output)
-        guard outcome != .mustWait else {
+        guard outcome != .mustWait, outcome != .needsLog else {
             session.output.truncate(to: before)
             return false
         }
@@ -116,15 +164,17 @@ extension Dispatcher {
             drop(&session, reason: .longReply, &context)
             return true
         }
+        if spec.script != nil { takeAnnouncement(from: before, of: &session, &context) }
         if session.leaseMark == nil {
             waiting.readsUnderLease(&session, outputBefore: before)
         }
-        let kind = context.diagnostics.commands.judge(
-            session.output.readable.extracting(before..<session.output.count), isProvisional: true)
-        context.diagnostics.commands.servedInPlace(spec.id, kind, isProvisional: true)
-        if !session.repliesAreVisible { session.output.truncate(to: before) }
-        session.commandFinished()
+        finishInPlace(&session, spec, from: before, isProvisional: true, &context)
         return true
+    }
+
+    private func flags(of session: borrowing Session, for read: CommandSpec) -> LoggedCommand.Flags
+    {
+        read.script == nil ? session.flags : session.flags.union(scriptFlags(of: session))
     }
 
     private mutating func enqueueRead(
@@ -136,7 +186,7 @@ extension Dispatcher {
         }
         if queue == .followerReads { context.diagnostics.count(.followerReads) }
         let read = router.routes[group].append(
-            request, to: queue, flags: session.flags, database: session.database,
+            request, to: queue, flags: flags(of: session, for: spec), database: session.database,
             session: session.id, ticket: session.pipeline.nextTicket,
             after: session.pipeline.inProgress.last(in: queue, of: group), command: UInt16(spec.id),
             now: context.now.boot)
@@ -247,7 +297,8 @@ extension Dispatcher {
         _ session: borrowing Session, _ group: GroupID, _ replicas: borrowing LocalReplicas,
         _ context: borrowing NodeContext
     ) -> Bool {
-        (session.wantsFollowerReads || context.configuration.followerReads) && replicas.keeps(group)
+        (session.wantsFollowerReads || context.configuration.followerReads
+            || session.consistency.level != .linearizable) && replicas.keeps(group)
             && replicas[group].servesFollowerReads
     }
 }

@@ -24,6 +24,7 @@ enum ExecutionStop: Equatable {
 struct Dispatcher: ~Copyable {
     var waiting = WaitingSessions()
     var monitors = Monitors()
+    var habits = ScriptHabits()
     var bus: MessageBus
     var gate: Gatekeeper
     /// Sessions that were closed for exceeding a per-client or total memory limit.
@@ -195,6 +196,9 @@ struct Dispatcher: ~Copyable {
         }
         session.info.lastActive = context.now.boot
         session.info.lastCommand = spec.id
+        if spec.isWrite || spec.id == Self.execID || spec.id == CommandTable.onceID {
+            session.consistency.noteWrite()
+        }
         if session.login.needsCheck || gate.isStale, !session.pipeline.changesSettings,
             let refused = refuseUnauthorized(&session, request, spec, &context)
         {
@@ -362,6 +366,11 @@ struct Dispatcher: ~Copyable {
         }
         if spec.mayWait(request) {
             return waitForElements(&session, request, spec, group: group, &router, &context)
+        }
+        if spec.runsScript {
+            return sendScript(
+                &session, request, spec, group: group, mayRead: mayRead, &router, &replicas,
+                &context)
         }
         return spec.isWrite
             ? queueWrite(

@@ -38,6 +38,7 @@ public struct Session: ~Copyable {
     public internal(set) var resp = RESPVersion.two
     /// READONLY: this node's own replicas serve reads, which remain linearizable.
     var wantsFollowerReads = false
+    var consistency = ReadConsistency()
     var database = 0
     var replyMode = ReplyMode.on
     /// The connection closes once the output is written.
@@ -133,7 +134,7 @@ public struct Session: ~Copyable {
     /// Takes the reply to a command in flight.
     mutating func respond(_ reply: Span<UInt8>, to ticket: UInt32) {
         guard pipeline.isNext(ticket) else {
-            pipeline.order.keep(ByteBuffer(copying: reply), for: ticket)
+            pipeline.order.keep(reply, for: ticket)
             return
         }
         // `*-1` is the reply if watched keys have changed.
@@ -171,14 +172,11 @@ public struct Session: ~Copyable {
 
     /// Finishes the oldest command, and those after it whose replies have already arrived.
     private mutating func finishOne() {
-        var early: SharedBytes?
         repeat {
-            if let early, repliesAreVisible { output.append(early.span) }
-            early = pipeline.order.advance()
             pipeline.inFlight -= 1
             if pipeline.inFlight == 0 { pipeline.wait = .nothing }
             commandFinished()
-        } while early != nil
+        } while pipeline.order.advance(into: &output, isVisible: replyMode == .on)
         guard pipeline.inFlight == 0 else { return }
         if !input.isParsed { pipeline.order.resetWindow() }
         if pipeline.refusedBehind > 0 { rejectRefused() }

@@ -160,9 +160,17 @@ extension Groups {
             else { throw .invalid("command") }
             return version
         }
-        // A write that came as a read would change only the leader's state.
+        if command.kind == .step {
+            guard request.count == 1, command.flags.isSubset(of: .abandoned),
+                let version = ReadStep.version(of: request[0])
+            else { throw .invalid("read step") }
+            return version
+        }
+        // A write that came as a read would change only the leader's state. A script is stopped before it writes.
         guard command.kind == .command, case .found(let spec) = CommandTable.resolve(request),
-            case .some = spec.handler, !spec.isWrite
+            case .some = spec.handler,
+            command.flags.contains(.scripted)
+                ? spec.runsScript && !command.flags.contains(.watches) : !spec.isWrite
         else { throw .invalid("command") }
         return spec.since
     }
@@ -235,13 +243,20 @@ extension Groups {
             if !command.flags.contains(.abandoned) {
                 _ = try decoder.decode(command.arguments)
                 let request = decoder.request(over: command.arguments)
-                guard case .found(let spec) = CommandTable.resolve(request) else {
+                var outcome = Replica.ReadOutcome.done
+                if command.kind == .step {
+                    replicas[group].read(
+                        step: request[0], clock: time, limit: context.replyLimit,
+                        into: &provisional.bytes)
+                } else if case .found(let spec) = CommandTable.resolve(request) {
+                    outcome = replicas[group].read(
+                        request, spec, flags: command.flags, database: Int(command.database),
+                        slotsEnd: command.slotsEnd, clock: time, limit: context.replyLimit,
+                        into: &provisional.bytes)
+                } else {
                     throw .invalid("command")
                 }
-                let outcome = replicas[group].read(
-                    request, spec, flags: command.flags, database: Int(command.database),
-                    slotsEnd: command.slotsEnd, clock: time, limit: context.replyLimit,
-                    into: &provisional.bytes)
+                if outcome == .needsLog { status = .returned }
                 guard outcome != .mustWait else {
                     provisional.keepFirst(replies)
                     return false

@@ -25,7 +25,7 @@ public struct EventCounts {
         /// Turns whose reads were discarded because the lease had ended.
         case leaseReadsTakenBack
         /// Reads that this node was to serve locally as a follower.
-        case followerReads
+        case followerReads, staleReads
         /// Batches written to the WAL, and their bytes.
         case logBatches, logBytes
         case elections

@@ -15,16 +15,16 @@ extension Router {
     /// Returns the coordinator, updated with the current time and cluster map.
     private mutating func coordinator(_ context: inout NodeContext) -> Coordinator {
         guard let map = context.map else { invariantFailed("a transaction before genesis") }
-        var environment = Coordinator.Environment(
-            origin: context.origin, map: map, slotsEnds: context.cluster.slotsEnds,
-            now: context.now.boot,
-            date: context.clusterTime.map { $0 - context.cluster.ahead } ?? context.now.wall,
-            timeout: context.configuration.requestTimeout)
         if context.now.boot >= coordinated.availabilityCheckAt {
             coordinated.availabilityCheckAt = context.now.boot + .milliseconds(100)
             coordinated.unavailableGroups = groupsWithoutMajority(in: map, context)
         }
-        environment.unavailableGroups = coordinated.unavailableGroups
+        let environment = Coordinator.Environment(
+            origin: context.origin, map: map, slotsEnds: context.cluster.slotsEnds,
+            now: context.now.boot,
+            date: context.clusterTime.map { $0 - context.cluster.ahead } ?? context.now.wall,
+            timeout: context.configuration.requestTimeout,
+            unavailableGroups: coordinated.unavailableGroups)
         let coordinator =
             coordinated.coordinator
             ?? Coordinator(
@@ -64,7 +64,8 @@ extension Router {
         flags: LoggedCommand.Flags, database: Int, waitsUntil: Instant?, scriptSlots: SlotRange,
         isMonitored: Bool, user: User?, _ context: inout NodeContext
     ) -> UInt64 {
-        let job = coordinator(&context).begin(
+        // It starts in `runCoordinator`, which updates the environment.
+        let job = (coordinated.coordinator ?? coordinator(&context)).begin(
             request, kind, flags: flags, database: database, waitsUntil: waitsUntil,
             scriptSlots: scriptSlots,
             isMonitored: isMonitored, user: user)
@@ -85,8 +86,16 @@ extension Router {
     }
 
     /// A step got no reply in time.
-    public mutating func timeOut(round: UInt32, of group: GroupID) {
-        coordinated.coordinator?.receive(.unknown, of: group, round: round)
+    ///
+    /// - Parameter wasSent: whether it may take effect all the same.
+    public mutating func timeOut(round: UInt32, of group: GroupID, wasSent: Bool) {
+        guard let coordinator = coordinated.coordinator else { return }
+        switch coordinator.kind(ofRound: round) {
+        case .read: coordinator.receive(read: Span(), round: round)
+        case .pop where !wasSent:
+            coordinator.receive(.verdict(.unavailable), of: group, round: round)
+        case .pop, .step: coordinator.receive(.unknown, of: group, round: round)
+        }
     }
 
     /// Runs the coordinator's timers, and times out the jobs that began at `limit` or earlier.
@@ -99,16 +108,33 @@ extension Router {
     }
 
     public var hasCoordinatorWork: Bool { coordinated.hasWork }
+    /// Whether `runCoordinator` should be called in this turn.
+    public var isCoordinatorDue: Bool {
+        coordinated.hasWork || coordinated.coordinator?.isPolling == true
+    }
 
     /// Advances the coordinator and queues its steps. Returns the replies of the jobs that have finished.
+    /// The clock must have been read after the last event, because leases are checked only once.
     ///
     /// - Parameter countReceivers: for PUBLISH in scripts.
     public mutating func runCoordinator(
-        _ replicas: borrowing LocalReplicas, _ context: inout NodeContext,
+        _ replicas: inout LocalReplicas, _ context: inout NodeContext,
         countReceivers: @escaping (Span<UInt8>, TopicKind) -> (clients: Int, compared: Int)
     ) -> [(item: CommandQueue.Item, reply: [UInt8])] {
         let coordinator = coordinator(&context)
-        coordinator.proceed { countReceivers($0, $1) }
+        let (moment, limit) = (
+            context.moment, min(context.replyLimit, context.capacity.memory.largeCommandBytes)
+        )
+        coordinator.proceed {
+            countReceivers($0, $1)
+        } local: { group, step, needsLease, reply in
+            // Asked first, because any call that may change a replica wakes it.
+            guard replicas.keeps(group), !needsLease || replicas[group].isLeader else {
+                return false
+            }
+            return replicas[group].perform(
+                readStep: step, needsLease: needsLease, limit: limit, moment, into: &reply)
+        }
         var replies: [(item: CommandQueue.Item, reply: [UInt8])] = []
         let effects = coordinator.outbox
         coordinator.outbox = []
@@ -121,6 +147,22 @@ extension Router {
                 } else {
                     queue(step: bytes, for: group, round: round, locks: locks, context)
                 }
+            case .read(let bytes, let group, let round):
+                if takesCommands(group, replicas, context) {
+                    append(step: bytes, to: .reads, of: group, round: round, context)
+                } else {
+                    coordinator.receive(read: Span(), round: round)
+                }
+            case .pop(let command, let group, let round, let database, let version):
+                if let refusal = refusal(ofStep: [], to: group, locks: true, replicas, context) {
+                    coordinator.receive(refusal, of: group, round: round)
+                    continue
+                }
+                let packed = PackedRequest(command)
+                routes[group].append(
+                    packed.request, to: .writes, flags: version == .three ? .resp3 : [],
+                    database: database, session: SessionID(round: round), ticket: 0,
+                    command: CommandStatistics.none, now: context.now.boot)
             case .peek(let command, let group, let round, let database):
                 let packed = PackedRequest(command)
                 let number = routes[group].block(
@@ -156,13 +198,18 @@ extension Router {
         if locks, let refusal = context.diskRefusal(adds: false, in: group) {
             return .error(Array("-\(refusal.error)\r\n".utf8))
         }
-        guard locks,
-            replicas.leader(of: group, context) == nil
-                || routes[group].byteCount >= context.limits.queueBytes
-        else {
-            return nil
-        }
+        guard locks, !takesCommands(group, replicas, context) else { return nil }
         return .verdict(.unavailable)
+    }
+
+    /// Whether a command for the group would be sent without delay.
+    private func takesCommands(
+        _ group: GroupID, _ replicas: borrowing LocalReplicas, _ context: borrowing NodeContext
+    ) -> Bool {
+        guard routes.contains(group), replicas.leader(of: group, context) != nil else {
+            return false
+        }
+        return routes[group].byteCount < context.limits.queueBytes
     }
 
     private static var outOfMemory: StepReply {
@@ -173,24 +220,25 @@ extension Router {
         step bytes: [UInt8], for group: GroupID, round: UInt32, locks: Bool,
         _ context: borrowing NodeContext
     ) {
-        let session = SessionID(round: round)
         guard
             bytes.count
                 > (locks ? context.limits.inlineCommandBytes : EngineLimits.inlineCommandBytesMax)
-        else {
-            let ranges: InlineArray<1, ArgumentRange> = [
-                ArgumentRange(offset: 0, count: bytes.count)
-            ]
-            routes[group].append(
-                Request(bytes: bytes.span, ranges: ranges.span), to: .writes, .step, flags: [],
-                database: 0,
-                session: session, ticket: 0, command: CommandStatistics.none, now: context.now.boot)
-            return
-        }
+        else { return append(step: bytes, to: .writes, of: group, round: round, context) }
         routes[group].addLargeCommand(
-            LargeCommand.encode([bytes]), .step, session: session, ticket: 0, flags: [],
-            database: 0,
-            tableID: CommandStatistics.none, limits: context.limits, now: context.now.boot)
+            LargeCommand.encode([bytes]), .step, session: SessionID(round: round), ticket: 0,
+            flags: [], database: 0, tableID: CommandStatistics.none, limits: context.limits,
+            now: context.now.boot)
+    }
+
+    private mutating func append(
+        step bytes: [UInt8], to queue: OriginQueue, of group: GroupID, round: UInt32,
+        _ context: borrowing NodeContext
+    ) {
+        let ranges: InlineArray<1, ArgumentRange> = [ArgumentRange(offset: 0, count: bytes.count)]
+        routes[group].append(
+            Request(bytes: bytes.span, ranges: ranges.span), to: queue, .step, flags: [],
+            database: 0, session: SessionID(round: round), ticket: 0,
+            command: CommandStatistics.none, now: context.now.boot)
     }
 
     /// Passes a group's reply on to the coordinator.
@@ -198,14 +246,21 @@ extension Router {
         round: UInt32, of group: GroupID, _ status: ReplyStatus, _ reply: Span<UInt8>,
         _ context: borrowing NodeContext
     ) {
-        var response = StepReply.unknown
-        if status == .complete {
-            response =
-                reply.count > context.capacity.memory.largeCommandBytes
-                ? Self.outOfMemory : StepReply(reply)
+        guard let coordinator = coordinated.coordinator else { return }
+        let response: StepReply
+        switch (coordinator.kind(ofRound: round), status) {
+        case (.read, _):
+            return coordinator.receive(
+                read: reply.extracting(first: status == .complete ? .max : 0), round: round)
+        case (.pop, .complete): response = .replies([reply.copied])
+        case (.pop, .moved), (.pop, .returned): response = .verdict(.unavailable)
+        case (.step, .complete):
+            let fits = reply.count <= context.capacity.memory.largeCommandBytes
+            response = fits ? StepReply(reply) : Self.outOfMemory
+        case (_, .tooLong): response = .tooLong
+        default: response = .unknown
         }
-        if status == .tooLong { response = .tooLong }
-        coordinated.coordinator?.receive(response, of: group, round: round)
+        coordinator.receive(response, of: group, round: round)
     }
 
     private mutating func endJob(_ job: UInt64, _ context: borrowing NodeContext)

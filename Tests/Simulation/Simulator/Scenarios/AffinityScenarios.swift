@@ -10,8 +10,8 @@ extension Scenario {
             options: growing, play: queueStaysWhole),
         Scenario(
             "affinity-kinds",
-            "scripts, reads and waits keep their keys together, and the rest of the group is split off",
-            options: { weighing(nodes: 4, groups: 4) }, play: splitPointsMove),
+            "scripts, writes and waits keep their keys together, and the rest of the group is split off",
+            options: { weighing(nodes: 6, groups: 4) }, play: splitPointsMove),
         Scenario(
             "affinity-fades",
             "rare multi-key commands prevent no split, and neither do frequent ones that have ended",
@@ -88,7 +88,7 @@ extension Scenario {
         try repeatedly(stage, enqueue(set, list), times: 100, seconds: 3)
         stage.pass(.seconds(60))
         // Ten times as many commands as the queue had.
-        try repeatedly(stage, keys.map { ClientCommand("STRLEN", $0) }, times: 200)
+        try repeatedly(stage, keys.map { ClientCommand("PERSIST", $0) }, times: 200)
         for node in 1...3 { try stage.call(2, to: node, ClientCommand("BGSAVE")) }
         stage.pass(.seconds(5))
         for node in 1...3 { stage.kill(node, powerCut: true) }
@@ -116,7 +116,7 @@ extension Scenario {
         let undeclared = "redis.call('GET', ARGV[1]) return redis.call('INCR', ARGV[2])"
         let commands = [
             ClientCommand(["EVAL", undeclared, "1", pair(0)[0]] + pair(0)),
-            ClientCommand(["MGET"] + pair(1)), ClientCommand(["BRPOP"] + pair(2) + ["0.001"]),
+            ClientCommand(["COPY"] + pair(1)), ClientCommand(["BRPOP"] + pair(2) + ["0.001"]),
         ]
         try stage.connect(1, to: 1)
         configure(stage, "split-share-size 0")
@@ -137,7 +137,7 @@ extension Scenario {
 
     private static func affinityFades(_ stage: Stage) throws(ScenarioError) {
         let keys = stage.keys(inParts: 16)
-        let both = ClientCommand("EXISTS", keys[0], keys[15])
+        let both = ClientCommand("COPY", keys[0], keys[15])
         try stage.connect(1, to: 1)
         configure(stage, "split-share-size 0")
         try stage.fill(keys, bytes: 1000)
@@ -146,7 +146,7 @@ extension Scenario {
         stage.pass(.seconds(3))
         try expectNotice(stage, "keys-used-together", keys[0], keys[15])
         stage.met("splits that were refused")
-        let mostlySingle = [both] + (0..<99).map { ClientCommand("STRLEN", keys[$0 % 16]) }
+        let mostlySingle = [both] + (0..<99).map { ClientCommand("PERSIST", keys[$0 % 16]) }
         try repeatedly(stage, mostlySingle, times: 8, seconds: 9)
         try stage.expect(stage.placements.count == 2, "no split: \(stage.placements)")
         try stage.expect(try notices(stage, at: 1).isEmpty, "the notice has stayed")

@@ -7,29 +7,45 @@ extension Scenario {
         Scenario(
             "cross-coordinator-dies",
             "the client's node dies at every moment of an MSET: all or nothing, and no lock stays",
-            options: fourGroups, play: coordinatorDies),
+            options: acrossFourGroups, play: coordinatorDies),
         Scenario(
             "cross-coordinator-sleeps",
             "the client's node is taken for dead at every moment of a transfer, and comes back",
-            options: fourGroups, play: coordinatorQuiesces),
+            options: acrossFourGroups, play: coordinatorSleeps),
+        Scenario(
+            "cross-coordinator-cut-off",
+            "one group's leader loses the client's node at every moment of an MSET, and asks the home group",
+            options: acrossFourGroups, play: coordinatorCutOff),
+        Scenario(
+            "cross-riders",
+            "clients of all nodes add jobs to one queue: they share their rounds, and each fails alone",
+            options: acrossFourGroups, play: riders),
+        Scenario(
+            "cross-long",
+            "thousands of dependent calls take a few log entries, also from a node without replicas",
+            options: { weighing(nodes: 4, groups: 4, factor: 2) }, play: longTransactions),
+        Scenario(
+            "cross-mispredicted",
+            "the replica that predicts a script's replies lags: the script sees the true ones",
+            options: acrossFourGroups, play: mispredicted),
         Scenario(
             "cross-contention",
             "clients lock the same keys in opposite orders: no deadlock, and nobody starves",
-            options: fourGroups, play: contention),
+            options: acrossFourGroups, play: contention),
         Scenario(
             "cross-expiry",
             "a key expires at every moment of a transaction: the commit does what the reply said",
-            options: fourGroups, play: expiry),
+            options: acrossFourGroups, play: expiry),
         Scenario(
             "cross-watch", "a transaction over groups ends a WATCH, and is ended by one",
-            options: fourGroups, play: watching),
+            options: acrossFourGroups, play: watching),
         Scenario(
             "cross-once", "SKEIN.ONCE over groups comes through all nodes at the same time",
-            options: fourGroups, play: once),
+            options: acrossFourGroups, play: once),
         Scenario(
             "cross-waiters",
             "clients wait for keys of several groups, and for keys that transactions fill",
-            options: fourGroups, play: waiters),
+            options: acrossFourGroups, play: waiters),
         Scenario(
             "cross-splits",
             "splits part the keys of pipelined commands and scripts: no error, and all in order",
@@ -44,7 +60,7 @@ extension Scenario {
             options: { weighing(nodes: 3, groups: 32, factor: 3) }, play: marking),
     ]
 
-    private static func fourGroups() -> SwarmOptions {
+    static func acrossFourGroups() -> SwarmOptions {
         var options = threeNodes()
         options.groups = 4
         options.clients = 7
@@ -52,15 +68,15 @@ extension Scenario {
     }
 
     /// One in each of the four groups.
-    private static let keys = (0..<4).map { key("k", in: 2 * $0) }
+    static let keys = (0..<4).map { key("k", in: 2 * $0) }
 
-    private static func text(_ text: String) -> ParsedReply { .bulk(Array(text.utf8)) }
+    static func text(_ text: String) -> ParsedReply { .bulk(Array(text.utf8)) }
 
     private static func multi(_ commands: ClientCommand...) -> [ClientCommand] {
         [ClientCommand("MULTI")] + commands + [ClientCommand("EXEC")]
     }
 
-    private static func setAll(_ value: Int) -> ClientCommand {
+    static func setAll(_ value: Int) -> ClientCommand {
         ClientCommand(["MSET"] + keys.flatMap { [$0, "\(value)"] })
     }
 
@@ -72,19 +88,19 @@ extension Scenario {
     }
 
     /// The number that all keys have in the reply to MGET.
-    private static func common(_ reply: ParsedReply?) throws(ScenarioError) -> Int64 {
+    static func common(_ reply: ParsedReply?) throws(ScenarioError) -> Int64 {
         guard case .array(let values) = reply, values.allSatisfy({ $0 == values[0] }) else {
             throw .broken("a part of a transaction is visible: \(reply?.summary ?? "no reply")")
         }
         return values[0].number ?? 0
     }
 
-    private static func readAll(_ stage: Stage, at node: Int) throws(ScenarioError) -> Int64 {
+    static func readAll(_ stage: Stage, at node: Int) throws(ScenarioError) -> Int64 {
         try common(try stage.call(4, to: node, ClientCommand(["MGET"] + keys)))
     }
 
     /// Points in time from the beginning to the end of a command like this one.
-    private static func moments(_ stage: Stage, of command: ClientCommand) throws(ScenarioError)
+    static func moments(_ stage: Stage, of command: ClientCommand) throws(ScenarioError)
         -> [Interval]
     {
         try stage.connect(1, to: 1)
@@ -118,7 +134,112 @@ extension Scenario {
         }
     }
 
-    private static func coordinatorQuiesces(_ stage: Stage) throws(ScenarioError) {
+    private static func coordinatorCutOff(_ stage: Stage) throws(ScenarioError) {
+        for (round, moment) in try moments(stage, of: setAll(0)).enumerated() {
+            guard let home = stage.leader(of: 1),
+                let other = (2...4).compactMap({ stage.leader(of: $0) }).first(where: { $0 != home }
+                )
+            else { throw .precondition("one node leads all groups") }
+            let node = 6 - home - other
+            try stage.connect(1, to: node)
+            stage.send(1, setAll(round + 1))
+            stage.pass(moment)
+            stage.block(from: node, to: other)
+            stage.pass(.seconds(1))
+            stage.unblock(from: node, to: other)
+            _ = try stage.awaitReplies(1)
+            _ = try readAll(stage, at: home)
+            stage.met("orphans", times: Int(try stage.info("cross_group_orphans", of: other)))
+            stage.pass(.seconds(1))
+        }
+    }
+
+    /// Like a job queue: it takes a number, makes a key of it, and adds that to a list and a stream.
+    private static let addJob = ClientCommand(
+        "EVAL",
+        """
+        local id = redis.call('INCR', KEYS[1]) redis.call('HSET', 'job:' .. id, 'id', id)
+        redis.call('XADD', KEYS[3], '*', 'added', id) return {id, redis.call('RPUSH', KEYS[2], id)}
+        """, "3", keys[0], keys[1], keys[2])
+
+    private static func riders(_ stage: Stage) throws(ScenarioError) {
+        let count = 20
+        for client in 1...6 { try stage.connect(client, to: max(1, client - 3)) }
+        for client in [1, 2, 5, 6] { stage.send(client, Array(repeating: addJob, count: count)) }
+        let pair = multi(ClientCommand("INCR", keys[0]), ClientCommand("RPUSH", keys[1], "0"))
+        stage.send(3, Array(repeatElement(pair, count: count).joined()))
+        let faulty = ClientCommand(
+            "EVAL", "return redis.call('LLEN', KEYS[1])", "2", keys[0], keys[1])
+        try stage.wait("the first job") { !stage.replies(1).isEmpty }
+        stage.send(4, Array(repeating: faulty, count: count))
+        var numbers: [Int64] = []
+        for client in [1, 2, 3, 5, 6] {
+            for case .array(let reply) in try stage.awaitReplies(client) {
+                numbers.append(try common(.array(reply)))
+            }
+        }
+        try stage.expect(numbers.sorted() == Array(1...Int64(5 * count)), "the jobs got \(numbers)")
+        try stage.expect(
+            try stage.awaitReplies(4).allSatisfy { $0.summary.contains("WRONGTYPE") },
+            "a script has another's reply")
+        stage.met("shared attempts", times: Int(try stage.info("cross_group_batched", of: 1)))
+        stage.compareStates()
+    }
+
+    private static func longTransactions(_ stage: Stage) throws(ScenarioError) {
+        let (a, b) = (keys[0], keys[3])
+        let names = (0..<300).map { "item:\($0)" }
+        let copies = (0..<300).flatMap { _ in
+            [ClientCommand("COPY", a, b), ClientCommand("INCR", b), ClientCommand("UNLINK", b)]
+        }
+        let sweep = ClientCommand(
+            "EVAL",
+            """
+            local sum = 0 for at = 0, 299 do sum = sum + redis.call('GET', 'item:' .. at) redis.call('DEL', 'item:' .. at) end
+            return sum
+            """, "2", a, b)
+        for node in stage.nodes {
+            try stage.call(
+                1, to: node, ClientCommand(["MSET", a, "6"] + names.flatMap { [$0, "2"] }))
+            let before = commits(stage)
+            stage.send(1, [ClientCommand("MULTI")] + copies + [ClientCommand("EXEC")])
+            let expected = (0..<900).map { ParsedReply.integer($0 % 3 == 1 ? 7 : 1) }
+            try stage.expect(
+                try stage.awaitReplies(1).last == .array(expected), "other replies to EXEC")
+            try stage.expect(
+                try stage.call(1, sweep) == .integer(600), "the script has another sum")
+            try stage.expect(
+                try stage.call(1, ClientCommand("DBSIZE")) == .integer(1), "keys are left")
+            let fill =
+                "for at = 1, 1500 do redis.call('XADD', KEYS[2], '*', 'n', at) end return redis.call('DEL', KEYS[2])"
+            try stage.expect(
+                try stage.call(1, ClientCommand("EVAL", fill, "2", a, b)) == .integer(1),
+                "no stream was filled")
+            let entries = zip(commits(stage), before).map { $0 - $1 }.max() ?? 0
+            try stage.expect(entries < 60, "\(entries) entries in one group")
+            stage.met("long transactions", times: 3)
+        }
+    }
+
+    private static func mispredicted(_ stage: Stage) throws(ScenarioError) {
+        try stage.call(1, to: 1, addJob)
+        guard let leader = stage.leader(of: 1) else { throw .precondition("no leader") }
+        let node = stage.others(than: leader)[0]
+        try stage.connect(2, to: node)
+        stage.pass(.milliseconds(100))
+        stage.simulation.network.stash(.appends, from: leader, to: node)
+        try stage.call(1, to: leader, ClientCommand("INCRBY", keys[0], "10"))
+        let reply = try stage.call(2, addJob)
+        try stage.expect(
+            reply == .array([.integer(12), .integer(2)]), "the script got \(reply.summary)")
+        stage.simulation.network.releaseStash(from: leader, to: node, now: stage.simulation.now)
+        try stage.expect(
+            try stage.call(1, ClientCommand("EXISTS", "job:12", "job:12", "job:2")) == .integer(2),
+            "the predicted calls have taken effect")
+        stage.met("wrong predictions", times: Int(try stage.info("cross_group_retries", of: node)))
+    }
+
+    private static func coordinatorSleeps(_ stage: Stage) throws(ScenarioError) {
         let consistencyCheck =
             "local all = {} for at, key in ipairs(ARGV) do all[at] = redis.call('GET', key) end return all"
         for (round, moment) in try moments(stage, of: increment(keys)).enumerated() {

@@ -174,6 +174,7 @@ public struct SwarmOptions: Sendable {
         if replicationFactor == 3, later.happens(0.4) {
             zones = (0..<nodes + spares).map { _ in later.pick(["a", "b", "c"]) }
         }
+        if later.happens(0.5) { workloads.append(.stale) }
     }
 
     func zone(of node: Int) -> String { node <= zones.count ? zones[node - 1] : "" }
@@ -359,7 +360,7 @@ public struct SwarmOptions: Sendable {
 /// The workloads that a run may mix.
 public enum WorkloadKind: CaseIterable, Sendable {
     case register, expiry, list, counter, multiKey, churn, once, names, queue, messages, fields,
-        watch, transfers
+        watch, transfers, stale
 
     /// The workloads that a seed draws first; newer ones are drawn later.
     static let drawnFirst: [WorkloadKind] = [
@@ -383,6 +384,7 @@ public enum WorkloadKind: CaseIterable, Sendable {
         case .messages: MessageWorkload(channels: 3)
         case .fields: RegisterWorkload(keys: 4, expiring: true, inHashes: true)
         case .transfers: TransferWorkload(pairs: 3, usesMulti: !options.workloads.contains(.watch))
+        case .stale: StaleReadWorkload(keys: 3)
         case .watch: WatchWorkload(keys: 2, spansGroups: options.spansGroups)
         }
     }

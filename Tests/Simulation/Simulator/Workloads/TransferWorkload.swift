@@ -23,7 +23,8 @@ public final class TransferWorkload: Workload {
 
     private static let transfer =
         "return {redis.call('DECR', ARGV[1]), redis.call('INCR', ARGV[2])}"
-    private static let consistencyCheck =
+    private static let balance = "return redis.call('GET', KEYS[1])"
+    private static let balances =
         "return {redis.call('GET', ARGV[2]), redis.call('GET', ARGV[1])}"
 
     public func step(session: Int, now: Moment, random: inout SeededGenerator) -> Call {
@@ -31,7 +32,7 @@ public final class TransferWorkload: Workload {
         let both = accounts(object)
         // Always the same one for a connection: its pipelined commands to different groups have no order.
         let one = both[session % 2]
-        let choice = random.below(8)
+        let choice = random.below(10)
         let token = journal.began(
             choice < 4 ? .increment : .get, on: object, session: session, now: now)
         if choice < 2, usesMulti {
@@ -45,8 +46,9 @@ public final class TransferWorkload: Workload {
             switch choice {
             case 0, 2: ["EVAL", Self.transfer, "2"] + both + both
             case 1, 3: ["EVAL", Self.transfer, "1", one] + both
-            case 4: ["EVAL_RO", Self.consistencyCheck, "1", one] + both
-            case 5: ["MGET"] + both
+            case 4: ["EVAL_RO", Self.balances, "1", one] + both
+            case 5, 6: ["MGET"] + both
+            case 7: [random.pick(["EVAL", "EVAL_RO"]), Self.balance, "1", one]
             default: ["GET", one]
             }
         return Call(ClientCommand(words), token: token)
@@ -72,8 +74,8 @@ public final class TransferWorkload: Workload {
     private static func transfers(in reply: ParsedReply) -> Int64? {
         func balance(_ reply: ParsedReply) -> Int64? { reply == .null ? 0 : reply.number }
         guard case .array(let items) = reply else { return balance(reply).map(abs) }
-        let balances = items.compactMap(balance)
-        return balances.count == 2 && balances[0] == -balances[1] ? abs(balances[0]) : nil
+        let both = items.compactMap(balance)
+        return both.count == 2 && both[0] == -both[1] ? abs(both[0]) : nil
     }
 
     public func beginAnew() { objects.beginAnew() }

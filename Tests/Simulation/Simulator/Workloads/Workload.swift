@@ -36,9 +36,14 @@ public struct Call: Sendable {
     public var token: Int
     /// Commands that are sent right before it, and whose replies do not matter: MULTI.
     public var behind: [ClientCommand]
+    /// The same for commands right after it.
+    public var ahead: [ClientCommand]
 
-    public init(_ command: ClientCommand, token: Int, behind: [ClientCommand] = []) {
-        self.behind = behind
+    public init(
+        _ command: ClientCommand, token: Int, behind: [ClientCommand] = [],
+        ahead: [ClientCommand] = []
+    ) {
+        (self.behind, self.ahead) = (behind, ahead)
         self.command = command
         self.token = token
     }

@@ -177,6 +177,9 @@ enum Connection {
             "skein.strict", arity: 1, [.noscript, .loading, .stale, .fast, .noAuth],
             [.fast, .connection], scope: .node(.strictLogin)),
         CommandSpec(
+            "skein.consistency", arity: -1, [.noscript, .loading, .stale, .fast],
+            [.fast, .connection], scope: .node(.consistency)),
+        CommandSpec(
             "skein.nodes", arity: 1, [.loading, .stale], [.slow],
             scope: .node(.nodes), tips: [.nondeterministicOutput]),
         CommandSpec(

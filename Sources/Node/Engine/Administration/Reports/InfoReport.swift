@@ -91,7 +91,8 @@ enum InfoReport {
             "tcp_port:\(port)", "server_time_usec:\(engine.context.now.wall * 1000)",
             "uptime_in_seconds:\(uptime)", "uptime_in_days:\(uptime / 86_400)", "hz:10",
             "configured_hz:10", "executable:\(host.executable)",
-            "config_file:\(host.configurationFile)", "io_threads_active:0",
+            "config_file:\(host.configurationFile)",
+            "io_threads_active:\(engine.context.configuration.ioThreads > 1 ? 1 : 0)",
             "encryption_at_rest:\(engine.context.configuration.encryptionKeyFile.isEmpty ? 0 : 1)",
             "settings_version:\(engine.membership.map?.settings.version ?? 0)",
         ]
@@ -225,6 +226,8 @@ enum InfoReport {
             "moved_commands:\(counts[.movedCommands])",
             "cross_group_commands:\(engine.router.coordinated.coordinator?.counts.commands ?? 0)",
             "cross_group_batched:\(engine.router.coordinated.coordinator?.counts.batched ?? 0)",
+            "cross_group_unlocked_reads:\(engine.router.coordinated.coordinator?.counts.unlocked ?? 0)",
+            "cross_group_read_conflicts:\(engine.router.coordinated.coordinator?.counts.conflicts ?? 0)",
             "cross_group_retries:\(engine.router.coordinated.coordinator?.counts.retries ?? 0)",
             "cross_group_orphans:\(engine.router.coordinated.coordinator?.counts.orphans ?? 0)",
             "lock_holders:\(engine.groups.lockCounts.holding)",
@@ -235,6 +238,7 @@ enum InfoReport {
             "routes_restarted:\(counts[.routesRestarted])",
             "lease_reads_taken_back:\(counts[.leaseReadsTakenBack])",
             "follower_reads:\(counts[.followerReads])",
+            "stale_reads:\(counts[.staleReads])",
             "peer_input_bytes:\(counts[.peerBytesReceived])",
             "peer_output_bytes:\(counts[.peerBytesSent])",
         ]

@@ -1,0 +1,80 @@
+public import Bytes
+internal import RESP
+
+/// INCR, and GET under `SKEIN.CONSISTENCY`. A read must include the earlier increments of its own connection, and, if it
+/// is bounded, all that were acknowledged longer ago than its bound.
+public final class StaleReadWorkload: Workload {
+    public let name = "stale"
+    private var journal = Journal<CounterModel>()
+    private var objects: RotatingObjects
+    /// By the token of a read, its bound in milliseconds; nil for an eventual one.
+    private var bounds: [Int: Int64] = [:]
+    private var broken: [Violation] = []
+
+    public init(keys: Int) { objects = RotatingObjects(active: keys, usesMax: 120) }
+
+    private func key(_ object: Int) -> String { "stale:\(object)" }
+
+    public func step(session: Int, now: Moment, random: inout SeededGenerator) -> Call {
+        let object = objects.pick(&random)
+        let isRead = random.happens(0.7)
+        let token = journal.began(
+            isRead ? .get : .increment, on: object, session: session, now: now)
+        guard isRead else { return Call(ClientCommand("INCR", key(object)), token: token) }
+        bounds[token] = random.pick([nil, 1, 10, 100, 1000])
+        let level = bounds[token].map { ["BOUNDED", "\($0)"] } ?? ["EVENTUAL"]
+        return Call(
+            ClientCommand("GET", key(object)), token: token,
+            behind: [ClientCommand(["SKEIN.CONSISTENCY"] + level)],
+            ahead: [ClientCommand("SKEIN.CONSISTENCY", "LINEARIZABLE")])
+    }
+
+    public func finish(_ token: Int, _ outcome: Outcome, now: Moment) {
+        switch outcome {
+        case .rejected: journal.rejected(token)
+        case .unknown: break
+        case .reply(let reply):
+            guard let value = reply == .null ? 0 : reply.number else {
+                return broken.append(Violation(name, "a counter is \(reply.summary)"))
+            }
+            journal.replied(token, value, now: now)
+        }
+    }
+
+    public func beginAnew() { objects.beginAnew() }
+
+    public func finalRead(_ number: Int, session: Int, now: Moment) -> Call? { nil }
+
+    public func check() -> WorkloadVerdict {
+        var verdict = journal.verdict()
+        verdict.violations = broken
+        let items = journal.items
+        let increments = Dictionary(
+            grouping: items.indices.filter {
+                items[$0].entry.call == .increment && !items[$0].isRejected
+            },
+            by: { items[$0].object })
+        for (token, read) in items.enumerated()
+        where read.entry.call == .get && read.object >= objects.firstCounted {
+            guard let value = read.entry.result else { continue }
+            // A node's clock may be slow by 4 %.
+            let horizon =
+                bounds[token].map { read.entry.invoked + .microseconds(-1050 * $0) } ?? .zero
+            var (least, most): (Int64, Int64) = (0, 0)
+            for at in increments[read.object] ?? [] {
+                let write = items[at].entry
+                if write.invoked <= read.entry.returned { most += 1 }
+                if write.returned < horizon || write.session == read.entry.session && at < token {
+                    least = max(least, write.result ?? 0)
+                }
+            }
+            guard value < least || value > most else { continue }
+            verdict.violations.append(
+                Violation(
+                    name,
+                    "\(key(read.object)) at \(read.entry.invoked) is \(value), not \(least) to \(most); bound: \(bounds[token].map { "\($0) ms" } ?? "none")"
+                ))
+        }
+        return verdict
+    }
+}
