@@ -32,6 +32,9 @@ final class NodePool: Sendable {
         var isClosed = false
         /// When the nodes were last asked who leads.
         var askedAt: NIODeadline?
+        /// With stale reads, the one connection in use, and whether there was one before.
+        var pinned: Connection?
+        var hasConnected = false
     }
 
     private let state: NIOLockedValueBox<State>
@@ -61,6 +64,28 @@ final class NodePool: Sendable {
 
     /// A connection to the best node that can be reached. Throws when none can.
     func connection() async throws(SkeinError) -> Connection {
+        guard configuration.consistency != .linearizable else { return try await bestConnection() }
+        if let pinned = state.withLockedValue({ $0.pinned }), pinned.isOpen { return pinned }
+        // A node knows only of the writes of one connection, so the next one must catch up with them first.
+        let next = try await bestConnection()
+        let catchUp = state.withLockedValue { $0.hasConnected } ? ["CATCHUP"] : []
+        let reply: Reply
+        do {
+            reply = try await next.ask(
+                ["SKEIN.CONSISTENCY"] + configuration.consistency.words + catchUp)
+        } catch {
+            throw .notExecuted("\(next.node): \(error)")
+        }
+        if case .error(let error) = reply { throw .refused(error) }
+        Task { await self.askForLeaders(over: next) }
+        return state.withLockedValue { state in
+            if let pinned = state.pinned, pinned.isOpen { return pinned }
+            (state.pinned, state.hasConnected) = (next, true)
+            return next
+        }
+    }
+
+    private func bestConnection() async throws(SkeinError) -> Connection {
         var reason = "there is no node"
         // Each failure puts a node to rest, so this comes by all of them.
         for _ in 0..<max(2, state.withLockedValue { $0.nodes.count }) {
@@ -124,6 +149,7 @@ final class NodePool: Sendable {
         update(address) { state, at in
             Self.rest(&state.nodes[at])
             state.askedAt = nil
+            if state.pinned?.node == address { state.pinned = nil }
         }
     }
 
@@ -272,7 +298,8 @@ final class NodePool: Sendable {
                     node["state"]?.string == "member", !host.isEmpty, port > 0
                 else { continue }
                 // Group 0 holds no keys.
-                let leads = node["leads"]?.string?.split(separator: ",").count { $0 != "0" } ?? 0
+                var leads = node["leads"]?.string?.split(separator: ",").count { $0 != "0" } ?? 0
+                if configuration.consistency != .linearizable { leads = 0 }
                 let address = NodeAddress(host: host, port: Int(port))
                 if let at = state.nodes.firstIndex(where: { $0.address == address }) {
                     state.nodes[at].leads = leads

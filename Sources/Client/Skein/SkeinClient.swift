@@ -33,6 +33,9 @@ public final class SkeinClient: Service, Sendable {
         /// Whether writes are executed once even if a reply is lost. Otherwise such a write fails with
         /// `SkeinError.unknownOutcome`; that saves the server some memory and time.
         public var writesOnce = true
+        /// Whether reads may miss recent writes of other clients. If they may, the client stays with the first of its nodes
+        /// that it reaches instead of seeking the leader, and uses one connection to it.
+        public var consistency = Consistency.linearizable
         /// The name that CLIENT LIST shows.
         public var name = "skein-swift"
         public var credentials: Credentials?
@@ -43,6 +46,27 @@ public final class SkeinClient: Service, Sendable {
         public var isLoginStrict = false
 
         public init() {}
+    }
+
+    /// What a client demands of its reads. It always sees its own writes. Scripts, transactions and reads of keys in several
+    /// groups stay linearizable.
+    public enum Consistency: Sendable, Equatable {
+        /// A read sees every acknowledged write.
+        case linearizable
+        /// A node's own replica serves a read if it has every write that was acknowledged this long ago: 1 ms to one day.
+        case bounded(staleness: Duration)
+        /// It does so however far it lags, even without a majority.
+        case eventual
+
+        /// The arguments of `SKEIN.CONSISTENCY`.
+        var words: [String] {
+            switch self {
+            case .linearizable: ["LINEARIZABLE"]
+            case .bounded(let staleness):
+                ["BOUNDED", "\(Int64((staleness / .milliseconds(1)).rounded()))"]
+            case .eventual: ["EVENTUAL"]
+            }
+        }
     }
 
     public struct TLS: Sendable {

@@ -77,8 +77,37 @@ struct Routes: Sendable {
         let query = try Query(request)
         let encoding = try Encoding(query)
         let key = try key(query)
-        let value = try await clients.client(for: request).get(key, as: [UInt8].self)
+        let value = try await value(of: key, for: request)
         return .json(Found(value: try value.map { try encoding.encode($0) }, found: value != nil))
+    }
+
+    /// Reads a key with the consistency that the request asks for.
+    private func value(of key: [UInt8], for request: Request) async throws -> [UInt8]? {
+        guard let level = try Self.staleness(try Query(request)) else {
+            return try await clients.client(for: request).get(key, as: [UInt8].self)
+        }
+        // Callers share the connection, so each pipeline leaves it linearizable. It carries no writes, which would make
+        // reads wait for the leader.
+        let outcomes = try await clients.pair(for: request).node.pipeline([
+            level, Command("GET", key), Command("SKEIN.CONSISTENCY", "LINEARIZABLE"),
+        ])
+        _ = try outcomes[0].get()
+        return try outcomes[1].get().bytes
+    }
+
+    /// The command that allows a stale read; nil for a linearizable one.
+    private static func staleness(_ query: Query) throws -> Command? {
+        guard let text = query["consistency"], text != "linearizable" else { return nil }
+        if text == "eventual" { return Command("SKEIN.CONSISTENCY", "EVENTUAL") }
+        guard text.hasSuffix("ms"), text.first != "+", text.first != "0",
+            let bound = Int(text.dropLast(2)),
+            (1...9_999_999).contains(bound)
+        else {
+            throw Failure(
+                .badRequest,
+                "consistency is linearizable, eventual, or a staleness bound such as 500ms")
+        }
+        return Command("SKEIN.CONSISTENCY", "BOUNDED", bound)
     }
 
     private func delete(_ request: Request) async throws -> Response {
@@ -148,7 +177,7 @@ struct Routes: Sendable {
     private func storeValue(_ request: Request) async throws -> Response {
         let encoding = try Encoding(try Query(request))
         let key = try key(in: request, after: "/store/")
-        guard let value = try await clients.client(for: request).get(key, as: [UInt8].self) else {
+        guard let value = try await value(of: key, for: request) else {
             throw Self.notFound
         }
         return .json(["value": try encoding.encode(value)])
@@ -165,7 +194,7 @@ struct Routes: Sendable {
     private func plainGet(_ request: Request) async throws -> Response {
         let encoding = try Encoding(try Query(request))
         let key = try key(in: request, after: "/get/")
-        guard let value = try await clients.client(for: request).get(key, as: [UInt8].self) else {
+        guard let value = try await value(of: key, for: request) else {
             throw Self.notFound
         }
         return .json(try encoding.encode(value))

@@ -3,6 +3,25 @@ import Testing
 
 extension LiveTests {
     @Suite struct CommandTests {
+        @Test
+        func `stale reads see the client's own writes, after a failover too, and need no majority`()
+            async throws
+        {
+            let cluster = try ExampleCluster()
+            var configuration = SkeinClient.Configuration()
+            configuration.consistency = .eventual
+            let client = try SkeinClient(nodes: cluster.nodes, configuration: configuration)
+            for count in 1...200 {
+                try await client.increment("n")
+                if count == 100 { try cluster.run("kill", 1) }
+                #expect(try await client.get("n", as: Int.self) == count)
+            }
+            try cluster.run("kill", 3)
+            try await Task.sleep(for: .seconds(1))
+            #expect(try await client.get("n", as: Int.self) == 200)
+            await client.close()
+        }
+
         @Test func `values, conditions, pipelines, transactions and errors`() async throws {
             let cluster = try ExampleCluster()
             let client = try SkeinClient(nodes: cluster.nodes)

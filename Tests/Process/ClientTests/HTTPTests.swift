@@ -35,6 +35,11 @@ struct HTTPTests {
 
         #expect(http.ask("/set/k", "-X PUT " + json(#""v""#)) == #"200 {"success":true}"#)
         #expect(http.ask("/get/k") == #"200 "v""#)
+        #expect(http.ask("/get/k?consistency=1ms") == #"200 "v""#)
+        #expect(http.ask("/get/k?consistency=eventual") == #"200 "v""#)
+        #expect(
+            try shell("redis-cli -p \(cluster.base) INFO | grep -q '^stale_reads:[1-9]'").code == 0)
+        #expect(http.ask("/get/k?consistency=0ms").hasPrefix("400 "))
         #expect(
             http.ask(
                 "/api/set?encoding=base64",
