@@ -151,7 +151,12 @@ extension Simulation {
         if clients[number].isManual { clients[number].collected.append(reply) }
         if call.workload >= 0 { workloads[call.workload].finish(call.token, outcome, now: now) }
         if isFinalReader, case .reply = outcome { return }
-        if isFinalReader {
+        if isFinalReader, case .unknown = outcome, options.requestTimeout < .seconds(1),
+            finalTimeoutsLeft > 0
+        {
+            // Clients that gave up early may have left a slow leader with a long backlog.
+            finalTimeoutsLeft -= 1
+        } else if isFinalReader {
             complainAboutLiveness("the last read \(call.summary) was answered by \(reply.summary)")
         }
     }

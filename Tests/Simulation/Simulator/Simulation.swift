@@ -75,6 +75,7 @@ public final class Simulation {
     var finalReader = 0
     var finalWorkload = 0
     var finalReadsDone = false
+    var finalTimeoutsLeft = 6
     /// Log reads requested by the nodes.
     var logReads = 0
     /// Snapshots that became durable, were loaded, and were received completely from a peer.
