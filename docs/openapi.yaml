@@ -50,6 +50,7 @@ paths:
       parameters:
         - { $ref: '#/components/parameters/Key' }
         - { $ref: '#/components/parameters/Encoding' }
+        - { $ref: '#/components/parameters/Consistency' }
       responses:
         '200':
           description: The value, or that there is none
@@ -260,6 +261,7 @@ paths:
       summary: Reads a value
       parameters:
         - { $ref: '#/components/parameters/Encoding' }
+        - { $ref: '#/components/parameters/Consistency' }
       responses:
         '200':
           description: The value
@@ -298,6 +300,7 @@ paths:
       summary: Reads a value
       parameters:
         - { $ref: '#/components/parameters/Encoding' }
+        - { $ref: '#/components/parameters/Consistency' }
       responses:
         '200':
           description: The value
@@ -425,6 +428,13 @@ components:
       scheme: bearer
       description: A JSON Web Token, if the nodes accept them, or the password of the default user
   parameters:
+    Consistency:
+      name: consistency
+      in: query
+      description: >-
+        `eventual`, or a bound such as `500ms`, lets the replica on the gateway's node serve the read although it may lack
+        recent writes, the caller's own included
+      schema: { type: string, pattern: '^(linearizable|eventual|[1-9][0-9]{0,6}ms)$', default: linearizable }
     Encoding:
       name: encoding
       in: query
