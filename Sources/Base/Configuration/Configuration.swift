@@ -28,7 +28,7 @@ public struct Configuration: Sendable, Equatable {
     public var witness = false
     /// `node-replace-after`: seconds that a node may be gone before others get its replicas; 0 for ever.
     public var nodeReplaceAfterSeconds = 900
-    /// `replica-move-rate`: bytes of snapshots per second that a node sends for replica moves; 0 for no limit.
+    /// `replica-move-rate`: bytes per second that a node sends for replica moves; 0 for no limit.
     public var replicaMoveRate = 64 << 20
     /// `auto-split`: groups split by themselves, by the four settings below.
     public var autoSplit = true

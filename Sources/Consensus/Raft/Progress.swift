@@ -68,6 +68,12 @@ struct Progress: Sendable {
     var skippedUpTo: LogIndex = 0
     /// How a learner that is to become a voter catches up.
     var catchUp: CatchUp?
+    /// The leader's last entry when it began to track this follower.
+    let backlogEnd: LogIndex
+    /// Bytes of entries up to `backlogEnd` that this turn may still send; nil for no limit.
+    var allowance: Int?
+    /// Bytes sent under an allowance that the host has not been told of.
+    var throttledBytes = 0
 
     struct Sent: Sendable {
         var last: LogIndex
@@ -98,6 +104,7 @@ struct Progress: Sendable {
     init(id: NodeID, next: LogIndex, linkUp: Bool) {
         self.id = id
         self.next = next
+        backlogEnd = next - 1
         self.linkUp = linkUp
     }
 

@@ -205,10 +205,31 @@ extension RaftCore {
 
     // MARK: Sending
 
+    /// Whether a follower is being sent entries that the log had before this leader began to track it.
+    public func isSendingBacklog(to peer: NodeID) -> Bool {
+        guard role == .leader, let position = position(of: peer) else { return false }
+        return progress[position].state == .replicate
+            && progress[position].next <= progress[position].backlogEnd
+    }
+
+    /// Limits the entries that this turn sends to a follower. The last append may exceed the limit.
+    public mutating func throttle(_ peer: NodeID, toBytes bytes: Int) {
+        if role == .leader, let position = position(of: peer) {
+            progress[position].allowance = bytes
+        }
+    }
+
+    /// The bytes that were sent under `throttle` since the last call.
+    public mutating func takeThrottledBytes(of peer: NodeID) -> Int {
+        guard role == .leader, let position = position(of: peer) else { return 0 }
+        return exchange(&progress[position].throttledBytes, with: 0)
+    }
+
     /// Sends one follower everything that this turn has for it.
     mutating func replicate(
         to position: Int, now: Instant, effects: inout RaftEffects
     ) {
+        defer { progress[position].allowance = nil }
         guard progress[position].linkUp else { return }
         var isTold = false
         switch progress[position].state {
@@ -220,7 +241,7 @@ extension RaftCore {
             // Even if the whole window still arrives, the entries after it are gone from this log.
             progress[position].needSnapshot()
         case .replicate:
-            while progress[position].next <= log.lastIndex,
+            while progress[position].next <= log.lastIndex, progress[position].allowance ?? 1 > 0,
                 progress[position].hasCapacity(bytesMax: configuration.inflightBytesMax),
                 sendEntries(to: position, now: now, effects: &effects)
             {
@@ -259,6 +280,10 @@ extension RaftCore {
             wantsReply: true, now: now, effects: &effects)
         if progress[position].state == .replicate {
             progress[position].sent(last: run.last, bytes: run.bytes)
+            if progress[position].allowance != nil {
+                progress[position].allowance? -= run.bytes
+                progress[position].throttledBytes += run.bytes
+            }
         }
         return true
     }

@@ -95,6 +95,7 @@ extension Groups {
     ) {
         if replicas[group].isLeader {
             lead(group, backpressure, &peers, &context, countReceivers: countReceivers)
+            throttleBacklogs(of: group, peers, context)
         } else {
             replicas[group].follow()
             if replicas[group].isWitness { handOverAsWitness(group, &context) }

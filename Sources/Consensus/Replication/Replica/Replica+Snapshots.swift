@@ -125,5 +125,13 @@ extension Replica {
         core.preferSnapshot(for: peer, upTo: index)
     }
 
+    public mutating func throttle(_ peer: NodeID, toBytes bytes: Int) {
+        core.throttle(peer, toBytes: bytes)
+    }
+
+    public mutating func takeThrottledBytes(of peer: NodeID) -> Int {
+        core.takeThrottledBytes(of: peer)
+    }
+
     public mutating func snapshotFailed(at peer: NodeID) { core.snapshotFailed(at: peer) }
 }

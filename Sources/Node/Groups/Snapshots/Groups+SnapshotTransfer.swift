@@ -74,22 +74,44 @@ extension Groups {
         snapshots.moveBudget.refill(rate: rate, now: now)
         let senders = replicas.active.filter { !snapshots.groups[$0].sending.isEmpty }
         guard !senders.isEmpty, let map = context.map else { return }
-        var down: Set<UInt16> = []
-        for member in map.members where member.id != context.id.raw {
-            if !peers.isLinked(NodeID(member.id)) { down.insert(member.id) }
-        }
-        // A node takes part in few moves at a time, so a slow one would hold up a repair.
-        let isLimited = rate > 0 && !PlacementPlanner.awaitsRepair(map, down: down)
+        let down = downNodesIfLimited(map, peers, context)
         for group in senders {
             for (at, sending) in snapshots.groups[group].sending.enumerated() {
                 // Once there is a newer snapshot, the writes are outrunning the move: its file and its log will soon be
                 // dropped, and it would start over for ever.
                 let isThrottled =
-                    isLimited && sending.id.index >= snapshots.groups[group].newestIndex
-                    && isMereMove(of: group, to: sending.peer, map, down: down)
+                    sending.id.index >= snapshots.groups[group].newestIndex
+                    && down.map { isMereMove(of: group, to: sending.peer, map, down: $0) } == true
                 snapshots.resume(group, at, isThrottled: isThrottled, context.limits, now: now)
             }
         }
+    }
+
+    /// Applies `replica-move-rate` to this turn's appends. A move needs no snapshot while the log is complete.
+    mutating func throttleBacklogs(
+        of group: GroupID, _ peers: borrowing Peers, _ context: borrowing NodeContext
+    ) {
+        for learner in replicas[group].core.members.learners {
+            snapshots.moveBudget.charge(replicas[group].takeThrottledBytes(of: learner))
+            guard replicas[group].core.isSendingBacklog(to: learner), let map = context.map,
+                let down = downNodesIfLimited(map, peers, context),
+                isMereMove(of: group, to: learner, map, down: down)
+            else { continue }
+            replicas[group].throttle(learner, toBytes: snapshots.moveBudget.allowance)
+        }
+    }
+
+    /// The members without a link; nil if no move is throttled now.
+    private func downNodesIfLimited(
+        _ map: ClusterMap, _ peers: borrowing Peers, _ context: borrowing NodeContext
+    ) -> Set<UInt16>? {
+        guard context.configuration.replicaMoveRate > 0 else { return nil }
+        var down: Set<UInt16> = []
+        for member in map.members where member.id != context.id.raw {
+            if !peers.isLinked(NodeID(member.id)) { down.insert(member.id) }
+        }
+        // A node takes part in few moves at a time, so a slow one would hold up a repair.
+        return PlacementPlanner.awaitsRepair(map, down: down) ? nil : down
     }
 
     /// Whether a group has its full redundancy without the replica on `peer`.

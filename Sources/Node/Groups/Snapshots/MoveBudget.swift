@@ -1,13 +1,13 @@
 internal import Bytes
 
-/// A token bucket for the snapshot bytes that a node sends for replica moves (`replica-move-rate`).
+/// A token bucket for the bytes of snapshots and old log entries that a node sends for replica moves (`replica-move-rate`).
 struct MoveBudget {
     /// Unused time counts up to this. It spans two refills, so that a late one loses nothing.
     private static let burstMilliseconds = 200
 
     /// Bytes per second; 0 for no limit.
     private var rate = 0
-    /// In thousandths of a byte, so that no rate is rounded to nothing. At most one piece below zero.
+    /// In thousandths of a byte, so that no rate is rounded to nothing. At most one piece per move below zero.
     private var balance = 0
     private var filledAt: Instant?
 
@@ -21,11 +21,16 @@ struct MoveBudget {
         (self.rate, filledAt) = (rate, now)
     }
 
+    /// Bytes that may be sent now.
+    var allowance: Int { max(0, balance / 1000) }
+
+    mutating func charge(_ bytes: Int) { balance -= 1000 * bytes }
+
     /// Charges a piece; false if it must wait. A piece may overdraw the budget, because it may be larger than a burst.
     mutating func spend(_ bytes: Int) -> Bool {
         guard rate > 0 else { return true }
         guard balance > 0 else { return false }
-        balance -= 1000 * bytes
+        charge(bytes)
         return true
     }
 }

@@ -128,9 +128,22 @@ extension Scenario {
             let value = (0..<800).map { _ in String(random.next(), radix: 36) }.joined()
             try set("k\(key)", value, by: "SET")
         }
-        try cutLogs()
         try set("replica-move-rate", "20kb", by: "CONFIG", "SET")
         var installed = stage.simulation.snapshotsInstalled
+        try stage.drain(3)
+        stage.pass(.seconds(12))
+        try stage.expect(stage.holders().contains(3), "the log is sent faster than its limit")
+        try stage.awaitHolders([1, 2, 4], within: .seconds(20))
+        stage.met("throttled logs", times: stage.simulation.snapshotsInstalled == installed ? 1 : 0)
+
+        try stage.drain(3, "OFF")
+        try set("replica-move-rate", "0", by: "CONFIG", "SET")
+        try stage.drain(4)
+        try stage.awaitHolders([1, 2, 3], within: .seconds(10))
+        try stage.drain(4, "OFF")
+        try cutLogs()
+        try set("replica-move-rate", "20kb", by: "CONFIG", "SET")
+        installed = stage.simulation.snapshotsInstalled
         try stage.drain(3)
         stage.pass(.seconds(12))
         try stage.expect(stage.holders().contains(3), "the move is faster than its limit")
