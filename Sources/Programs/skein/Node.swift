@@ -152,9 +152,15 @@ struct Node: ParsableCommand {
         }
 
         private func warnOfFewerCopies(without node: NodeLine, _ status: NodeStatus) {
+            /// Nodes with the same `host` label hold one copy together.
+            func copies(on members: [NodeStatus.Member]) -> Int {
+                Set(members.map { $0.machine.isEmpty ? " \($0.number)" : $0.machine }).count
+            }
             let withKeys = status.members.filter(\.flags.isEmpty)
-            let left = withKeys.count { $0.number != node.number }
-            guard left > 0, left < withKeys.count, left < status.replicationFactor else { return }
+            let left = copies(on: withKeys.filter { $0.number != node.number })
+            guard left > 0, left < copies(on: withKeys), left < status.replicationFactor else {
+                return
+            }
             complain(
                 "warning: without \(node.name), each key has \(left == 1 ? "1 copy" : "\(left) copies"), "
                     + "though replication-factor is \(status.replicationFactor)")
