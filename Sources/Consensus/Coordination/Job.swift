@@ -69,6 +69,8 @@ final class Job {
     /// For a blocking command whose client waits.
     var waitsUntil: Instant?
     var hasWaited: Bool
+    /// Pops after its timeout that another client has beaten.
+    var lateMisses = 0
     /// Whether the calls of its scripts are traced for MONITOR.
     var isMonitored = false
     /// Whose permissions its scripts have; nil if they have all.

@@ -27,7 +27,8 @@ import Testing
         ZUNIONSTORE d 2 a b; ZRANGE d 0 -1 WITHSCORES; GEOADD g 0 0 m; GEORADIUS g 0 0 1 km STORE store ASC;\
         ZCARD store; GEORADIUS g 0 0 1 km STORE store DESC; ZCARD store; FLUSHDB; EXISTS a d; XADD a 1-1 f v; XADD b 2-1 g w;\
         XREAD STREAMS a c b 0 0 0; XGROUP CREATE a g 0; XREADGROUP GROUP g me STREAMS a b > >; XGROUP CREATE b g 0;\
-        XREADGROUP GROUP g me STREAMS a b > >; MSET c 5 d 6; INCR c; INCR c; KEYS c*
+        XREADGROUP GROUP g me STREAMS a b > >; XREADGROUP STREAMS a b c 0 0 0; XREADGROUP NOACK STREAMS x STREAMS a b > >;\
+        MSET c 5 d 6; INCR c; INCR c; KEYS c*
         """.split(separator: ";").map { $0.split(separator: " ").map(String.init) }
 
     enum Form: CaseIterable { case alone, transaction, script, function }
@@ -107,10 +108,58 @@ import Testing
         let client = try node.open()
         _ = node.ask("RPUSH a " + (0..<3000).map { "\($0) " }.joined() + "\r\n", client)
         let moves = Array(repeating: "RPOPLPUSH a b", count: 2990)
-        #expect(try execute(moves, on: node, turns: 60).hasSuffix("$2\r\n11\r\n$2\r\n10\r\n"))
+        #expect(try execute(moves, on: node, turns: 90).hasSuffix("$2\r\n11\r\n$2\r\n10\r\n"))
         #expect(
             node.ask("LLEN a\r\nLLEN b\r\nLINDEX b 0\r\n", client) == ":10\r\n:2990\r\n$2\r\n10\r\n"
         )
+    }
+
+    @Test func `a script that deletes what KEYS has found takes few rounds`() throws {
+        let node = try Self.node(groups: 4)
+        let client = try node.open()
+        _ = node.ask((0..<2000).map { "SET k\($0) 1\r\n" }.joined(), client)
+        let script =
+            "local n = 0 for _, key in ipairs(redis.call('KEYS', 'k*')) do n = n + redis.call('DEL', key) end return n"
+        let sweeper = try node.open()
+        for _ in 0..<20 { node.turn() }
+        node.send(command("EVAL", script, "0") + "DBSIZE\r\n", sweeper)
+        for _ in 0..<60 { node.turn() }
+        #expect(node.output(sweeper) == ":2000\r\n:0\r\n")
+    }
+
+    @Test func `a script that empties an index of keys takes few rounds`() throws {
+        let node = try Self.node(groups: 4)
+        let client = try node.open()
+        _ = node.ask("SADD a " + (0..<2000).map { "k\($0) " }.joined() + "\r\n", client)
+        let script = """
+            for _, key in ipairs(redis.call('SMEMBERS', 'a')) do redis.call('DEL', key) redis.call('SREM', 'a', key) end
+            return redis.call('EXISTS', 'a')
+            """
+        node.send(command("EVAL", script, "2", "a", "b"), client)
+        for _ in 0..<120 { node.turn() }
+        #expect(node.output(client) == ":0\r\n")
+    }
+
+    @Test func `a script may write no more than in one group`() throws {
+        let node = try Self.node(groups: 4)
+        let client = try node.open()
+        let script = """
+            for at = 1, 70 do redis.call('GET', 'b') end redis.call('GET', 'a')
+            local value = string.rep('x', 1000000) for at = 1, 255 do redis.call('RPUSH', 'a', value) end
+            """
+        node.send(command("EVAL", script, "2", "a", "b") + "EXISTS a\r\n", client)
+        for _ in 0..<200 { node.turn() }
+        #expect(node.output(client) == "-ERR The script has written too much\r\n:0\r\n")
+    }
+
+    @Test func `a long transaction on copies is spread over turns`() throws {
+        let node = try Self.node(groups: 4)
+        let client = try node.open()
+        _ = node.ask("RPUSH a 1 2 3\r\n", client)
+        let moves = (0..<4000).map { $0 % 2 == 0 ? "RPOPLPUSH a b" : "RPOPLPUSH b a" }
+        #expect(try execute(moves, on: node, turns: 30).isEmpty)
+        for _ in 0..<60 { node.turn() }
+        #expect(node.ask("LLEN a\r\n", client) == ":3\r\n")
     }
 
     @Test func `a transaction with too many rounds is not told to try again`() throws {

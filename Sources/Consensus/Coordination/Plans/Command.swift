@@ -81,6 +81,9 @@ struct Call: Equatable {
     let operation: Operation
     var words: [Word]
 
+    /// The work of executing it again, in small commands.
+    var replayCost: Int { 1 + words.reduce(0) { $0 + $1.count } / 1024 }
+
     /// Only locks keys; all of the group if `keys` is nil.
     static func locking(_ keys: [Word]?, in group: GroupID) -> Call {
         Call(

@@ -30,25 +30,32 @@ final class KeyCopies {
     /// A large key is copied after so many calls on it, while all copies so far have fewer bytes than this.
     private static let callsBeforeLargeCopy = 128
     private static let fetchedBytesMax = 4 << 20
-    /// Bytes that calls on copies may look at and reply. Later calls go to the groups, which enforce the limits on both.
-    private static let effortMax = 64 << 20
+    /// A key with more writes is not copied any more, because its value could not be predicted.
+    private static let writtenMax = Prediction.replayCostMax * 3 / 4
+    /// What a call on a copy takes from the turn's budget for scripts.
+    private static let instructionsPerCall = ReplicationLimits.scriptInstructionsPerTurn / 256
+    /// Bytes that calls on copies may write, look at and reply. Later calls go to the groups, which enforce the limits on both.
+    private static let effortMax = 16 << 20
     /// Writes that wait for the next round. Beyond it, they get one of their own.
     private static let writesMax = 256
 
-    private let makeKeyspace: () -> ScratchKeyspace
-    private lazy var keyspace = makeKeyspace()
+    /// The coordinator's own, whose budget for the turn pays for the calls.
+    private let shared: ScratchKeyspace
+    private lazy var keyspace = shared.makeEmpty()
     private let group: (Word) -> GroupID
     /// The keys whose state in `keyspace` is current, and for others the calls that have needed them.
     private var copied = Set<Key>()
     private var misses: [Key: Int] = [:]
+    /// By key, the `replayCost` of its writes so far.
+    private var written: [Key: Int] = [:]
     private var (fetchedBytes, effort) = (0, 0)
     private var writes: [Call] = []
     /// Rounds that still fetch no copies.
     private var roundsWithoutCopies: Int
 
     /// - Parameter isDeferred: the first rounds cost less than copies would.
-    init(like model: ScratchKeyspace, isDeferred: Bool, group: @escaping (Word) -> GroupID) {
-        (makeKeyspace, self.group) = (model.makeEmpty, group)
+    init(_ shared: ScratchKeyspace, isDeferred: Bool, group: @escaping (Word) -> GroupID) {
+        (self.shared, self.group) = (shared, group)
         roundsWithoutCopies = isDeferred ? 64 : 0
     }
 
@@ -58,12 +65,16 @@ final class KeyCopies {
         while case .ask(let calls, let isLast, let then) = plan {
             guard roundsWithoutCopies == 0 else {
                 roundsWithoutCopies -= 1
+                calls.forEach(noteWrite)
                 return isLast ? plan : .first(calls) { self.shorten(then($0)) }
             }
             guard writes.count < Self.writesMax else {
                 // In a round of their own, which needs no prediction.
                 return ask([]) { [plan] _ in self.shorten(plan) }
             }
+            guard shared.instructions > 0 else { return .pause { [plan] in self.shorten(plan) } }
+            shared.instructions -= calls.count * Self.instructionsPerCall
+            calls.forEach(noteWrite)
             let commands = calls.map {
                 Command($0.words, database: $0.operation.database, version: $0.operation.version)
             }
@@ -112,12 +123,20 @@ final class KeyCopies {
 
     private func nextFetch(of key: Key, mayBeLarge: Bool) -> Operation.Use? {
         misses[key, default: 0] += 1
+        guard written[key, default: 0] <= Self.writtenMax else { return nil }
         if misses[key] == 1 { return .copy }
         // One large copy per round, because its size is not known yet.
         guard misses[key]?.isMultiple(of: Self.callsBeforeLargeCopy) == true, mayBeLarge,
             fetchedBytes < Self.fetchedBytesMax
         else { return nil }
         return .copyLarge
+    }
+
+    private func noteWrite(_ call: Call) {
+        // Nearly all commands write their first argument, and a wrong guess only costs a round.
+        guard call.operation.use.isKept, call.words.count > 1 else { return }
+        let key = Key(database: call.operation.database, name: call.words[1])
+        written[key, default: 0] += call.replayCost
     }
 
     private func keep(_ dump: Reply, as key: Key) {
@@ -150,7 +169,8 @@ final class KeyCopies {
 
     private func apply(_ command: Command) -> Reply {
         let reply = keyspace.execute(command.words, like: command)
-        effort += reply.count + 64 * keyspace.context.lookedAt
+        effort +=
+            command.words.reduce(reply.count) { $0 + $1.count } + 64 * keyspace.context.lookedAt
         return reply
     }
 

@@ -70,7 +70,7 @@ extension Planner {
 
     /// XREAD and XREADGROUP.
     func readStreams(_ command: Command) -> Plan {
-        guard hasIDs(command) else { return .reply(scratchKeyspace.reply(to: command)) }
+        guard isDivisible(command) else { return .reply(scratchKeyspace.reply(to: command)) }
         func calls(_ use: Operation.Use) -> [Call] {
             command.keys.map {
                 command.call(use, command.reading(stream: $0), in: group(command, $0))
@@ -87,14 +87,19 @@ extension Planner {
         }
     }
 
-    private func hasIDs(_ command: Command) -> Bool {
-        command.keys.first.map { $0 + 2 * command.keys.count == command.words.count } ?? false
+    /// Whether it is well-formed enough to be divided into one command per stream.
+    private func isDivisible(_ command: Command) -> Bool {
+        guard let first = command.keys.first, first + 2 * command.keys.count == command.words.count
+        else { return false }
+        let packed = PackedRequest(command.reading(stream: first))
+        if case .found = CommandTable.resolve(packed.request) { return true }
+        return false
     }
 
     /// The same for a client that waits. `$` becomes an id at the first look, so that later ones miss no entry.
     func awaitEntries(_ job: Job) -> Plan {
         let command = job.commands[0]
-        guard !command.spec.isWrite, hasIDs(command) else { return readStreams(command) }
+        guard !command.spec.isWrite, isDivisible(command) else { return readStreams(command) }
         let open = command.keys.filter { command.words[$0 + command.keys.count] == word("$") }
         let looks = open.map {
             call("XREVRANGE", command, $0, word("+"), word("-"), word("COUNT"), word("1"))

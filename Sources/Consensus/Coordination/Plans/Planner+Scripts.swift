@@ -14,6 +14,8 @@ final class ScriptRunner {
     fileprivate private(set) var slots = SlotRange.all
     fileprivate private(set) var isMonitored = false
     fileprivate private(set) var user: User?
+    /// Of the arguments of the running script's writes.
+    fileprivate var writtenBytes = 0
     fileprivate var seeds = SeededGenerator(seed: 0)
     private var seed: UInt64 = 0
     /// The job whose scripts run, and the one that began the attempt.
@@ -116,12 +118,12 @@ extension Planner {
         let lookup = command.call(
             .ask, [command.words[0], text, word("0")], in: firstGroup(of: command))
         let copies = KeyCopies(
-            like: scratchKeyspace, isDeferred: defersCopies, group: environment.group)
+            scratchKeyspace, isDeferred: defersCopies, group: environment.group)
         return copies.ask(locks + [lookup], copying: [command]) { replies in
             func run(_ code: Word?) -> Plan {
                 let remote = RemoteCalls { _, _ in true }
                 if let error = start(command, code: code, remote) { return .reply(.error(error)) }
-                runner.effects.place = place
+                (runner.effects.place, runner.writtenBytes) = (place, 0)
                 return resume(command, remote, copies)
             }
             let code = command.spec.script == .evaluate ? text : replies[0].bulk
@@ -255,6 +257,10 @@ extension Planner {
         var called = Command(
             question.command, database: question.database, version: question.version)
         called.isInScript = true
+        if called.spec.isWrite { runner.writtenBytes += called.words.reduce(0) { $0 + $1.count } }
+        guard runner.writtenBytes <= ScriptEffects.bytesMax else {
+            return .fail(.error(ScriptEffects.tooLongError))
+        }
         if question.ignoresMaxMemory { called.ignoresMaxMemory = true }
         return copies.shorten(plan(called)).then { reply in
             remote.respond(reply)

@@ -33,7 +33,7 @@ struct Planner {
                 !jobs.contains(where: \.runsScripts)
             else { return row }
             let copies = KeyCopies(
-                like: scratchKeyspace, isDeferred: true, group: environment.group)
+                scratchKeyspace, isDeferred: true, group: environment.group)
             return copies.shorten(row).then { reply in copies.ask([]) { _ in .reply(reply) } }
         }
         guard job.waitsUntil != nil else { return plan(commands[0]) }

@@ -25,7 +25,7 @@ extension Coordinator {
 
     private func predict(_ plan: Plan, _ prediction: Prediction, _ job: Job, _ attempt: Attempt) {
         let plan = plan.skippingEmptyRounds()
-        guard environment.now < prediction.endsAt else {
+        guard prediction.isOpen(now: environment.now) else {
             return verify(prediction, before: plan, job, attempt)
         }
         if case .pause(let then) = plan {
@@ -88,12 +88,24 @@ extension Coordinator {
     /// Stages the predicted rounds, together with the next round of `rest`.
     private func verify(_ prediction: Prediction, before rest: Plan, _ job: Job, _ attempt: Attempt)
     {
-        guard !prediction.rounds.isEmpty else { return follow(rest, job, attempt) }
+        /// A call such as KEYS need not end the prediction.
+        let proceed = { [unowned self] (round: Prediction.Round, then: ([Reply]) -> Plan) in
+            prediction.add(staged: round)
+            predict(then(round.replies), prediction, job, attempt)
+        }
+        guard prediction.rounds.count > prediction.stagedCount else {
+            guard case .ask(let calls, isLast: false, let then) = rest,
+                prediction.isOpen(now: environment.now), prediction.lockedSince == nil
+            else { return follow(rest, job, attempt) }
+            return stage(calls, job, attempt) {
+                proceed(Prediction.Round(calls: calls, replies: $0), then)
+            }
+        }
         var rounds = prediction.rounds
         if case .ask(let calls, _, _) = rest {
             rounds.append(Prediction.Round(calls: calls, replies: []))
         }
-        let calls = rounds.flatMap(\.calls)
+        let calls = rounds[prediction.stagedCount...].flatMap(\.calls)
         if job.mayBeUnlocked, !job.wasUnlocked, job.riders.isEmpty, attempt.groups.isEmpty,
             case .reply = rest, !calls.contains(where: \.operation.use.isKept)
         {
@@ -105,7 +117,7 @@ extension Coordinator {
         }
         stage(calls, job, attempt) { [unowned self] replies in
             var (left, isRight) = (replies[...], true)
-            for at in rounds.indices {
+            for at in prediction.stagedCount..<rounds.count {
                 let own = left.prefix(rounds[at].calls.count { $0.operation.use.hasReply })
                 left = left.dropFirst(own.count)
                 if at < prediction.rounds.count, own.elementsEqual(rounds[at].replies) { continue }
@@ -117,7 +129,7 @@ extension Coordinator {
                 return replay(plan(job, attempt), rounds[...], job, attempt)
             }
             guard case .ask(_, _, let then) = rest else { return follow(rest, job, attempt) }
-            follow(then(rounds[rounds.count - 1].replies), job, attempt)
+            proceed(rounds[rounds.count - 1], then)
         }
     }
 

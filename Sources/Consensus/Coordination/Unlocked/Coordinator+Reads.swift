@@ -120,12 +120,11 @@ extension Coordinator {
                 let isMissed =
                     replies[0].isNull || job.hasWaited && replies[0].starts(with: "-WRONGTYPE".utf8)
                 guard isMissed else { return finish(job, replies[0]) }
-                // Another client was faster.
-                if job.waitsUntil.map({ environment.now < $0 }) == true {
-                    start(job)
-                } else {
-                    wait(job)
-                }
+                // Another client was faster, but a later key may have an element, even after the timeout.
+                if job.waitsUntil.map({ environment.now < $0 }) != true { job.lateMisses += 1 }
+                guard job.lateMisses >= Self.unlockedAttemptsMax else { return start(job) }
+                (job.phase, job.startedAt, job.unlockedAttemptsLeft) = (.new, environment.now, 0)
+                takeTurn(job)
             case .verdict:
                 job.failures += 1
                 pause(job)

@@ -16,25 +16,45 @@ final class Prediction {
         let name: Word
     }
 
-    /// Writes that are executed again in front of a call, and bytes of all calls and replies. Beyond them, the rest of the
-    /// plan runs round by round. But calls that add data go on behind the last few writes: their replies are then wrong, and
-    /// rarely used.
-    private static let replayedMax = 512
-    private static let replayedForAdding = 8
+    /// The `replayCost` of the writes that are executed again in front of a call. Beyond it, the call gets a round of its
+    /// own. But calls that add data go on behind the last few writes: their replies are then wrong, and rarely used.
+    static let replayCostMax = 512
+    private static let replayCostForAdding = 8
+    /// Of all calls and replies. Beyond it, the rest of the plan runs round by round.
     private static let bytesMax = 16 << 20
 
     private(set) var rounds: [Round] = []
+    /// How many of them are staged, and so have their true replies.
+    private(set) var stagedCount = 0
     private var byteCount = 0
     private var writes: [Call] = []
     /// By key, the positions in `writes` that its value depends on, ascending. Replicas keep nothing between two
     /// predictions, and repeating all writes each time would take quadratic time.
     private var dependencies: [Key: [Int]] = [:]
     /// When the plan goes on round by round at the latest.
-    let endsAt: Instant
+    private let endsAt: Instant
     /// Since when another transaction's lock has been in the way.
     var lockedSince: Instant?
 
     init(endsAt: Instant) { self.endsAt = endsAt }
+
+    /// Whether further rounds are worth predicting.
+    func isOpen(now: Instant) -> Bool { now < endsAt && byteCount < Self.bytesMax }
+
+    /// All rounds so far are staged, and then this one, which could not be predicted.
+    func add(staged round: Round) {
+        var question = Question()
+        question.keys = round.calls.map { call in
+            (Self.examine(call)?.keys ?? []).map { Key(group: call.group, name: $0) }
+        }
+        // Later predictions would lack the effect of a write that cannot be repeated.
+        let isRepeatable = !zip(round.calls, question.keys).contains {
+            $0.operation.use.isKept && $1.isEmpty
+        }
+        add(round, to: question)
+        if !isRepeatable { byteCount = Self.bytesMax }
+        stagedCount = rounds.count
+    }
 
     /// A round as it is asked of the groups.
     struct Question {
@@ -45,14 +65,14 @@ final class Prediction {
 
     /// Nil if the replies cannot be predicted.
     func question(for calls: [Call]) -> Question? {
-        guard byteCount < Self.bytesMax else { return nil }
-        var (question, onlyAdds) = (Question(), true)
+        var (question, adds) = (Question(), [Bool]())
         for (position, call) in calls.enumerated() {
             // Locks are taken when the calls are staged.
-            guard let names = call.operation.use == .lock ? [] : Self.keys(of: call, &onlyAdds)
-            else {
-                return nil
-            }
+            guard
+                let (names, isAdding) = call.operation.use == .lock
+                    ? ([], false) : Self.examine(call)
+            else { return nil }
+            adds.append(isAdding)
             question.keys.append(names.map { Key(group: call.group, name: $0) })
             guard call.operation.use != .lock else { continue }
             if let at = question.parts.firstIndex(where: { $0.group == call.group }) {
@@ -61,16 +81,26 @@ final class Prediction {
                 question.parts.append((call.group, [], [position]))
             }
         }
-        question.parts.removeAll { !$0.positions.contains { calls[$0].operation.use.hasReply } }
         for at in question.parts.indices {
-            let needed = dependencies(
-                of: question.parts[at].positions.flatMap { question.keys[$0] })
-            let isExact = needed.count <= Self.replayedMax
-            guard isExact || onlyAdds else { return nil }
-            question.parts[at].writes = needed.suffix(isExact ? .max : Self.replayedForAdding).map {
-                writes[$0]
+            // Writes without a reply matter only to later calls on their keys.
+            var (asked, positions) = (Set<Key>(), [Int]())
+            for position in question.parts[at].positions.reversed()
+            where calls[position].operation.use.hasReply
+                || !asked.isDisjoint(with: question.keys[position])
+            {
+                asked.formUnion(question.keys[position])
+                positions.append(position)
             }
+            question.parts[at].positions = positions.reversed()
+            let needed = dependencies(of: positions.flatMap { question.keys[$0] })
+            var replayed = newest(of: needed, costing: Self.replayCostMax)
+            if replayed.count < needed.count {
+                guard positions.allSatisfy({ adds[$0] }) else { return nil }
+                replayed = newest(of: needed, costing: Self.replayCostForAdding)
+            }
+            question.parts[at].writes = replayed.map { writes[$0] }
         }
+        question.parts.removeAll { $0.positions.isEmpty }
         return question
     }
 
@@ -83,7 +113,7 @@ final class Prediction {
             guard call.operation.use.isKept else { continue }
             let isRemoval = Self.removals.contains(call.words[0].map { $0 | 0x20 })
             let needed =
-                Array(dependencies(of: isRemoval ? [] : keys).suffix(Self.replayedMax)) + [
+                Array(dependencies(of: isRemoval ? [] : keys).suffix(Self.replayCostMax)) + [
                     writes.count
                 ]
             for key in keys { dependencies[key] = needed }
@@ -95,15 +125,24 @@ final class Prediction {
 
     private static let removals = [word("del"), word("unlink")]
 
+    /// As many of the last writes at these positions as cost at most `limit` together.
+    private func newest(of positions: [Int], costing limit: Int) -> ArraySlice<Int> {
+        var (start, left) = (positions.count, limit)
+        while start > 0, writes[positions[start - 1]].replayCost <= left {
+            start -= 1
+            left -= writes[positions[start]].replayCost
+        }
+        return positions[start...]
+    }
+
     private func dependencies(of keys: [Key]) -> [Int] {
         let lists = keys.compactMap { dependencies[$0] }
         return lists.count > 1 ? Set(lists.joined()).sorted() : lists.first ?? []
     }
 
-    /// Nil for a call that must be the last of its step, or whose reply is unlikely to be the same twice.
-    ///
-    /// - Parameter onlyAdds: cleared unless the call is a write that adds data.
-    private static func keys(of call: Call, _ onlyAdds: inout Bool) -> [Word]? {
+    /// A call's keys, and whether it is a write that adds data. Nil for a call that must be the last of its step, or whose
+    /// reply is unlikely to be the same twice.
+    private static func examine(_ call: Call) -> (keys: [Word], isAdding: Bool)? {
         let packed = PackedRequest(call.words)
         guard case .found(let spec) = CommandTable.resolve(packed.request),
             case .keyed = spec.scope,
@@ -117,9 +156,8 @@ final class Prediction {
         {
             return nil
         }
-        if !spec.flags.contains(.denyoom), !call.operation.use.isCopy { onlyAdds = false }
         var names: [Word] = []
         spec.keys.forEachKey(of: packed.request) { names.append(call.words[$0]) }
-        return names
+        return (names, spec.flags.contains(.denyoom))
     }
 }

@@ -118,7 +118,7 @@ public struct TransactionStep {
     }
 
     /// The cluster version since which every replica can apply the step; nil if it is not a sound one.
-    static func version(of bytes: Span<UInt8>) -> UInt32? {
+    public static func version(of bytes: Span<UInt8>) -> UInt32? {
         var reader = ByteReader(bytes)
         guard let step = try? Self(from: &reader) else { return nil }
         guard step.action == .stage else { return 1 }

@@ -188,6 +188,10 @@ extension Router {
     ) -> StepReply? {
         // An orphan may name a group that this node's map does not have yet.
         guard routes.contains(group) else { return .unknown }
+        // A malformed step would stop every replica, and again at each start.
+        if !bytes.isEmpty, TransactionStep.version(of: bytes.span) == nil {
+            return .error(Array("-ERR The command cannot be divided among groups\r\n".utf8))
+        }
         if Self.largeCommandBytes(of: bytes.count, arguments: 1) > context.limits.largeCommandBytes
         {
             return .error(Array("-ERR The command is too large\r\n".utf8))
