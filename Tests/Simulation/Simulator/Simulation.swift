@@ -293,6 +293,8 @@ public final class Simulation {
             return
         }
         enter(.settling)
+        // A coordinator that timed out early leaves its locks for the whole of the raised timeout.
+        _ = advance(inSteps: checkStep, within: options.healing, until: { !hasOpenTransactions })
         startFinalReads()
         // With tiny limits the sequential final reads take long, so wait as long as replies arrive.
         var before = -1

@@ -37,10 +37,32 @@ extension Scenario {
             "a new leader whose own entry is not committed yet must not answer reads",
             play: readBeforeOwnCommit),
         Scenario(
+            "read-needs-round",
+            "without a lease, every read waits for a majority, also after an earlier one",
+            options: { threeNodes(lease: false) }, play: readNeedsRound),
+        Scenario(
             "read-behind-apply",
             "a leader has yet to apply a write that another node has already acknowledged",
             options: slowApplying, play: readBehindApply),
     ]
+
+    private static func readNeedsRound(_ stage: Stage) throws(ScenarioError) {
+        let leader = try stage.waitForLeader()
+        try stage.call(1, to: leader, ClientCommand("GET", "x"))
+        for other in stage.others(than: leader) {
+            stage.simulation.network.stash(.kinds([.raft]), from: other, to: leader)
+        }
+        stage.send(1, ClientCommand("GET", "x"))
+        stage.pass(.milliseconds(100))
+        try stage.expect(
+            stage.simulation.clients[1].state == .waiting, "a read that nobody has confirmed")
+        stage.met("reads that waited for a round")
+        for other in stage.others(than: leader) {
+            stage.simulation.network.releaseStash(
+                from: other, to: leader, now: stage.simulation.now)
+        }
+        try stage.expect(try stage.awaitReplies(1) == [.null], "the read has failed")
+    }
 
     private static func slowApplying() -> SwarmOptions {
         var options = threeNodes(lease: false)

@@ -134,6 +134,13 @@ extension Scenario {
             try stage.expect(
                 popped == [.array([text(keys[0]), text("first")])], "popped \(popped)")
         }
+        // Of two workers that find the same element after their timeouts, the slower one goes on to the next key.
+        try stage.call(4, ClientCommand("LPUSH", keys[0], "first"))
+        for client in 1...2 { stage.send(client, ClientCommand(["BRPOP"] + keys + ["0.001"])) }
+        for client in 1...2 {
+            try stage.expect(
+                try stage.awaitReplies(client) != [.null], "a worker timed out beside an element")
+        }
         stage.met("jobs", times: jobs.count)
     }
 
@@ -175,6 +182,7 @@ extension Scenario {
         try stage.call(2, to: follower, ClientCommand("SKEIN.CONSISTENCY", "BOUNDED", "100"))
         try stage.call(3, to: follower, ClientCommand("SKEIN.CONSISTENCY", "EVENTUAL"))
         try stage.call(4, to: follower, ClientCommand("SKEIN.CONSISTENCY", "EVENTUAL"))
+        try stage.call(5, to: follower, ClientCommand("SKEIN.CONSISTENCY", "BOUNDED", "100"))
         // The proof is renewed in the background, so only the first read waits for the leader.
         for _ in 0..<50 {
             try expect(2, 1, "a stale read misses an old write")
@@ -192,8 +200,14 @@ extension Scenario {
         stage.send(2, get)
         stage.send(4, get)
         stage.pass(.milliseconds(50))
+        // The replica has the leader's read index by now, but not its entries.
+        stage.send(5, get)
+        stage.pass(.milliseconds(10))
         releaseStashes(stage)
-        try stage.expect(try stage.awaitReplies(2).first?.number == 3, "a read is beyond its bound")
+        for client in [2, 5] {
+            try stage.expect(
+                try stage.awaitReplies(client).first?.number == 3, "a read is beyond its bound")
+        }
         try stage.expect(
             try stage.awaitReplies(4).first?.number == 3, "a client misses its own write")
 
