@@ -105,7 +105,7 @@ struct Routes: Sendable {
         else {
             throw Failure(
                 .badRequest,
-                "consistency is linearizable, eventual, or a staleness bound such as 500ms")
+                "consistency is linearizable, eventual, or a staleness bound from 1ms to 9999999ms")
         }
         return Command("SKEIN.CONSISTENCY", "BOUNDED", bound)
     }
