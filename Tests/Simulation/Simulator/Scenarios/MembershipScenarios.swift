@@ -17,6 +17,10 @@ extension Scenario {
             "no appendfsync mode loses a membership change, even if all machines go down",
             options: relaxedWithSpares, play: relaxedMembers),
         Scenario(
+            "relaxed-joint",
+            "all machines go down just after a joint configuration has committed: a majority still has it",
+            options: relaxedWithSpares, play: relaxedJoint),
+        Scenario(
             "wiped-majority", "two wiped nodes do not found a second cluster", play: wipedMajority),
         Scenario(
             "interrupted-genesis", "power fails at every moment of the first start",
@@ -201,6 +205,35 @@ extension Scenario {
         options.disk.mode = .no
         options.disk.survival = 0
         return options
+    }
+
+    /// A finished change is also synced by the records of the new map, so the power must go before those.
+    private static func relaxedJoint(_ stage: Stage) throws(ScenarioError) {
+        let simulation = stage.simulation
+        let leader = try stage.waitForLeader()
+        let old = simulation.presentNodes
+        func electorates(_ node: Int) -> [[Int]] {
+            simulation.nodes[node].process?.electorates() ?? []
+        }
+        func enlarged(_ node: Int) -> Int { electorates(node).count { $0.count > old.count } }
+        let groups = electorates(leader).count
+        simulation.join()
+        let isCommitted = (1...20).contains { _ in
+            simulation.operatorActs()
+            return simulation.advance(within: .milliseconds(500)) {
+                old.contains { enlarged($0) == groups && electorates($0).count == groups }
+            }
+        }
+        try stage.require(isCommitted, "the groups never left their joint configurations")
+        let present = simulation.presentNodes
+        for node in present { stage.kill(node, powerCut: true) }
+        for node in present { stage.start(node) }
+        try stage.wait("the logs to be read") { old.allSatisfy { electorates($0).count >= groups } }
+        try stage.expect(
+            old.count { enlarged($0) == groups } > old.count / 2,
+            "they vote with \(old.map(electorates))")
+        stage.met("power cuts in a change of members")
+        try finishOperations(stage)
     }
 
     /// Only the mandatory syncs happen. A node joins or leaves, and right afterwards all machines
