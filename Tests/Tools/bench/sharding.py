@@ -54,15 +54,15 @@ def keys_apart(port, prefix, count):
             return list(found.values())
 
 
-def log_entries(ports):
-    """The sum of the commit indexes of all groups that hold keys."""
-    commits = collections.Counter()
+def log_ends(ports):
+    """The term and the commit index of each group that holds keys."""
+    ends = {}
     for port in ports:
-        found = re.findall(rb"^raft_group([1-9]\d*):.*\bcommit\w*=(\d+)", call(port, "INFO", "all"), re.M)
-        commits |= {group: int(index) for group, index in found}
-    if not commits:
+        for group, *end in re.findall(rb"^raft_group([1-9]\d*):.*\bterm=(\d+),commit=(\d+)", call(port, "INFO", "all"), re.M):
+            ends[group] = max(ends.get(group, (0, 0)), tuple(map(int, end)))
+    if not ends:
         sys.exit("bench: INFO shows no commit index")
-    return commits.total()
+    return ends
 
 
 def error_summary(errors):
@@ -77,13 +77,16 @@ def workers(nodes, queues, count):
 def idle(cleanup, options):
     nodes = sixteen_groups(cleanup, options)
     # Consistency checks go on for a while after the start.
-    before = -1
-    while before != (before := log_entries(nodes.ports)):
+    before = None
+    while before != (before := log_ends(nodes.ports)):
         time.sleep(2)
     with workers(nodes, keys_apart(nodes.port, b"q", 5), options.idle_workers) as waiting:
         time.sleep(max(options.seconds, BRPOP_SECONDS + 0.5))
-    entries = log_entries(nodes.ports) - before
-    print("idle: %d workers, %d timeouts, %d log entries" % (options.idle_workers, len(waiting.replies), entries))
+    # The load may make the balancer transfer a leadership, and a new leader logs entries of its own.
+    kept = [commit - before[group][1] for group, (term, commit) in log_ends(nodes.ports).items() if term == before[group][0]]
+    entries = sum(kept)
+    print("idle: %d workers, %d timeouts, %d log entries in the %d groups that kept their leader" %
+          (options.idle_workers, len(waiting.replies), entries, len(kept)))
     return ["waiting wrote %d log entries" % entries] * (entries > 0) + error_summary(waiting.errors)
 
 
