@@ -29,6 +29,7 @@ extension ProcessTests {
                 // SKEIN_REQUIRE_ALL=1 the script fails instead.
                 if line.hasPrefix("skipped:") { print(line) }
                 if line.hasPrefix("faults=") { record("torture", String(line)) }
+                if line.hasPrefix("FOUND:") { print("FAILED \(line)") }
             }
             #expect(code == 0, "\(output.suffix(4000))")
         }

@@ -18,6 +18,7 @@ struct Campaign {
     private let board: FleetBoard
     private let available: [Fault]
     private let slowdown: Double
+    private let spansGroups: Bool
     private var random: SeededGenerator
     private(set) var accounts: [Fault: Account] = [:]
     private(set) var findings: [String] = []
@@ -31,12 +32,14 @@ struct Campaign {
     private static let termsMax: UInt64 = 6
 
     init(
-        _ cluster: Cluster, _ board: FleetBoard, available: [Fault], slowdown: Double, seed: UInt64
+        _ cluster: Cluster, _ board: FleetBoard, available: [Fault], slowdown: Double,
+        spansGroups: Bool, seed: UInt64
     ) {
         self.cluster = cluster
         self.board = board
         self.available = available
         self.slowdown = slowdown
+        self.spansGroups = spansGroups
         random = SeededGenerator(seed: seed ^ 0x5EED)
     }
 
@@ -48,7 +51,7 @@ struct Campaign {
         while TrueTime.now.seconds < end, findings.isEmpty {
             if let next = due.popLast() {
                 try play([next])
-            } else if random.below(10) < 3 {
+            } else if random.below(10) < 3, !available.allSatisfy(\.isAlone) {
                 try play([draw(beside: true), draw(beside: true)])
             } else {
                 try play([draw(beside: false)])
@@ -116,7 +119,7 @@ struct Campaign {
         for member in cluster.lost { findings.append("\(told): \(member.name) ended by itself") }
         if wasUnsettled { return }
         // When faults coincide, the longest of their limits applies.
-        let limits = faults.map(\.limit)
+        let limits = faults.map { $0.limit(spansGroups: spansGroups) }
         if !limits.contains(nil), let limit = limits.compactMap({ $0 }).max() {
             let most = limit * slowdown
             if waits.leaderless > most {

@@ -54,9 +54,13 @@ enum Fault: String, CaseIterable {
     /// The longest time without a leader, or without a reply, that it
     /// may cause, in seconds; nil if the wait lasts until members
     /// restart. A stalled disk is noticed after `disk-stall-limit`, 3 s.
-    var limit: Double? {
+    ///
+    /// - Parameter spansGroups: whether every client needs several leaders. A partial partition then stops all of them
+    ///   until a relay is found, which takes up to 4 s.
+    func limit(spansGroups: Bool) -> Double? {
         switch self {
         case .killAll: nil
+        case .oneWay, .pair, .flapping, .ring: spansGroups ? 6 : 3
         case .stalledDisk: 6
         default: 3
         }

@@ -78,7 +78,8 @@ struct Torture: ParsableCommand {
         }
 
         var campaign = Campaign(
-            cluster, board, available: available, slowdown: slowdown, seed: seed)
+            cluster, board, available: available, slowdown: slowdown, spansGroups: groups > 1,
+            seed: seed)
         try campaign.play(seconds: minutes * 60)
         try cluster.heal()
         board.beginEnd()
