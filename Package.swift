@@ -181,8 +181,8 @@ let targets: [Target] = [
     program(
         "skein-admin", at: "Sources/Programs/skein",
         [
-            "Server", "Recovery", "Engine", "NodeCore", "UV", "Configuration", "RESP", "Bytes",
-            arguments,
+            "Server", "Recovery", "Engine", "NodeCore", "UV", "Commands", "Store", "Cluster",
+            "Configuration", "Cryptography", "RESP", "Bytes", arguments,
         ]),
     .executableTarget(
         name: "skein-gateway",

@@ -5,6 +5,7 @@ import random
 import shutil
 import socket
 import subprocess
+import sys
 import tempfile
 import time
 
@@ -127,6 +128,19 @@ class Skein:
             with open(os.path.join(self.dir, "node%d.log" % node), errors="replace") as file:
                 lines += ["n%d %s" % (node, line.rstrip()) for line in file]
         return lines
+
+
+NEWER_SERVERS = {"redis": "8.8", "valkey": "9.1"}
+
+
+def newer_server(name):
+    """The path of conda-forge's redis-server or valkey-server, which is installed below .build. None if that is not possible."""
+    prefix = os.path.join(ROOT, ".build", "%s-%s" % (name, NEWER_SERVERS[name]))
+    binary = os.path.join(prefix, "bin", name + "-server")
+    if not os.path.exists(binary) and shutil.which("micromamba"):
+        subprocess.run(["micromamba", "create", "--quiet", "--yes", "--prefix", prefix, "--override-channels", "--channel",
+                        "conda-forge", "%s-server=%s" % (name, NEWER_SERVERS[name])], stdout=sys.stderr)
+    return binary if os.path.exists(binary) else None
 
 
 class Redis:

@@ -20,9 +20,11 @@ public enum CRC64 {
     }()
 
     /// The checksum of `bytes`.
-    public static func checksum(_ bytes: Span<UInt8>) -> UInt64 {
+    ///
+    /// - Parameter previous: the checksum of what precedes the bytes.
+    public static func checksum(_ bytes: Span<UInt8>, after previous: UInt64 = 0) -> UInt64 {
         let table = table.span
-        var crc: UInt64 = 0
+        var crc = previous
         var position = 0
         while position + 8 <= bytes.count {
             for offset in 0..<8 { crc ^= UInt64(bytes[position + offset]) << UInt64(8 * offset) }

@@ -123,7 +123,11 @@ extension Configuration {
     }
 
     /// Warnings for the start, one line each: directives without effect, and risky settings.
-    public var warnings: [String] { ignoredDirectives + risks + securityRisks }
+    public var warnings: [String] {
+        let ignored =
+            "these directives have no effect in Skein: " + ignoredDirectives.joined(separator: ", ")
+        return (ignoredDirectives.isEmpty ? [] : [ignored]) + risks + securityRisks
+    }
 
     private var risks: [String] {
         var risks: [String] = []

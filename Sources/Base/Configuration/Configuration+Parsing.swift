@@ -154,9 +154,9 @@ private struct ConfigurationParser {
             guard Directive.ignored.contains(name.lowercased()) else {
                 throw place.error("unknown directive")
             }
-            let line = place.line > 0 ? "\(place.file):\(place.line)" : place.file
-            configuration.ignoredDirectives.append(
-                "\(line): '\(place.directive)' has no effect in Skein")
+            if !configuration.ignoredDirectives.contains(name) {
+                configuration.ignoredDirectives.append(name)
+            }
             return
         }
         failed.append(directive.name)

@@ -98,6 +98,10 @@ public struct Configuration: Sendable, Equatable {
 
     /// `notify-keyspace-events`.
     public var notifiedEvents = NotifiedEvents()
+    /// `tracking-table-max-keys`: with more tracked keys, all clients must empty their caches; 0 for no limit.
+    public var trackingTableMaxKeys = 1_000_000
+    /// `tracking-max-staleness`: they must do so, too, if this node has not heard from some group for this long.
+    public var trackingMaxStaleness = Interval.milliseconds(1000)
 
     // The log.
 
@@ -107,8 +111,13 @@ public struct Configuration: Sendable, Equatable {
     public var appendfsync = AppendFsync.always
     /// `raft-log-cache`: bytes of log entries cached in memory, for all groups together.
     public var raftLogCache = 64 << 20
-    /// `maxmemory`: bytes of keys beyond which commands that add data are refused; 0 for no limit.
+    /// `maxmemory`: bytes of keys beyond which `eviction` applies, or commands that add data are refused; 0 for no limit.
     public var maxMemory = 0
+    public var eviction = EvictionDirectives()
+    /// `active-expire`: whether leaders remove expired keys that no command touches.
+    public var activeExpire = true
+    /// `import-mode`: nothing expires or is evicted, and only `skein import` may write.
+    public var importMode = false
     /// `ordered-index`: keep an index of the keys' names.
     public var orderedIndex = true
     /// `wal-max-size`: the size of the log beyond which snapshots replace its beginning.
@@ -158,12 +167,13 @@ public struct Configuration: Sendable, Equatable {
     public var encodings = EncodingDirectives()
     /// `enable-debug-command`: which clients may use DEBUG.
     public var enableDebugCommand = DebugAccess.no
+    public var commandLog = CommandLogDirectives()
     /// `loglevel`.
     public var loglevel = LogLevel.notice
     /// `logfile`: empty for standard output.
     public var logfile = ""
 
-    /// Lines of the file that have no effect, with their places; see `warnings`.
+    /// The names of the given directives that have no effect; see `warnings`.
     var ignoredDirectives: [String] = []
 
     public init() {}
@@ -189,6 +199,31 @@ public struct EncodingDirectives: Equatable, Sendable {
     /// `zset-max-listpack-entries` and `zset-max-listpack-value`.
     public var sortedSetEntries = 128
     public var sortedSetValueBytes = 64
+    /// `stream-node-max-bytes` and `stream-node-max-entries`; 0 for the highest limit.
+    public var streamNodeBytes = 4096
+    public var streamNodeEntries = 100
+    /// `hll-sparse-max-bytes`.
+    public var hyperLogLogSparseBytes = 3000
+    /// `list-max-listpack-size` and `list-compress-depth`. They have no effect: Skein's lists are not quicklists.
+    public var listNodeSize = -2
+    public var listCompressDepth = 0
+}
+
+/// What SLOWLOG, COMMANDLOG and LATENCY record. A threshold of -1 records nothing.
+public struct CommandLogDirectives: Equatable, Sendable {
+    /// `slowlog-log-slower-than` and `slowlog-max-len`.
+    public var slowMicroseconds = 10_000
+    public var slowCount = 128
+    /// `commandlog-request-larger-than` and `commandlog-large-request-max-len`.
+    public var requestBytes = 1 << 20
+    public var requestCount = 128
+    /// `commandlog-reply-larger-than` and `commandlog-large-reply-max-len`.
+    public var replyBytes = 1 << 20
+    public var replyCount = 128
+    /// `latency-monitor-threshold`; 0 records nothing.
+    public var latencyMilliseconds = 0
+
+    public init() {}
 }
 
 /// Which clients may use DEBUG, which can stop the node: all, none, or those on the same machine.

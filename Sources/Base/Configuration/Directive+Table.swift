@@ -4,6 +4,7 @@ extension Directive {
         Array(
             [
                 node, network, redirects, peerSecurity, tls, access, gateway, clientLimits, log,
+                eviction,
                 consensus, encodings, diagnostics, fixed,
             ].joined())
 
@@ -189,6 +190,9 @@ extension Directive {
             write: { (configuration, text) throws(ValueError) in
                 configuration.notifiedEvents = try NotifiedEvents(text)
             }),
+        .integer("tracking-table-max-keys", \.trackingTableMaxKeys, 0...Int(Int32.max), .atRunTime),
+        .milliseconds(
+            "tracking-max-staleness", \.trackingMaxStaleness, 100...3_600_000, .atRunTime),
     ]
 
     private static let log: [Directive] = [
@@ -204,6 +208,8 @@ extension Directive {
         .bytes("wal-max-size", \.walMaxSize, 16 << 20...1 << 50, .atRunTime),
         .bytes("once-max-size", \.onceMaxSize, 64 << 10...256 << 20, .clusterWide),
         .milliseconds("once-timeout", \.onceTimeout, 1000...604_800_000, .clusterWide),
+        .flag("active-expire", \.activeExpire, .clusterWide),
+        .flag("import-mode", \.importMode, .clusterWide),
     ]
 
     private static let consensus: [Directive] = [
@@ -228,6 +234,25 @@ extension Directive {
         .choice("enable-debug-command", \.enableDebugCommand, .atStart),
         .choice("loglevel", \.loglevel, .atRunTime),
         .text("logfile", \.logfile, .atStart),
+        .integer(
+            "slowlog-log-slower-than", \.commandLog.slowMicroseconds, -1...1 << 40, .atRunTime),
+        .integer("slowlog-max-len", \.commandLog.slowCount, 0...1 << 20, .atRunTime),
+        // Valkey's names for these two.
+        .integer(
+            "commandlog-execution-slower-than", \.commandLog.slowMicroseconds, -1...1 << 40,
+            .atRunTime),
+        .integer(
+            "commandlog-slow-execution-max-len", \.commandLog.slowCount, 0...1 << 20, .atRunTime),
+        .integer(
+            "commandlog-request-larger-than", \.commandLog.requestBytes, -1...1 << 40, .atRunTime),
+        .integer(
+            "commandlog-large-request-max-len", \.commandLog.requestCount, 0...1 << 20, .atRunTime),
+        .integer("commandlog-reply-larger-than", \.commandLog.replyBytes, -1...1 << 40, .atRunTime),
+        .integer(
+            "commandlog-large-reply-max-len", \.commandLog.replyCount, 0...1 << 20, .atRunTime),
+        .integer(
+            "latency-monitor-threshold", \.commandLog.latencyMilliseconds, 0...Int(Int32.max),
+            .atRunTime),
     ]
 
     private static let fixed: [Directive] =
@@ -235,23 +260,20 @@ extension Directive {
             .fixed("appendonly", "yes", "every write is in the log before it is acknowledged"),
             .fixed("save", "", "the log is the durable state; there are no dumps to schedule"),
             .fixed("databases", "16", "the number of databases is part of the replicated state"),
-            .fixed("maxmemory-policy", "noeviction", "no key is ever evicted"),
             .fixed(
                 "cluster-enabled", "no",
                 "a node speaks as one of Redis Cluster on its redirect-port"),
             .fixed("daemonize", "no", "a service manager or scripts/cluster does this better"),
             .fixed("unixsocket", "", "clients connect over TCP"),
-            .fixed("replicaof", "", "replicas are members of the cluster"),
+            .fixed(
+                "replicaof", "",
+                "replicas are members of the cluster, and skein import follows a Redis"),
         ]
-        + [
-            ("list-max-listpack-size", "-2"), ("list-max-ziplist-size", "-2"),
-            ("list-compress-depth", "0"),
-        ].map { .fixed($0.0, $0.1, "it is part of the replicated state, equal on all nodes") }
 
     /// The highest limit for compact collections: each command on one iterates over it.
     private static let compactMax = 1 << 16
 
-    /// Each directive has two names; the older one is from before Redis 7.
+    /// Most directives have two names; the older one is from before Redis 7.
     private static let encodings: [Directive] = [
         limit("hash-max-listpack-entries", \.encodings.hashEntries),
         limit("hash-max-ziplist-entries", \.encodings.hashEntries),
@@ -262,6 +284,19 @@ extension Directive {
         limit("zset-max-ziplist-entries", \.encodings.sortedSetEntries),
         limit("zset-max-listpack-value", \.encodings.sortedSetValueBytes),
         limit("zset-max-ziplist-value", \.encodings.sortedSetValueBytes),
+        .integer(
+            "list-max-listpack-size", \.encodings.listNodeSize, Int(Int32.min)...Int(Int32.max),
+            .clusterWide),
+        .integer(
+            "list-max-ziplist-size", \.encodings.listNodeSize, Int(Int32.min)...Int(Int32.max),
+            .clusterWide),
+        .integer(
+            "list-compress-depth", \.encodings.listCompressDepth, 0...Int(Int32.max), .clusterWide),
+        .bytes("stream-node-max-bytes", \.encodings.streamNodeBytes, 0...Int.max, .clusterWide),
+        .integer(
+            "stream-node-max-entries", \.encodings.streamNodeEntries, 0...Int.max, .clusterWide),
+        .bytes(
+            "hll-sparse-max-bytes", \.encodings.hyperLogLogSparseBytes, 0...Int.max, .clusterWide),
     ]
 
     private static func limit(
@@ -279,21 +314,22 @@ extension Directive {
         "aof-use-rdb-preamble", "appenddirname", "appendfilename", "auto-aof-rewrite-min-size",
         "auto-aof-rewrite-percentage", "crash-log-enabled",
         "crash-memcheck-enabled", "dbfilename", "disable-thp", "dynamic-hz",
-        "hll-sparse-max-bytes", "hz", "io-threads-do-reads",
-        "jemalloc-bg-thread", "latency-monitor-threshold", "latency-tracking",
+        "hz", "io-threads-do-reads",
+        "jemalloc-bg-thread", "latency-tracking",
         "lazyfree-lazy-eviction", "lazyfree-lazy-expire", "lazyfree-lazy-server-del",
-        "lazyfree-lazy-user-del", "lazyfree-lazy-user-flush", "lfu-decay-time",
-        "lfu-log-factor", "locale-collate", "maxmemory-eviction-tenacity",
-        "maxmemory-samples", "no-appendfsync-on-rewrite", "oom-score-adj",
+        "lazyfree-lazy-user-del", "lazyfree-lazy-user-flush",
+        "locale-collate", "maxmemory-eviction-tenacity",
+        "no-appendfsync-on-rewrite", "oom-score-adj",
         "oom-score-adj-values", "pidfile", "proc-title-template", "rdb-del-sync-files",
         "rdb-save-incremental-fsync", "rdbchecksum", "rdbcompression",
         "repl-backlog-size", "repl-backlog-ttl", "repl-disable-tcp-nodelay",
         "repl-diskless-load", "repl-diskless-sync", "repl-diskless-sync-delay",
         "repl-diskless-sync-max-replicas", "replica-lazy-flush", "replica-priority",
-        "replica-read-only", "replica-serve-stale-data", "set-proc-title", "slowlog-max-len",
-        "slowlog-log-slower-than", "stop-writes-on-bgsave-error", "stream-node-max-bytes",
-        "stream-node-max-entries", "supervised", "syslog-enabled", "tls-dh-params-file",
+        "replica-read-only", "replica-serve-stale-data", "set-max-listpack-entries",
+        "set-max-listpack-value", "set-proc-title",
+        "stop-writes-on-bgsave-error",
+        "supervised", "syslog-enabled", "tls-dh-params-file",
         "tls-prefer-server-ciphers", "tls-session-cache-size", "tls-session-cache-timeout",
-        "tls-session-caching", "tracking-table-max-keys",
+        "tls-session-caching",
     ]
 }

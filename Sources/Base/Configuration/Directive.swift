@@ -28,9 +28,13 @@ public struct Directive: Sendable {
 
     /// The name under which the value is stored and written: of two names for one setting, the newer.
     public var mainName: String {
-        name == "lua-time-limit"
-            ? "busy-reply-threshold"
-            : name.split(separator: "-").map { $0 == "ziplist" ? "listpack" : $0 }.joined(
+        let aliases = [
+            "lua-time-limit": "busy-reply-threshold",
+            "commandlog-execution-slower-than": "slowlog-log-slower-than",
+            "commandlog-slow-execution-max-len": "slowlog-max-len",
+        ]
+        return aliases[name]
+            ?? name.split(separator: "-").map { $0 == "ziplist" ? "listpack" : $0 }.joined(
                 separator: "-")
     }
 

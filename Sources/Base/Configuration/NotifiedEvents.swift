@@ -23,10 +23,13 @@ public struct NotifiedEvents: Sendable, Equatable {
         }
     }
 
-    /// As CONFIG GET returns it. Like Redis, it omits `n` next to `A`.
+    /// As CONFIG GET returns it. Redis 7.0 omits `n` next to `A`, but this text is also what other nodes are told.
     var text: String {
         let isAll = letters.isSuperset(of: Self.common)
-        let classes = isAll ? Array("A".utf8) : Self.classes.filter(letters.contains)
+        let classes =
+            isAll
+            ? Array(letters.contains(UInt8(ascii: "n")) ? "An".utf8 : "A".utf8)
+            : Self.classes.filter(letters.contains)
         let rest = Array("KEm".utf8).filter(letters.contains)
         return String(decoding: classes + rest, as: UTF8.self)
     }
@@ -35,9 +38,11 @@ public struct NotifiedEvents: Sendable, Equatable {
     public var byKey: Bool { letters.contains(UInt8(ascii: "K")) }
     /// `__keyevent@0__:event`, with the key as the message.
     public var byEvent: Bool { letters.contains(UInt8(ascii: "E")) }
+    /// Whether reads of missing keys are events.
+    public var notesMisses: Bool { letters.contains(UInt8(ascii: "m")) }
     /// Whether there is anything to publish.
     public var isEmpty: Bool {
-        !(byKey || byEvent) || Self.classes.allSatisfy { !letters.contains($0) }
+        !(byKey || byEvent) || !notesMisses && Self.classes.allSatisfy { !letters.contains($0) }
     }
 
     /// All letters, with `A` written out.

@@ -17,6 +17,13 @@ public enum ParsedReply: Equatable, Sendable {
         }
     }
 
+    /// Empty unless it is an array.
+    public var elements: [ParsedReply] {
+        if case .array(let elements) = self { elements } else { [] }
+    }
+    public var bytes: [UInt8]? { if case .bulk(let bytes) = self { bytes } else { nil } }
+    public var errorText: String? { if case .error(let text) = self { text } else { nil } }
+
     public var isError: Bool { if case .error = self { true } else { false } }
 
     /// Short, for reports.

@@ -188,8 +188,8 @@ void add_common_functions(lua_State *state) {
     set_number(state, "LOG_NOTICE", 2);
     set_number(state, "LOG_WARNING", 3);
     // The Redis version that HELLO and INFO name.
-    set_number(state, "REDIS_VERSION_NUM", 0x0007000f);
-    lua_pushliteral(state, "7.0.15");
+    set_number(state, "REDIS_VERSION_NUM", 0x00070400);
+    lua_pushliteral(state, "7.4.0");
     lua_setfield(state, -2, "REDIS_VERSION");
 }
 

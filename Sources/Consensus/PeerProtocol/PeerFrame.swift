@@ -86,6 +86,8 @@ public enum PeerFrameKind: UInt8, Sendable {
     case heldEntriesWanted = 31
     /// See `HeldEntriesFrame`.
     case heldEntries = 32
+    /// To a leader: `varint group | varint applied index | varint bytes` that the sender wants evicted.
+    case excessMemory = 33
 }
 
 /// Sizes of the peer protocol.

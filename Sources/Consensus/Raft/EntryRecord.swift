@@ -40,6 +40,8 @@ public enum EntryKind: UInt8, Sendable {
     case nodes = 17
     /// Where a split would separate keys that are used together.
     case affinity = 20
+    /// Removes keys that the leader has chosen to free memory.
+    case evict = 21
 }
 
 /// The encoding of an entry, which is the same on disk, on the wire, in memory and when it is

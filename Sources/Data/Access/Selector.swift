@@ -119,14 +119,15 @@ public struct Selector: Sendable {
         case .everyGroup(.range):
             return readsAll(from: request[1].copied, upTo: request[2].copied)
                 ? nil : Denial(.key, request[1].copied)
-        case .node(.snapshot): return readsAllKeys ? nil : Denial(.key, Array("*".utf8))
+        case .node(.snapshot), .node(.sync):
+            return readsAllKeys ? nil : Denial(.key, Array("*".utf8))
         case .keyed where spec.crossGroup == .sort:
             return readsAllKeys ? nil : Self.sortDenial(of: request)
         default: return nil
         }
     }
 
-    private func permits(key: Span<UInt8>, reads: Bool, writes: Bool) -> Bool {
+    func permits(key: Span<UInt8>, reads: Bool, writes: Bool) -> Bool {
         for pattern in keys where (pattern.reads || !reads) && (pattern.writes || !writes) {
             if Glob.matchesAll(pattern.text.span) || pattern.glob.matchesAlone(key) { return true }
         }

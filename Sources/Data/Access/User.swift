@@ -157,3 +157,12 @@ public final class User: Sendable {
         return denial(of: packed.request, spec)
     }
 }
+
+extension User {
+    /// Whether some selector lets the user read a key, and so know its name.
+    public func mayRead(_ key: Span<UInt8>) -> Bool {
+        for selector in rules.selectors where selector.permits(key: key, reads: true, writes: false)
+        { return true }
+        return false
+    }
+}

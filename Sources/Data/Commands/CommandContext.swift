@@ -62,6 +62,12 @@ public struct CommandContext: ~Copyable {
     public var changes: ChangeFeed?
     /// Which keys they name; nil unless this replica leads and validates cross-group reads.
     public var history: WriteHistory?
+    /// Which keys have changed lately; nil unless some node follows this replica's changes.
+    public var journal: ChangeJournal?
+    /// Identifies the client of the logged command in the journal; 0 unless it tracks keys with NOLOOP.
+    public var writer: UInt64 = 0
+    /// The log entry that is being applied, or was applied last.
+    public var entry: UInt64 = 0
     /// Elements that the logged command or its whole transaction has examined; see `mayLookAt`.
     public var lookedAt = 0
     private let addressOnly = AddressOnly()
@@ -77,6 +83,9 @@ public struct CommandContext: ~Copyable {
         case .read: max(clock, keyspace.logTime)
         }
     }
+
+    /// A key or field that is given an expiry up to this time is removed at once.
+    var expiryTime: Int64 { keyspace.limits.expiry == .suspended ? 0 : now }
 
     /// The number of elements that a logged command and its whole transaction may examine: some
     /// seconds of work, during which no replica does anything else.
@@ -115,11 +124,14 @@ public struct CommandContext: ~Copyable {
     public mutating func peek(_ key: Span<UInt8>) -> KeyHandle? {
         switch mode {
         case .apply:
-            if events != nil { noteIfDead(key) }
+            if events != nil || journal != nil { noteLookup(key) }
             return keyspace.findRemovingDead(key, in: database)
         case .read:
             guard let handle = keyspace.locate(key, in: database), isAlive(handle) else {
                 keyspace.countMiss()
+                if let events, events.notesMisses, !pastDue {
+                    events.addMiss(key, in: database, isLogged: false)
+                }
                 return nil
             }
             keyspace.countHit()

@@ -105,6 +105,13 @@ public struct CommandSpec: Sendable {
             if let history = context.history, isWrite, !context.keyspace.isSpeculating {
                 history.note(self, request)
             }
+            context.events?.isReading = flags.contains(.readonly)
+            // Changes of consumer groups have no keyspace event.
+            if context.journal != nil, isWrite, categories.contains(.stream) {
+                keys.forEachKey(of: request) {
+                    context.journalChange(of: request[$0], in: context.database)
+                }
+            }
         }
         let outcome = handler(&context, request)
         guard context.pastDue || outcome == .needsTime else { return .done }

@@ -20,6 +20,7 @@ public enum CommandTable {
         Bitmaps.commands, HyperLogLogs.commands, Geo.commands, Connection.commands,
         ClusterMode.commands, Memory.commands, Once.commands, Watch.commands, Blocking.commands,
         Streams.commands, PubSub.commands, Readiness.commands, Sentinel.commands, Scripts.commands,
+        Operations.commands, Feed.commands,
     ]
 
     /// The number of commands without subcommands, as of a cluster version.

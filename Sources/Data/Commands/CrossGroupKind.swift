@@ -2,6 +2,8 @@
 public enum CrossGroupKind: Equatable, Sendable {
     /// MSET and MSETNX.
     case assign(onlyIfAbsent: Bool)
+    /// MSETEX.
+    case assignWithOptions
     /// MGET: each group returns its values.
     case collect
     /// DEL and EXISTS: each group runs the command on its keys, and the replies are summed.

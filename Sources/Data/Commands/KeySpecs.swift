@@ -41,11 +41,13 @@ public struct KeySpec: Sendable {
         case sortStore
         /// No arguments: SORT makes the names of the keys from patterns and elements.
         case derived
+        /// MIGRATE's key at `begin`, or if that is empty, the arguments after KEYS.
+        case migrated
 
         /// The option that the key follows.
         var keyword: StaticString? {
             switch self {
-            case .range, .counted, .sortStore, .derived: nil
+            case .range, .counted, .sortStore, .derived, .migrated: nil
             case .store: "STORE"
             case .storedist: "STOREDIST"
             case .streams: "STREAMS"
@@ -133,9 +135,12 @@ public struct KeySpec: Sendable {
     }
 
     /// The keys after position `begin`, where an argument gives their number.
-    public static func counted(at begin: Int8, _ flags: KeyFlags) -> KeySpec {
-        KeySpec(flags, .counted, begin, last: 0, step: 1, notes: 0)
+    public static func counted(at begin: Int8, step: Int8 = 1, _ flags: KeyFlags) -> KeySpec {
+        KeySpec(flags, .counted, begin, last: 0, step: step, notes: 0)
     }
+
+    static let ofMigrate = KeySpec(
+        [.rw, .access, .delete, .incomplete], .migrated, 3, last: 0, step: 1, notes: 0)
 
     /// The key after the option STORE or STOREDIST, which is at position `begin` or later.
     static func option(_ search: Search, from begin: Int8) -> KeySpec {
@@ -258,8 +263,22 @@ extension KeySpec {
             return true
         case .counted:
             let count = Self.keyCount(request, position)
-            guard count > 0, count <= request.count - position - 1 else { return false }
-            for key in 1...count { body(position + key) }
+            guard count > 0, count <= (request.count - position - 1) / Int(step) else {
+                return false
+            }
+            for key in 0..<count { body(position + 1 + key * Int(step)) }
+            return true
+        case .migrated:
+            var option = position + 3
+            while option < request.count, !request.matches(option, "keys") {
+                option +=
+                    request.matches(option, "auth2") ? 3 : request.matches(option, "auth") ? 2 : 1
+            }
+            guard option < request.count, request[position].isEmpty else {
+                body(position)
+                return true
+            }
+            for key in option + 1..<request.count { body(key) }
             return true
         case .range, .store, .storedist, .streams: break
         }

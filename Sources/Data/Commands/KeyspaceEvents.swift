@@ -16,15 +16,17 @@ public final class KeyspaceEvents {
         case sortedSet = 0x7A  // z
         case stream = 0x74  // t
         case expired = 0x78  // x
+        case evicted = 0x65  // e
         case new = 0x6E  // n
+        case keyMiss = 0x6D  // m
     }
 
     public struct Event: Sendable {
         public let kind: Kind
         public let name: StaticString
         public let database: Int
-        /// The log entry that caused it.
-        public let entry: UInt64
+        /// The log entry that caused it; nil for a read, of which the other replicas know nothing.
+        public let entry: UInt64?
         fileprivate let key: Range<Int>
     }
 
@@ -32,6 +34,9 @@ public final class KeyspaceEvents {
     private var keys: [UInt8] = []
     /// The log entry that is being applied.
     public var entry: UInt64 = 0
+    /// Whether reads of missing keys are noted, and whether the logged command in progress is a read.
+    public var notesMisses = false
+    var isReading = false
 
     public init() {}
 
@@ -49,6 +54,17 @@ public final class KeyspaceEvents {
 
     /// - Parameter name: as in redis-server 7.0.
     public func add(_ kind: Kind, _ name: StaticString, _ key: Span<UInt8>, in database: Int) {
+        add(kind, name, key, in: database, entry: entry)
+    }
+
+    @inline(never)
+    func addMiss(_ key: Span<UInt8>, in database: Int, isLogged: Bool) {
+        add(.keyMiss, "keymiss", key, in: database, entry: isLogged ? entry : nil)
+    }
+
+    private func add(
+        _ kind: Kind, _ name: StaticString, _ key: Span<UInt8>, in database: Int, entry: UInt64?
+    ) {
         let start = keys.count
         keys += key.copied
         list.append(
@@ -58,7 +74,7 @@ public final class KeyspaceEvents {
 }
 
 // Handlers note each event where Redis does. WATCH relies on that: a command that changes a key's value or expiry
-// must call `note` or `noteChange`. While nobody listens that costs two comparisons.
+// must call `note` or `noteChange`. While nobody listens that costs three comparisons.
 extension CommandContext {
     @inline(__always)
     mutating func note(_ kind: KeyspaceEvents.Kind, _ name: StaticString, _ key: Span<UInt8>) {
@@ -71,6 +87,42 @@ extension CommandContext {
         if let changes {
             changes.noteChange(of: key, in: database, isSpeculative: keyspace.isSpeculating)
         }
+        if journal != nil { journalChange(of: key, in: database) }
+    }
+
+    @inline(never)
+    func journalChange(of key: Span<UInt8>, in database: Int) {
+        if !keyspace.isSpeculating { journal?.add(key, in: database, by: writer, entry: entry) }
+    }
+
+    /// For changes that may concern any key of a database.
+    func journalChangeOfAll() {
+        if !keyspace.isSpeculating { journal?.truncate(upTo: entry) }
+    }
+
+    /// Call this before a logged command looks a key up, which removes it if it is dead.
+    @inline(never)
+    func noteLookup(_ key: Span<UInt8>) {
+        let handle = keyspace.locate(key, in: database)
+        if let handle, !keyspace.isDead(handle) { return }
+        if handle != nil {
+            noteIfDead(key)
+            if !keyspace.isSpeculating { journal?.add(key, in: database, by: 0, entry: entry) }
+        }
+        if let events, events.notesMisses, events.isReading {
+            events.addMiss(key, in: database, isLogged: true)
+        }
+    }
+
+    /// Removes a key that the leader has chosen for eviction, unless it has no expiry although it must have one.
+    public mutating func evict(_ key: Span<UInt8>, in database: Int, mustBeVolatile: Bool) {
+        guard let handle = keyspace.locate(key, in: database),
+            !mustBeVolatile || keyspace.expiry(of: handle) != nil
+        else { return }
+        keyspace.evict(handle)
+        events?.add(.evicted, "evicted", key, in: database)
+        history?.note(key)
+        noteChange(of: key, in: database)
     }
 
     /// Call this before a key is set that may be missing.

@@ -42,6 +42,11 @@ public enum MonitorLine {
             for at in rest where request.matches(at, "auth") {
                 secrets.formUnion([at + 1, at + 2])
             }
+        } else if request.matches(start, "migrate") {
+            for at in rest.dropFirst(5)
+            where request.matches(at, "auth") || request.matches(at, "auth2") {
+                secrets.formUnion(request.matches(at, "auth") ? [at + 1] : [at + 1, at + 2])
+            }
         } else if request.matches(start, "config") {
             for at in rest
             where request.matches(at, "requirepass") || request.matches(at, "masterauth") {
@@ -77,5 +82,16 @@ public enum MonitorLine {
         }
         guard argument.count > argumentBytesMax else { return }
         line.append("... (\(argument.count - argumentBytesMax) more bytes)")
+    }
+}
+
+extension MonitorLine {
+    /// The arguments with their `secrets` replaced.
+    public static func redacted(_ arguments: [[UInt8]]) -> [[UInt8]] {
+        let packed = PackedRequest(arguments)
+        let secrets = secrets(in: packed.request)
+        return arguments.indices.map {
+            secrets.contains($0) ? Array("(redacted)".utf8) : arguments[$0]
+        }
     }
 }

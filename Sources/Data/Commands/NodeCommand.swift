@@ -29,24 +29,43 @@ public enum NodeCommand: Sendable {
     case asking
     case role
     case sentinel(SentinelCommand)
+    /// SLOWLOG and COMMANDLOG.
+    case commandLog(LogCommand)
+    case latency(LatencyCommand)
+    case module(ModuleCommand)
+    case save, rewriteLog, shutdown, failover, lolwut, migrate
+    /// SYNC and PSYNC, REPLCONF, and REPLICAOF.
+    case sync, configureReplica, replicaOf
+
+    public enum LogCommand: Sendable { case get, length, reset, help }
+
+    public enum LatencyCommand: Sendable {
+        case doctor, graph, help, histogram, history, latest, reset
+    }
+
+    /// `change` is LOAD, LOADEX and UNLOAD.
+    public enum ModuleCommand: Sendable { case list, change, help }
 
     /// The subcommands of CLIENT.
     public enum ClientCommand: Sendable {
         case getName, help, id, info, kill, list, noEvict, noTouch, reply, setInfo, setName
-        case unblock
+        case unblock, pause, unpause, capabilities, importSource
+        case tracking, caching, redirection, trackingInfo
     }
 
     /// COMMAND and its subcommands.
     public enum TableCommand: Sendable {
         /// COMMAND alone.
         case all
-        case count, getKeys, getKeysAndFlags, help, info, list
+        case count, docs, getKeys, getKeysAndFlags, help, info, list
     }
 
     /// Whether it may have to wait for the cluster, the host or a timer, even within a transaction.
     public var mayWait: Bool {
         switch self {
-        case .auth, .hello, .config(.set), .config(.rewrite): true
+        case .auth, .hello, .config(.set), .config(.rewrite), .debug, .cluster(.slotStatistics),
+            .client(.tracking):
+            true
         case .access(let command): [.setUser, .deleteUsers, .load, .save].contains(command)
         default: false
         }
@@ -55,7 +74,8 @@ public enum NodeCommand: Sendable {
     /// Whether it reveals data or affects other nodes, so that it must not be permitted by users that may be outdated.
     public var needsCurrentUsers: Bool {
         switch self {
-        case .snapshot, .meet, .forget, .transfer, .split, .drain, .config(.set), .config(.rewrite):
+        case .snapshot, .meet, .forget, .transfer, .split, .drain, .config(.set), .config(.rewrite),
+            .sync, .migrate, .failover:
             true
         default: false
         }
@@ -75,6 +95,7 @@ public enum NodeCommand: Sendable {
     /// The subcommands of CLUSTER. Those that a node refuses for the same reason are one.
     public enum ClusterCommand: Sendable {
         case help, id, info, keySlot, links, nodes, replicas, shards, slots, failureReports
+        case shardID, slotStatistics
         /// COUNTKEYSINSLOT and GETKEYSINSLOT, which the slot's group answers.
         case slotKeys
         case failover, forget, meet, replicate, reset, saveConfiguration
@@ -112,8 +133,10 @@ public enum EveryGroupCommand: Sendable {
     /// Only the group of the keys executes it.
     case watch
     case swapDatabases
-    /// WAIT.
+    /// WAIT and WAITAOF.
     case replicas
+    /// Only nodes send it: see `Feed`.
+    case feed
     case scripts(ScriptsCommand)
 
     /// The subcommands of SCRIPT and FUNCTION, by the reply that they want.
@@ -124,6 +147,8 @@ public enum EveryGroupCommand: Sendable {
         case exists
         /// SCRIPT KILL: one script is enough.
         case kill
+        /// SCRIPT SHOW: one group that has the script is enough.
+        case show
         /// All groups know the same libraries, so one answers.
         case list
     }

@@ -16,6 +16,8 @@ struct ScanOptions {
     var type: Int?
     /// The number of keys to visit, at least 1.
     var count = 10
+    /// HSCAN's NOVALUES.
+    var omitsValues = false
 
     /// Only a pattern, for KEYS.
     init(pattern: Span<UInt8>) { self.pattern = Glob.matchesAll(pattern) ? nil : Glob(pattern) }
@@ -24,6 +26,7 @@ struct ScanOptions {
     /// one.
     init?(
         parsing request: borrowing Request, from start: Int = 2, takesType: Bool = true,
+        takesNoValues: Bool = false,
         _ context: inout CommandContext
     ) {
         var position = start
@@ -41,6 +44,9 @@ struct ScanOptions {
                 pattern = Glob.matchesAll(glob) ? nil : Glob(glob)
             } else if takesType, hasValue, request.matches(position, "type") {
                 type = position + 1
+            } else if takesNoValues, request.matches(position, "novalues") {
+                omitsValues = true
+                position -= 1
             } else {
                 context.reply.error(ErrorText.syntax)
                 return nil

@@ -40,10 +40,12 @@ public final class WriteHistory {
     @inline(never)
     func note(_ spec: CommandSpec, _ request: Request) {
         guard case .keyed = spec.scope else { return noteWriteOfAll() }
+        spec.keys.forEachKey(of: request) { note(request[$0]) }
+    }
+
+    func note(_ key: Span<UInt8>) {
         lastWrite = entry
-        spec.keys.forEachKey(of: request) {
-            lastWrites[Self.bucket(of: hash.hash(request[$0]))] = entry
-        }
+        lastWrites[Self.bucket(of: hash.hash(key))] = entry
     }
 
     private static func bucket(of digest: UInt64) -> Int { Int(digest % UInt64(bucketCount)) }

@@ -51,6 +51,17 @@ struct BlockedExpiries: ~Copyable {
     }
 
     /// Heap bytes of one block's index.
+    /// One of the `count` items, in no particular order. O(blocks).
+    func item(at position: Int) -> Item {
+        invariant(position >= 0 && position < count, "no such expiry")
+        var (block, rest) = (0, position)
+        while unsafe rest >= blocks![block].count {
+            rest -= unsafe blocks![block].count
+            block += 1
+        }
+        return unsafe blocks![block].item(at: rest)
+    }
+
     func bytes(inBlock block: Int) -> Int { unsafe blocks.map { unsafe $0[block].bytes } ?? 0 }
 
     // MARK: Changes

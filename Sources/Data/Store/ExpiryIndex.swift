@@ -55,6 +55,9 @@ struct ExpiryIndex: ~Copyable {
     /// The item that expires first.
     var first: Item? { count == 0 ? nil : self[0].item }
 
+    /// The item at a position of the heap.
+    func item(at index: Int) -> Item { self[index].item }
+
     /// Adds an item whose block has an expiry field.
     mutating func insert(_ open: OpenItem, expiry: Int64) {
         let item = open.item

@@ -6,7 +6,7 @@ extension Keyspace {
 
     /// The hash of a key whose kind is `.hash`.
     public func hash(_ handle: KeyHandle) -> HashValue {
-        HashValue(place(handle, .hash), order: order, now: logTime)
+        HashValue(place(handle, .hash), order: order, now: expiryTime)
     }
 
     /// The set of a key whose kind is `.set`.
@@ -84,7 +84,7 @@ extension Keyspace {
     public mutating func removeIfEmpty(_ handle: KeyHandle) -> Bool {
         let item = item(of: handle)
         invariant(item.kind != .string, "a string is not a collection")
-        guard item.elementCount == 0 || item.isDead(at: logTime) else { return false }
+        guard item.elementCount == 0 || item.isDead(at: expiryTime) else { return false }
         remove(handle)
         return true
     }

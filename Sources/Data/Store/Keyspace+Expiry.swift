@@ -17,8 +17,10 @@ extension Keyspace {
             item(of: handle), handle.site, expiry: expiry.map { .set($0) } ?? .remove)
     }
 
-    /// The earliest expiry of all keys and fields; nil if none has one.
-    public var nextExpiry: Int64? { firstDue(upTo: .max)?.first.expiry }
+    /// The earliest expiry of all keys and fields; nil if none has one, or if they are not removed actively.
+    public var nextExpiry: Int64? {
+        limits.expiry == .active ? firstDue(upTo: .max)?.first.expiry : nil
+    }
 
     private struct Due {
         /// A key's item, or the times of a hash.
@@ -54,7 +56,7 @@ extension Keyspace {
         upTo time: Int64, atMost count: Int,
         noting: ((ExpiredPart, Int, Span<UInt8>) -> Void)? = nil
     ) -> Int {
-        let time = min(time, logTime)
+        let time = min(time, expiryTime)
         var removed = 0
         while removed < count, let due = firstDue(upTo: time) {
             guard !due.isHash else {

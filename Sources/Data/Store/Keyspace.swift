@@ -19,7 +19,9 @@ public struct Keyspace: ~Copyable {
     /// The slots whose keys belong to this keyspace.
     public internal(set) var ranges: [SlotRange]
     /// The limits of compact encodings. Only entries of the log may change them.
-    public var limits: EncodingLimits
+    public var limits: EncodingLimits {
+        didSet { core.state.isExpirySuspended = limits.expiry == .suspended }
+    }
     /// The hash function that determines the order of keys and of the members of collections.
     public let order: SipHash
 
@@ -35,6 +37,9 @@ public struct Keyspace: ~Copyable {
         }
     }
 
+    /// Keys and fields that expire by this time are dead: `logTime`, or 0 while expiry is suspended.
+    public var expiryTime: Int64 { core.state.isExpirySuspended ? 0 : time }
+
     /// Only `reset`, `pretend` and the end of a speculative execution set it back.
     var time: Int64 = 0
 
@@ -47,6 +52,8 @@ public struct Keyspace: ~Copyable {
     public internal(set) var misses: UInt64 = 0
     /// The number of keys removed because they had expired.
     public var expired: UInt64 { core.state.expired }
+    /// The number of keys that `evict` has removed.
+    public internal(set) var evicted: UInt64 = 0
 
     /// An empty keyspace for `ranges`. `hash` determines the order, and must be equal on all
     /// replicas. `isOrdered`: whether to keep an index of the names.
@@ -57,6 +64,7 @@ public struct Keyspace: ~Copyable {
         self.limits = limits
         order = hash
         core = KeyspaceCore(isOrdered: isOrdered)
+        core.state.isExpirySuspended = limits.expiry == .suspended
     }
 
     deinit { core.destroy() }
@@ -122,7 +130,7 @@ public struct Keyspace: ~Copyable {
     /// Whether the key has expired according to log time, or all fields of a hash have.
     public func isDead(_ handle: KeyHandle) -> Bool {
         let item = item(of: handle)
-        return item.isMortal && item.isDead(at: logTime)
+        return item.isMortal && item.isDead(at: expiryTime)
     }
 
     /// Whether the key or a field of it can expire.
@@ -130,9 +138,10 @@ public struct Keyspace: ~Copyable {
 
     /// The next log time at which the key or a field of it expires; nil if there is none.
     public func nextExpiry(of handle: KeyHandle) -> Int64? {
+        guard !core.state.isExpirySuspended else { return nil }
         let item = item(of: handle)
-        let key = item.hasExpiry && item.expiry > logTime ? item.expiry : nil
-        guard item.form == .timedHash, let field = item.timedHash.nextTime(after: logTime) else {
+        let key = item.hasExpiry && item.expiry > expiryTime ? item.expiry : nil
+        guard item.form == .timedHash, let field = item.timedHash.nextTime(after: expiryTime) else {
             return key
         }
         return min(key ?? field, field)
@@ -158,23 +167,6 @@ public struct Keyspace: ~Copyable {
     func item(of handle: KeyHandle) -> Item {
         invariant(handle.version == core.state.version, "a key handle outlived its key")
         return handle.item
-    }
-
-    // Access times.
-
-    /// Log time in seconds, as items store it.
-    static func second(of time: Int64) -> UInt32 { UInt32(truncatingIfNeeded: time / 1000) }
-
-    /// Notes that the key was used at `time`, in milliseconds of log time.
-    public func touch(_ handle: KeyHandle, at time: Int64) {
-        item(of: handle).accessed = Self.second(of: time)
-    }
-
-    /// The seconds from the key's last use on this replica until `time`, but at most those since
-    /// `start`; both in milliseconds of log time.
-    public func idleSeconds(_ handle: KeyHandle, until time: Int64, since start: Int64) -> Int64 {
-        let accessed = max(Int64(item(of: handle).accessed), start / 1000)
-        return max(0, time / 1000 - accessed)
     }
 
     // Removal.

@@ -104,12 +104,12 @@ extension KeyspaceCore {
             if case .set(let given) = expiry { time = given }
             let open = OpenItem(key: key, headroom: headroom, hasExpiry: time != nil)
             fill(open)
-            open.item.accessed = Keyspace.second(of: now)
+            open.item.accessed = state.usage.firstUse(at: now)
             add(open, at: site, expiry: time)
             return open.item
         }
         var expiry = expiry
-        if old.isMortal, old.isDead(at: now) {
+        if old.isMortal, !state.isExpirySuspended, old.isDead(at: now) {
             state.expired += 1
             if case .keep = expiry { expiry = .remove }
         }
@@ -117,7 +117,7 @@ extension KeyspaceCore {
         let before = vacant.item.heapBytes
         fill(vacant)
         enrol(vacant, at: site)
-        vacant.item.accessed = Keyspace.second(of: now)
+        noteUse(of: vacant.item, at: now)
         state.databases[site.database].charge(vacant.item.heapBytes - before, slot: site.slot)
         return vacant.item
     }

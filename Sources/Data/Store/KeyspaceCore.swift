@@ -16,6 +16,11 @@ struct KeyspaceState: ~Copyable {
     var version: UInt64 = 0
     /// The number of keys removed because they had expired.
     var expired: UInt64 = 0
+    /// Whether `Keyspace.limits` says that nothing expires.
+    var isExpirySuspended = false
+    var usage = UsageTracking.seconds
+    /// For the counters of `UsageTracking.frequency`, which are no replicated state.
+    var usageRandom = SeededGenerator(seed: 0)
     /// For each block of slots, how often a key was looked up or set.
     var accesses = InlineArray<128, UInt32>(repeating: 0)
     private let addressOnly = AddressOnly()

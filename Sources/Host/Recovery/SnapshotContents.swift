@@ -19,6 +19,8 @@ public struct SnapshotContents: ~Copyable {
 
     private var state: ReplicatedState
     private var loader = StateImageLoader()
+    /// Gets the keys before they are dropped.
+    public var export: RDBExport?
 
     /// Keys read so far, in all databases.
     public var keys: Int { loader.keysLoaded }
@@ -45,13 +47,18 @@ public struct SnapshotContents: ~Copyable {
         } catch { throw Failure(description: error.reason) }
         guard state.context.keyspace.memoryBytes > Self.keptBytesMax else { return }
         // The loader checks the order of the keys without the keyspace.
+        export?.write(keysOf: state.context)
         state.dropKeys()
     }
 
     /// Call this after the last bytes. For the system group it returns the cluster's map.
     public mutating func finish() throws(Failure) -> BackupMap? {
         guard loader.isComplete else { throw Failure(description: "it ends in the middle") }
-        guard state.group == .system else { return nil }
+        guard state.group == .system else {
+            export?.write(keysOf: state.context)
+            export?.write(librariesOf: state.context)
+            return nil
+        }
         guard let genesis = state.map else {
             throw Failure(description: "it does not know its cluster")
         }

@@ -43,7 +43,9 @@ extension NodeHost {
         carryOutSessions()
         if !engine.outbox.hostRequests.isEmpty {
             for (session, request) in exchange(&engine.outbox.hostRequests, with: []) {
-                engine.hostReplied(serve(request), to: session)
+                if let reply = serve(request, for: session) {
+                    engine.hostReplied(reply, to: session)
+                }
             }
         }
         if engine.outbox.releasesMemory { skein_release_memory() }

@@ -20,6 +20,7 @@ internal import WAL
 ///     cluster         the cluster port              ClusterListener, ConnectionGreeting
 ///     links           the peers' sockets            PeerLinks, RelayedDial, PeerDial
 ///     relays          connections between peers     PeerRelays
+///     exchanges       the targets of MIGRATE        Exchanges
 ///     livenessThread  pings, on their own loop      LivenessThread, LivenessExchange
 ///     logLink         the log's threads             LogLink, LogThread
 ///     snapshotLink    the snapshots' thread         SnapshotLink, SnapshotThread
@@ -34,6 +35,7 @@ public final class NodeHost {
     private(set) var cluster: ClusterListener!
     private(set) var links: PeerLinks!
     private(set) var relays: PeerRelays!
+    private(set) var exchanges: Exchanges!
     private(set) var logLink: LogLink!
     private(set) var snapshotLink: SnapshotLink!
     private(set) var livenessThread: LivenessThread!
@@ -98,6 +100,7 @@ public final class NodeHost {
         cluster = ClusterListener(self, places.clusterListeners)
         links = PeerLinks(self, from: places.bind)
         relays = PeerRelays(self, from: places.bind)
+        exchanges = Exchanges(loop, from: places.bind)
         logLink = try LogLink(
             self, directory, reserve, mode: LogThread.SyncMode(configuration.appendfsync),
             segmentBytes: segmentBytes, liveness)
@@ -210,6 +213,7 @@ public final class NodeHost {
 
     /// Lets the engine transfer its leaderships, then stops.
     public func shutDown(reason: String) {
+        guard shutdownTimer == nil else { return }
         log.notice("shutdown reason=\(reason)")
         manager.tell(.stopping)
         stopGateway()
@@ -322,6 +326,7 @@ public final class NodeHost {
         cluster.close()
         links.closeAll()
         relays.closeAll()
+        exchanges.closeAll()
         livenessThread.beginStop()
         snapshotLink.stop()
         logLink.stop()

@@ -136,6 +136,9 @@ public enum ServerCommand {
         skein_report_crashes(configuration.logfile)
         let log = Logger(sink)
         for warning in configuration.warnings { log.warning("configuration \(warning)") }
+        for advice in ForeignData.advice(for: configuration.dir) {
+            log.warning("redis-data-found \(advice)")
+        }
         let host = try NodeHost.start(configuration, file: file, sink: sink)
         try host.watchSignals()
         try host.startGateway()

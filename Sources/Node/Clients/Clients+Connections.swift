@@ -3,6 +3,7 @@ internal import Commands
 internal import Configuration
 public import NodeCore
 internal import RESP
+internal import Replication
 public import Routing
 
 /// Connection lifecycle, input and output buffers, and per-client limits.
@@ -21,6 +22,7 @@ extension Clients {
             return nil
         }
         context.diagnostics.count(.connectionsReceived)
+        sessions.numberClients(for: context.origin.node)
         let session = sessions.open(
             address: address, localAddress: local, descriptor: descriptor,
             isInClusterMode: isInClusterMode, limits: context.respLimits, now: context.now.boot)
@@ -49,6 +51,10 @@ extension Clients {
                 context.hasMoreWork = true
             }
             sessions[index].isClosing = true
+            if sessions[index].tracking != nil {
+                dispatcher.feeds.tracker.end(&sessions[index], isLost: true)
+                context.hasMoreWork = true
+            }
             if sessions[index].login.user == nil { dispatcher.gate.anonymousCount -= 1 }
             dispatcher.gate.anonymousBytes -= sessions[index].login.countedBytes
             if let transaction = sessions[index].pipeline.completing,
@@ -240,11 +246,12 @@ extension Clients {
 
     /// Enforces `timeout`: closes idle clients, except blocked clients, subscribers and monitors.
     public mutating func closeIdle(_ context: borrowing NodeContext) {
-        guard context.configuration.timeoutSeconds > 0 else { return }
+        guard context.configuration.timeoutSeconds > 0, !dispatcher.pause.isActive else { return }
         let limit = context.now.boot - .seconds(Int64(context.configuration.timeoutSeconds))
         for index in sessions.openIndices
         where sessions[index].info.lastActive < limit && sessions[index].pipeline.wait == .nothing
             && !sessions[index].isClosing && sessions[index].subscriptions == nil
+            && !sessions[index].migration.isReplica
             && !dispatcher.monitors.clients.contains(sessions[index].id)
         {
             sessions[index].isClosing = true
@@ -260,6 +267,7 @@ extension Clients {
         let waits =
             sessions[index].pipeline.wait != .nothing
             || sessions[index].pipeline.blockedSince != nil
+            || dispatcher.pause.isActive && sessions[index].input.isParsed
             || sessions[index].unsentBytes > sessions[index].flow.allowance
         let isFull =
             waits && !sessions[index].input.parser.isBig
@@ -309,6 +317,10 @@ extension Clients {
                 sessions[index].input.cursor = min(mark.cursor, sessions[index].input.bytes.count)
                 sessions[index].input.search = WriteSearch()
                 sessions[index].replyMode = mark.replyMode
+                // The first of the reads has used up its CLIENT CACHING. Tracking it needlessly does no harm.
+                if let client = sessions[index].tracking {
+                    client.isExcepted = client.options.mode == .optIn
+                }
                 sessions[index].input.isParsed = false
                 sessions[index].input.parser.reset()
                 sessions.markReady(index)

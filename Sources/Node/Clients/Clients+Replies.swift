@@ -3,6 +3,7 @@ internal import Commands
 internal import Configuration
 public import NodeCore
 public import PeerProtocol
+internal import RESP
 public import Raft
 public import Replication
 public import Routing
@@ -78,6 +79,7 @@ extension Clients {
         {
             return nil
         }
+        offerToCommandLog(group, queue, sequence, replyBytes: reply.count - ahead, router, &context)
         let item = router.routes[group].respond(
             queue, sequence, waitLimit: context.configuration.queueWaitLimit, now: context.now.boot)
         guard let item else {
@@ -89,12 +91,69 @@ extension Clients {
             router.respond(round: round, of: group, status, reply, context)
             return nil
         }
+        if let number = item.session.request {
+            if let waiter = dispatcher.feeds.requests.end(number, status, reply) { wake(waiter) }
+            return nil
+        }
         return receiver(
             of: item, group, status: status == .returned ? .moved : status, reply: reply, ahead,
             &context)
     }
 
-    /// Like the overload above, for a command that is already dequeued.
+    /// Call before a command leaves its queue, which has its arguments.
+    @inline(__always)
+    private func offerToCommandLog(
+        _ group: GroupID, _ queue: OriginQueue, _ sequence: UInt64, replyBytes: Int,
+        _ router: borrowing Router, _ context: inout NodeContext
+    ) {
+        let now = context.now.boot
+        router.routes[group].lend(queue, sequence) { item in
+            item.command != CommandStatistics.none && item.command != Dispatcher.execID
+                && context.diagnostics.commandLog.wants(
+                    Int(item.command), waited: now - item.queuedAt, replyBytes: replyBytes,
+                    of: item.session)
+        } _: { item, bytes in
+            let call = CommandLog.Call(
+                of: item.session, since: item.queuedAt, repliedAt: now, replyBytes: replyBytes,
+                isLogged: queue == .writes)
+            context.diagnostics.commandLog.add(call) { words in
+                var reader = ByteReader(bytes)
+                guard let command = try? LoggedCommand(from: &reader),
+                    !command.flags.contains(.large)
+                else {
+                    return CommandLog.abbreviate(item.command, executing: [], into: &words)
+                }
+                CommandLog.abbreviate(encoded: command.arguments, into: &words)
+            }
+        }
+    }
+
+    /// The same for EXEC and for cross-group commands, whose arguments are in no queue.
+    private mutating func offerToCommandLog(
+        _ item: CommandQueue.Item, _ index: Int, replyBytes: Int, _ context: inout NodeContext
+    ) {
+        let (abbreviated, now) = (
+            exchange(&sessions[index].pipeline.abbreviated, with: []), context.now.boot
+        )
+        guard item.command == Dispatcher.execID || !abbreviated.isEmpty,
+            context.diagnostics.commandLog.wants(
+                Int(item.command), waited: now - item.queuedAt, replyBytes: replyBytes,
+                of: item.session)
+        else { return }
+        let call = CommandLog.Call(
+            of: item.session, since: item.queuedAt, repliedAt: now, replyBytes: replyBytes,
+            isLogged: !Self.isRead(item.command))
+        let executing = sessions[index].pipeline.executing
+        context.diagnostics.commandLog.add(call) {
+            if abbreviated.isEmpty {
+                CommandLog.abbreviate(item.command, executing: executing, into: &$0)
+            } else {
+                $0.append(abbreviated)
+            }
+        }
+    }
+
+    /// Like `receiver` above, for a command that is already dequeued.
     mutating func receiver(
         of item: CommandQueue.Item, _ group: GroupID, status: ReplyStatus,
         reply response: Span<UInt8>,
@@ -145,6 +204,9 @@ extension Clients {
             context.diagnostics.commands.replied(
                 item.command, kind, since: item.queuedAt, now: context.now.boot)
             return nil
+        }
+        if group == .undetermined || item.command == Dispatcher.execID {
+            offerToCommandLog(item, index, replyBytes: reply.count, &context)
         }
         // Large commands and transactions start with nothing else in flight, so they are always the oldest.
         let isOldest = item.ticket == sessions[index].pipeline.order.next
@@ -320,6 +382,10 @@ extension Clients {
     ) {
         if let round = session.round {
             router.timeOut(round: round, of: group, wasSent: error != Self.downError)
+            return
+        }
+        if let number = session.request {
+            if let waiter = dispatcher.feeds.requests.end(number, .error(error)) { wake(waiter) }
             return
         }
         context.diagnostics.count(.timedOutCommands)

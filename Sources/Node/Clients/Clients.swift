@@ -3,6 +3,7 @@ public import Configuration
 public import NodeCore
 public import PeerProtocol
 public import Peers
+internal import RESP
 public import Raft
 public import Routing
 
@@ -21,6 +22,8 @@ public struct Clients: ~Copyable {
     public var resumedAt = Instant(nanoseconds: .min)
     /// See `dismissClients`.
     var hasDismissedClients = false
+    /// `import-mode`, as of the last change of the configuration.
+    var isImporting = false
     /// Scratch list for `deliverPushes`: the sessions that received a push.
     var pushed: [Int] = []
     /// Sessions whose sockets the host must stop reading, or read again.
@@ -140,10 +143,77 @@ public struct Clients: ~Copyable {
         _ group: GroupID, _ replicas: inout LocalReplicas, _ context: borrowing NodeContext
     ) { dispatcher.bus.listenToChanges(of: group, &replicas, context) }
 
+    /// Whether the reads of any group may be `keymiss` events, so that quiescent groups need `beforeApplying`, too.
+    public func notesMisses(_ context: borrowing NodeContext) -> Bool {
+        (dispatcher.bus.pubsub.eventListeners > 0
+            || dispatcher.bus.pubsub.hasEventListenersElsewhere)
+            && context.configuration.notifiedEvents.notesMisses
+    }
+
     /// Publishes the keyspace events of the entries that the group has just applied.
     public mutating func afterApplying(
         _ group: GroupID, _ replicas: borrowing LocalReplicas, _ context: inout NodeContext
     ) { dispatcher.bus.publishEvents(of: group, replicas, &context) }
+
+    // MARK: Tracking, exports and the slow log
+
+    /// Passes the turn's changes to tracking clients and to replicas of Redis. Call this just before `flush`.
+    public mutating func feedChanges(
+        _ router: inout Router, _ replicas: borrowing LocalReplicas, _ context: inout NodeContext
+    ) {
+        guard dispatcher.feeds.isActive else { return }
+        dispatcher.feeds.endTurn(&sessions, &dispatcher.bus.pushes, &router, replicas, &context)
+    }
+
+    /// For INFO.
+    public var trackingCounts: (clients: Int, keys: Int, readers: Int, prefixes: Int) {
+        (
+            dispatcher.feeds.tracker.clients.count, dispatcher.feeds.tracker.keyCount,
+            dispatcher.feeds.tracker.readerCount, dispatcher.feeds.tracker.prefixCount
+        )
+    }
+
+    /// For INFO: a line for each replica of Redis that follows this node.
+    public var exportSummaries: [String] {
+        var lines: [String] = []
+        for export in dispatcher.feeds.exports {
+            guard let index = sessions.index(of: export.session) else { continue }
+            lines.append("addr=\(sessions[index].info.address),\(export.summary)")
+        }
+        return lines
+    }
+
+    /// Logs the commands that have turned out slow by `end`.
+    public func settleCommandLog(at end: Instant, _ context: inout NodeContext) {
+        context.diagnostics.commandLog.settle(at: end, now: context.now) { session in
+            sessions.index(of: session).map { (sessions[$0].info.address, sessions[$0].info.name) }
+                ?? ("", "")
+        }
+    }
+
+    /// Offers a command with copied arguments to the command log.
+    func offerToCommandLog(
+        _ index: Int, _ arguments: [[UInt8]], _ command: Int, since: Instant, replyBytes: Int,
+        isLogged: Bool = false, _ context: inout NodeContext
+    ) {
+        let (session, now) = (sessions[index].id, context.now.boot)
+        guard
+            context.diagnostics.commandLog.wants(
+                command, waited: now - since, replyBytes: replyBytes, of: session)
+        else { return }
+        let packed = PackedRequest(arguments)
+        context.diagnostics.commandLog.add(
+            CommandLog.Call(
+                of: session, since: since, repliedAt: now, replyBytes: replyBytes,
+                isLogged: isLogged), packed.request)
+    }
+
+    mutating func endPause() {
+        dispatcher.pause = ClientPause()
+        for index in sessions.openIndices where sessions[index].input.isParsed {
+            sessions.markReady(index)
+        }
+    }
 
     // MARK: Turns
 
@@ -154,6 +224,7 @@ public struct Clients: ~Copyable {
     ) {
         expireWaiting(&router, &replicas, &context)
         continueReplicaWaits(&router, context)
+        if context.now.boot >= dispatcher.pause.deadline { endPause() }
         dispatcher.waiting.releaseHeld(&sessions, now: context.now.boot)
         dispatcher.bus.tick(&peers, &context)
     }
@@ -200,7 +271,9 @@ public struct Clients: ~Copyable {
     }
 
     public func nextDeadline(_ context: borrowing NodeContext) -> Instant {
-        min(dispatcher.waiting.deadline, dispatcher.bus.nextDeadline(context))
+        min(
+            min(dispatcher.waiting.deadline, dispatcher.bus.nextDeadline(context)),
+            min(dispatcher.pause.deadline, dispatcher.feeds.deadline))
     }
 
     /// - Parameter isExporting: whether the host is reading a piece of a snapshot for a session.

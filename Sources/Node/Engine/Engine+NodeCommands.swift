@@ -128,6 +128,46 @@ extension Engine {
                 index,
                 ["yes", "sync", "no"].contains(request.word(2))
                     ? nil : "ERR Use SCRIPT DEBUG YES/SYNC/NO")
+        case .commandLog(let command):
+            clients.settleCommandLog(at: context.now.boot, &context)
+            var writer = ReplyWriter(version: clients.sessions[index].resp)
+            CommandLogReplies.write(command, request, &context.diagnostics.commandLog, to: &writer)
+            return reply(index) { $0.raw(writer.bytes.readable) }
+        case .latency(let command):
+            var writer = ReplyWriter(version: clients.sessions[index].resp)
+            CommandLogReplies.write(command, request, &context.diagnostics, to: &writer)
+            return reply(index) { $0.raw(writer.bytes.readable) }
+        case .module(.list): return reply(index) { $0.emptyArray() }
+        case .module(.change): return reply(index, "ERR Skein has no modules")
+        case .module(.help):
+            return reply(index) {
+                NodeReplies.help(
+                    ["MODULE <subcommand>:", "LIST", "    Always empty: Skein has no modules."],
+                    to: &$0)
+            }
+        case .save: return save(index)
+        case .rewriteLog:
+            let hasBegun = groups.saveAll()
+            return reply(index) {
+                $0.simple(
+                    hasBegun
+                        ? "Background append only file rewriting started"
+                        : "Background append only file rewriting scheduled" as StaticString)
+            }
+        case .shutdown: return requestShutdown(index, request)
+        case .failover: return handOverLeaderships(index, request)
+        case .lolwut: return reply(index) { NodeReplies.lolwut(request, to: &$0) }
+        case .migrate: return clients.migrate(index, request, &router, &context)
+        case .sync: return clients.beginExport(index, request, &context)
+        case .configureReplica: return clients.configureReplica(index, request, &context)
+        case .replicaOf:
+            let isNoOne = request.word(1) == "no" && request.word(2) == "one"
+            return reply(
+                index,
+                isNoOne
+                    ? nil
+                    : "ERR A node cannot follow a Redis by itself: run 'skein import redis://HOST:PORT'"
+            )
         case .cluster(let command): return cluster(index, command, request)
         // This node never sends anybody elsewhere for one command only.
         case .asking:

@@ -33,6 +33,12 @@ extension Engine {
         settle(mayRead: false)
         // Not before the lease check, which the reads of this turn need.
         removeGroups()
+        clients.feedChanges(&router, groups.replicas, &context)
+        if clients.notesMisses(context) {
+            for group in groups.replicas.ids.data where groups.replicas[group].events == nil {
+                clients.beforeApplying(group, &groups.replicas, context)
+            }
+        }
         flush()
     }
 
@@ -41,6 +47,7 @@ extension Engine {
     /// - Parameter used: processor time of the loop's thread since the previous call.
     public mutating func turnEnded(at now: Instant, used: Interval) {
         context.diagnostics.turnEnded(at: now, used: used)
+        clients.settleCommandLog(at: now, &context)
         for group in groups.replicas.active where groups.replicas[group].timesReplies {
             groups.replicas[group].sent(now: now)
         }
@@ -151,8 +158,9 @@ extension Engine {
                 for group in groups.replicas.ids {
                     groups.replicas[group].adopt(context.access.users)
                 }
-                clients.configurationChanged(context)
+                clients.configurationChanged(&context)
                 clients.usersChanged(&router, &context)
+                clients.endWaitsIfImporting(&router, &context)
                 membership.announceSettings(&peers, context)
                 clients.wakeBlocked()
             case .settingsConfirmed:
@@ -283,7 +291,9 @@ extension Engine {
             keyBytes: keyBytes - garbage - images, pendingBytes: pending,
             on: .init(processBytes: processBytes, maxMemory: context.configuration.maxMemory))
         for at in peers.indices { memory.add(peers.memory(of: at)) }
-        memory.divide(among: groups.replicas.ids.count - 1)
+        memory.divide(
+            among: groups.replicas.ids.count - 1,
+            mayEvict: groups.relieveMemory(usedBytes: keyBytes - garbage - images, &peers, context))
         context.capacity.memory = memory
         context.capacity.refuseGrowth(
             context.capacity.hasBeenShort(now: context.now.boot)

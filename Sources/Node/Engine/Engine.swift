@@ -85,6 +85,7 @@ public struct Engine: ~Copyable {
     private mutating func start(_ history: NodeHistory, wasCut: Bool, lacksWritten: Bool) {
         membership.start(history, lacksWritten: lacksWritten, &peers, &context)
         followMembership()
+        clients.configurationChanged(&context)
         groups.start(history, wasCut: wasCut, &context)
         guard !context.cluster.isExpelled else { return }
         if membership.state != .empty { groups.startSystemGroup(.restart, &peers, &context) }
@@ -120,6 +121,7 @@ public struct Engine: ~Copyable {
     public mutating func logDurable(written: UInt64, synced: UInt64, now: ClockReading) {
         invariant(synced <= written, "synced before it was written")
         begin(now)
+        context.diagnostics.commandLog.walWritesEnded(upTo: written, now: now)
         membership.logDurable(upTo: written, &peers, &context)
         followMembership()
         groups.logDurable(written: written, synced: synced, context)
@@ -180,7 +182,7 @@ public struct Engine: ~Copyable {
     public mutating func shutdown(now: ClockReading) {
         guard !context.isShuttingDown else { return }
         context.now = now
-        context.isShuttingDown = true
+        (context.isShuttingDown, context.hasMoreWork) = (true, true)
         self.shutdown.begin(now: now.boot)
         context.log(.notice, "shutdown")
         for group in groups.replicas.ids where groups.replicas[group].isLeader {

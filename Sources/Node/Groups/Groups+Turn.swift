@@ -25,6 +25,7 @@ extension Groups {
     public mutating func settle(
         _ group: GroupID, _ peers: inout Peers, _ context: inout NodeContext
     ) -> Bool {
+        replicas[group].track(context.usageTracking)
         let hasApplied = replicas[group].applyCommitted(
             &applyAllowance, as: context.origin, replyLimit: context.replyLimit,
             readBytesMax: context.limits.applyReadBytes)
@@ -123,7 +124,8 @@ extension Groups {
             replicas[group].countReceivers = countReceivers()
         }
         replicas[group].lead(
-            context.loggedSettings, holdsBack: holdsBack, isAlone: peers.isEmpty,
+            context.access.isCurrent ? context.loggedSettings : nil, holdsBack: holdsBack,
+            isAlone: peers.isEmpty,
             groups: replicas.active.count, context.moment)
         if runsScripts {
             replicas[group].countReceivers = nil
@@ -215,6 +217,16 @@ extension Groups {
 
     // MARK: Memory
 
+    /// Has keys evicted while they take more than `maxmemory` allows. Returns whether that can be expected to make room.
+    ///
+    /// - Parameter usedBytes: the size of this node's keys, without garbage.
+    public mutating func relieveMemory(
+        usedBytes: Int, _ peers: inout Peers, _ context: borrowing NodeContext
+    ) -> Bool {
+        pressure.update(usedBytes: usedBytes, &replicas, &peers, context)
+        return pressure.mayEvict
+    }
+
     /// Frees a slice of the garbage left by FLUSHALL, UNLINK and similar commands, then runs a defragmentation step.
     ///
     /// - Parameter before: the keys' memory usage in bytes, as measured earlier in this turn.
@@ -268,7 +280,8 @@ extension Groups {
     public mutating func flush(into outbox: inout Outbox, _ context: inout NodeContext) {
         applyAllowance.renew(groups: replicas.active.count)
         outbox.batch = wal.seal(now: context.now.boot)
-        if let bytes = outbox.batch?.bytes.count {
+        if let bytes = outbox.batch?.bytes.count, let number = outbox.batch?.number {
+            context.diagnostics.commandLog.walWriteBegan(number, now: context.now.boot)
             context.diagnostics.count(.logBatches)
             context.diagnostics.count(.logBytes, bytes)
         }
@@ -295,7 +308,7 @@ extension Groups {
 
     /// When the next timer of the replicas, the WAL or the periodic checks expires.
     public func nextDeadline(_ context: borrowing NodeContext) -> Instant {
-        var deadline = wal.idleMarkAt ?? .distantFuture
+        var deadline = min(wal.idleMarkAt ?? .distantFuture, pressure.reportAt)
         let moment = context.moment
         for group in replicas.active {
             // A group that just woke has a stale deadline, which would look as if the process had been suspended.

@@ -61,6 +61,7 @@ public struct Groups: ~Copyable {
     public internal(set) var events: [Event] = []
     var decoder = ArgumentDecoder()
     var scratch = ByteBuffer()
+    var pressure = MemoryPressure()
     private let addressOnly = AddressOnly()
 
     /// - Parameter listed: the complete snapshots in the directory.
@@ -175,6 +176,7 @@ public struct Groups: ~Copyable {
         let imaged = snapshots.taking?.group
         return WriteBackpressure(
             throttledGroup: imaged.flatMap { outrunsSnapshot($0, context) ? $0 : nil },
+            awaitsEviction: pressure.holdsWrites,
             batchUntil: wal.isWriting ? wal.holdBackEnd : nil,
             isBatching: wal.mayBatch(now: context.now.boot) && !context.isShuttingDown)
     }
@@ -238,6 +240,7 @@ public struct Groups: ~Copyable {
             counts.hits += replicas[group].state.context.keyspace.hits
             counts.misses += replicas[group].state.context.keyspace.misses
             counts.expired += replicas[group].state.context.keyspace.expired
+            counts.evicted += replicas[group].state.context.keyspace.evicted
             counts.repeated += replicas[group].repeatedCommands
             counts.skipped += replicas[group].skippedCommands
         }

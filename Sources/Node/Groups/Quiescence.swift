@@ -12,7 +12,9 @@ struct Quiescence {
     private struct Environment: Equatable {
         let peers: [PeerHealth]
         let settings: LoggedSettings
+        let usage: UsageTracking
         let ahead: Int64
+        let isCurrent: Bool
     }
 
     /// Metrics of all quiescent replicas together, as of a `quiescenceVersion`.
@@ -57,7 +59,9 @@ extension Quiescence {
         self.checkAt = next
         self.isQuiescenceDue = true
         let environment = Environment(
-            peers: health, settings: context.loggedSettings, ahead: context.cluster.ahead)
+            peers: health, settings: context.loggedSettings, usage: context.usageTracking,
+            ahead: context.cluster.ahead,
+            isCurrent: context.access.isCurrent)
         if environment != self.environment {
             self.environment = environment
             for group in replicas.ids { replicas.wake(group) }

@@ -28,7 +28,7 @@ public struct HostSecrets: Sendable {
     public init() {}
 }
 
-/// File work that a client's command needs from the host, which delivers the result with `Engine.hostReplied`.
+/// Work that a client's command needs from the host, which delivers the result with `Engine.hostReplied`.
 public enum HostRequest: Sendable {
     /// CONFIG REWRITE. The users are given as in `Configuration.rewriting`.
     case rewriteConfiguration(users: [[[UInt8]]]?)
@@ -38,6 +38,12 @@ public enum HostRequest: Sendable {
     case readUsers
     /// ACL SAVE.
     case writeUsers([UInt8])
+    /// MIGRATE: sends commands to another server. The result is its replies, which have one line each.
+    ///
+    /// - Parameter timeout: the longest time without progress.
+    case exchange(host: String, port: UInt16, commands: [UInt8], replies: Int, timeout: Interval)
+    /// SHUTDOWN. There is no result.
+    case shutdown
 }
 
 /// The result of a `HostRequest`.

@@ -180,4 +180,7 @@ public enum EngineLimits {
     public static let loadedCodeBytesMax = 64 << 20
     /// Moves of replicas, and of leaders, that are planned ahead. Each one scans the whole cluster map.
     public static let plannedMovesMax = 64
+
+    /// Connections that have sent SYNC or PSYNC. Each scans all keys, and keeps the names of changed ones. More are refused.
+    public static let exportsMax = 8
 }

@@ -60,7 +60,9 @@ extension LocalReplicas {
 /// Why a leader on this node delays writes in this turn.
 public struct WriteBackpressure {
     /// The group whose log is outrunning its snapshot. It takes no writes.
-    public let throttledGroup: GroupID?
+    let throttledGroup: GroupID?
+    /// No group takes writes until eviction has caught up.
+    let awaitsEviction: Bool
     /// During a WAL write, the deadline until which new writes may be batched. They could not be written sooner anyway,
     /// and together they become one entry, one frame and one acknowledgement: a third of the turns and messages at 50
     /// unpipelined clients. The wait is short, because a majority can commit without this node's disk.
@@ -68,11 +70,18 @@ public struct WriteBackpressure {
     /// Whether `batchUntil` is still in the future and no WAL write has completed in this turn.
     let isBatching: Bool
 
-    public init(throttledGroup: GroupID?, batchUntil: Instant?, isBatching: Bool) {
+    public init(
+        throttledGroup: GroupID?, awaitsEviction: Bool = false, batchUntil: Instant?,
+        isBatching: Bool
+    ) {
+        self.awaitsEviction = awaitsEviction
         (self.throttledGroup, self.batchUntil, self.isBatching) = (
             throttledGroup, batchUntil, isBatching
         )
     }
+
+    /// Whether the group takes no writes now.
+    public func throttles(_ group: GroupID) -> Bool { awaitsEviction || throttledGroup == group }
 
     /// Whether `bytes` of commands should wait for the WAL write in progress.
     public func batches(bytes: Int) -> Bool { isBatching && bytes < EngineLimits.heldBackBytesMax }

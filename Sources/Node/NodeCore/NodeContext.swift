@@ -6,7 +6,7 @@ public import RESP
 public import Raft
 public import Replication
 public import Scripting
-internal import Store
+public import Store
 
 /// State shared by all components of a node: configuration, time, the cluster view and diagnostics. It holds no
 /// component's private state and never calls into a component.
@@ -129,11 +129,52 @@ public struct NodeContext: ~Copyable {
         encodings.setMaxIntsetEntries = configuration.encodings.intsetEntries
         encodings.zsetMaxListpackEntries = configuration.encodings.sortedSetEntries
         encodings.zsetMaxListpackValue = configuration.encodings.sortedSetValueBytes
+        // XADD copies a block, so Redis's "no limit" is not possible.
+        let (bytes, entries) = (
+            configuration.encodings.streamNodeBytes, configuration.encodings.streamNodeEntries
+        )
+        encodings.streamNodeMaxBytes = bytes == 0 ? 1 << 16 : min(bytes, 1 << 16)
+        encodings.streamNodeMaxEntries = entries == 0 ? 1 << 16 : min(entries, 1 << 16)
+        encodings.hllSparseMaxBytes = min(configuration.encodings.hyperLogLogSparseBytes, 1 << 16)
+        encodings.expiry =
+            configuration.importMode ? .suspended : configuration.activeExpire ? .active : .lazy
         return LoggedSettings(
             once: ClientSessions.Limits(
                 bytes: configuration.onceMaxSize,
                 idleMilliseconds: configuration.onceTimeout.milliseconds),
             encodings: encodings)
+    }
+
+    /// Nil if no key may be evicted.
+    public var evictionPolicy: EvictionPolicy? {
+        let directives = configuration.eviction
+        let (order, onlyVolatile): (EvictionPolicy.Order, Bool)
+        switch directives.policy {
+        case .noEviction: return nil
+        case .allKeysLRU, .allKeysLFU: (order, onlyVolatile) = (.usage, false)
+        case .volatileLRU, .volatileLFU: (order, onlyVolatile) = (.usage, true)
+        case .allKeysRandom: (order, onlyVolatile) = (.random, false)
+        case .volatileRandom: (order, onlyVolatile) = (.random, true)
+        case .volatileTTL: (order, onlyVolatile) = (.expiry, true)
+        }
+        // Outdated settings may lack the limit that protects a queue.
+        guard !configuration.importMode, access.isCurrent else { return nil }
+        return EvictionPolicy(
+            order, onlyVolatile: onlyVolatile, samples: directives.samples,
+            databases: directives.databases,
+            prefixes: directives.prefixes.map { Array($0.utf8) })
+    }
+
+    /// What `evictionPolicy` needs to know about the use of keys.
+    public var usageTracking: UsageTracking {
+        switch configuration.eviction.policy {
+        case .allKeysLRU, .volatileLRU: .recency
+        case .allKeysLFU, .volatileLFU:
+            .frequency(
+                logFactor: UInt32(configuration.eviction.logFactor),
+                decayMinutes: UInt32(configuration.eviction.decayMinutes))
+        case .noEviction, .allKeysRandom, .volatileRandom, .volatileTTL: .seconds
+        }
     }
 
     // MARK: Addresses

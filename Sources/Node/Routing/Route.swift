@@ -358,6 +358,19 @@ public struct Route: ~Copyable {
         }
     }
 
+    /// Lends the bytes of a command whose reply has just arrived, for the slow log.
+    public func lend(
+        _ queue: OriginQueue, _ sequence: UInt64, if isWanted: (CommandQueue.Item) -> Bool,
+        _ body: (CommandQueue.Item, Span<UInt8>) -> Void
+    ) {
+        switch queue {
+        case .writes: writes.lend(sequence, if: isWanted, body)
+        case .reads: reads.lend(sequence, if: isWanted, body)
+        case .followerReads: followerReads.lend(sequence, if: isWanted, body)
+        case .waiters, .placedReads: break
+        }
+    }
+
     /// Queues a command that was first sent to a group that no longer owns its keys. Returns its new sequence number.
     public mutating func resend(
         _ item: CommandQueue.Item, _ kind: CommandKind, to queue: OriginQueue,

@@ -62,7 +62,7 @@ extension Router {
         if routes[group].blocked.hasNews { tellWaiters(group, &replicas, context) }
         let queuedAt = routes[group].writes.oldestUnsent?.queuedAt
         var isRefused = false
-        let isTooFast = backpressure.throttledGroup == group
+        let isTooFast = backpressure.throttles(group)
         let holdsBack =
             isTooFast || backpressure.batches(bytes: routes[group].writes.unsentBytes)
         while routes[group].writes.unsent > 0, !isRefused, !holdsBack,
@@ -305,7 +305,7 @@ extension Router {
         {
             return true
         }
-        guard backpressure.throttledGroup != group, hasCapacityHere(group, replicas) else {
+        guard !backpressure.throttles(group), hasCapacityHere(group, replicas) else {
             return false
         }
         return routes[group].hasUnsentPieces

@@ -45,8 +45,7 @@ struct Backup: ParsableCommand {
             do {
                 let keys = try encryption.keys
                 if keys == nil, !plaintext,
-                    try member.connect().call(["INFO", "server"]).string.contains(
-                        "encryption_at_rest:1")
+                    try member.connect().info("server")["encryption_at_rest"] == "1"
                 {
                     throw ConnectionError(
                         "the node encrypts its data: name --encryption-key-file, or say --plaintext"
@@ -54,7 +53,7 @@ struct Backup: ParsableCommand {
                 }
                 let folder = try BackupFolder(directory)
                 let writer = try folder.begin(keys: keys)
-                let (path, manifest) = try take(into: writer, of: folder)
+                let (path, manifest) = try Self.take(through: member, into: writer, of: folder)
                 print(
                     "\(path): \(manifest.keys) keys, \(FileSize(manifest.fileBytes)), of \(manifest.source)"
                 )
@@ -66,7 +65,9 @@ struct Backup: ParsableCommand {
             }
         }
 
-        private func take(into writer: BackupWriter, of folder: BackupFolder) throws
+        static func take(
+            through member: Node.Member, into writer: BackupWriter, of folder: BackupFolder
+        ) throws
             -> (path: String, BackupManifest)
         {
             do {

@@ -218,6 +218,14 @@ struct ProgressLine {
         write("\r\u{1B}[K" + text)
     }
 
+    /// Shows a bar in front of the text.
+    mutating func show(_ done: Int, of total: Int, _ text: String) {
+        let percent = done * 100 / max(1, total)
+        show(
+            "[\(String(repeating: "#", count: percent / 4))\(String(repeating: ".", count: 25 - percent / 4))] \(percent) % \(text)"
+        )
+    }
+
     /// Erases the line.
     mutating func end() {
         guard isOpen else { return }

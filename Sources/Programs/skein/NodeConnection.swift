@@ -61,13 +61,19 @@ struct ReplyFields {
     func integer(_ name: String) -> Int { Int(self[name]) ?? 0 }
 }
 
-/// A connection to a node's client port: one command at a time, in RESP2.
+/// A command with binary arguments.
+typealias Words = [[UInt8]]
+
+func words(_ texts: String...) -> Words { texts.map { Array($0.utf8) } }
+
+/// A blocking connection to a node's client port, or to a Redis, in RESP2.
 final class NodeConnection {
-    /// The replies used here are much shorter.
-    private static let replyBytesMax = 64 << 20
+    /// The longest payload of DUMP, and a little more.
+    private static let replyBytesMax = 513 << 20
 
     private let descriptor: Int32
     private var parser = ReplyParser()
+    private var hasReceived = false
 
     private let tls: TLSSession?
 
@@ -107,6 +113,8 @@ final class NodeConnection {
             next = address.ai_next
             let descriptor = socket(address.ai_family, address.ai_socktype, address.ai_protocol)
             guard descriptor >= 0 else { continue }
+            var isOn: Int32 = 1
+            setsockopt(descriptor, Int32(IPPROTO_TCP), TCP_NODELAY, &isOn, 4)
             var limit = timeval(tv_sec: seconds, tv_usec: 0)
             let size = socklen_t(MemoryLayout<timeval>.size)
             setsockopt(descriptor, SOL_SOCKET, SO_RCVTIMEO, &limit, size)
@@ -123,15 +131,26 @@ final class NodeConnection {
     /// Sends a command and waits for its reply. Throws an error reply.
     @discardableResult
     func call(_ words: [String]) throws -> NodeReply {
-        var bytes = Array("*\(words.count)\r\n".utf8)
-        for word in words { bytes += Array("$\(word.utf8.count)\r\n\(word)\r\n".utf8) }
-        guard let tls else {
-            try send(bytes)
-            return try reply()
+        try send([words.map { Array($0.utf8) }])
+        return try NodeReply(try reply())
+    }
+
+    /// Sends commands in a pipeline, and returns their replies, errors included.
+    func call(all commands: [Words]) throws -> [ParsedReply] {
+        try send(commands)
+        return try commands.map { _ in try reply() }
+    }
+
+    /// Sends commands without waiting for their replies.
+    func send(_ commands: [Words]) throws {
+        var writer = ReplyWriter()
+        for command in commands {
+            writer.array(command.count)
+            for word in command { writer.bulk(word.span) }
         }
-        try tls.write(bytes.span)
+        guard let tls else { return try send(writer.bytes.copyBytes()) }
+        try tls.write(writer.bytes.readable)
         try send(tls.output.take().copyBytes())
-        return try reply()
     }
 
     private func send(_ bytes: [UInt8]) throws {
@@ -146,34 +165,45 @@ final class NodeConnection {
         }
     }
 
-    private func reply() throws -> NodeReply {
+    /// Waits for the next reply.
+    func reply() throws -> ParsedReply {
         while true {
             let parsed: ParsedReply?
             do { parsed = try parser.next() } catch {
                 throw ConnectionError("the server there is not a Skein node")
             }
-            if let parsed { return try NodeReply(parsed) }
+            if let parsed { return parsed }
             guard parser.pendingBytes <= Self.replyBytesMax else {
                 throw ConnectionError("a reply too large")
             }
-            let bytes = try receive()
-            guard let tls else {
-                parser.append(bytes[...])
-                continue
-            }
-            try bytes.withUnsafeBytes {
-                tls.input = $0
-                var chunk = [UInt8](repeating: 0, count: 16 << 10)
-                while tls.hasInput {
-                    let count: Int?
-                    do { count = try chunk.withUnsafeMutableBytes(tls.read) } catch {
-                        throw ConnectionError("\(error)")
-                    }
-                    guard let count else { return }
-                    parser.append(chunk[..<count])
+            parser.append(try read())
+        }
+    }
+
+    /// Whether `read` has something to return within so many milliseconds.
+    func isReadable(within milliseconds: Int32) -> Bool {
+        var wanted = pollfd(fd: descriptor, events: Int16(POLLIN), revents: 0)
+        return poll(&wanted, 1, milliseconds) > 0
+    }
+
+    /// The next bytes, past the parser; none if a TLS record is incomplete.
+    func read() throws -> [UInt8] {
+        let bytes = try receive()
+        guard let tls else { return bytes }
+        var plain: [UInt8] = []
+        try bytes.withUnsafeBytes {
+            tls.input = $0
+            var chunk = [UInt8](repeating: 0, count: 16 << 10)
+            while tls.hasInput {
+                let count: Int?
+                do { count = try chunk.withUnsafeMutableBytes(tls.read) } catch {
+                    throw ConnectionError("\(error)")
                 }
+                guard let count else { return }
+                plain += chunk[..<count]
             }
         }
+        return plain
     }
 
     /// The next bytes from the socket.
@@ -187,10 +217,23 @@ final class NodeConnection {
             throw ConnectionError(
                 count == 0 || errno == ECONNRESET
                     ? "the node closed the connection"
-                        + (tls == nil ? "; if this is its tls-port, add --tls" : "")
+                        + (tls == nil && !hasReceived ? "; if this is its tls-port, add --tls" : "")
                     : "the node does not answer")
         }
+        hasReceived = true
         chunk.removeLast(chunk.count - count)
         return chunk
+    }
+}
+
+extension NodeConnection {
+    /// The fields of a section of INFO.
+    func info(_ section: String) throws -> [String: String] {
+        let pairs = try call(["INFO", section]).string.split(whereSeparator: \.isNewline).map {
+            $0.split(separator: ":", maxSplits: 1)
+        }
+        return Dictionary(pairs.filter { $0.count == 2 }.map { (String($0[0]), String($0[1])) }) {
+            $1
+        }
     }
 }

@@ -9,7 +9,7 @@ struct Skein: ParsableCommand {
         commandName: "skein", abstract: "Administers Skein nodes and their data directories.",
         subcommands: [
             Status.self, Node.self, Group.self, Balance.self, Backup.self, Restore.self, Check.self,
-            Recover.self, Config.self, Secret.self,
+            Import.self, Export.self, Recover.self, Config.self, Secret.self,
         ])
 
     static func main() { main(processArguments()) }

@@ -132,7 +132,9 @@ def command_info(argv, expected, got):
             return False
         if not isinstance(one, tuple):
             continue
-        if len(other[1]) < 7 or one[1][:2] != other[1][:2] or one[1][3:6] != other[1][3:6]:
+        # These have had an option since Redis 7.2.
+        compared = 1 if one[1][0] in (b"$zrank", b"$zrevrank") else 2
+        if len(other[1]) < 7 or one[1][:compared] != other[1][:compared] or one[1][3:6] != other[1][3:6]:
             return False
         for column in (2, 6):
             if one[1][column][0] != other[1][column][0]:
@@ -197,6 +199,9 @@ def timeless(reply):
     if not isinstance(reply, tuple):
         return reply
     items = [timeless(item) for item in reply[1]]
+    for name in {b"$inactive", b"$active-time"}.intersection(item for item in items if isinstance(item, bytes)):
+        # redis-server 7.0 does not have these.
+        del items[items.index(name):items.index(name) + 2]
     for at, item in enumerate(items[1:], 1):
         if items[at - 1] in (b"$idle", b"$seen-time", b"$radix-tree-nodes"):
             items[at] = b":"

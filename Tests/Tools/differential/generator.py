@@ -210,7 +210,8 @@ NEAR_MS = 600_000
 
 def tame(argv):
     """Changes an expiry that would end during the test to the far future, a bit offset that allocates much
-    memory to a small one, and the timeout of a blocking command to a short one."""
+    memory to a small one, and the timeout of a blocking command to a short one. Removes what redis-server 7.0 refuses and
+    7.4 accepts: `scripts/test migration` compares that."""
     name = argv[0].upper()
     if name in RELATIVE and len(argv) > 2:
         argv[2] = farther(argv[2], RELATIVE[name])
@@ -230,8 +231,14 @@ def tame(argv):
                 argv[at] = b"1000"
     elif name in (b"XREAD", b"XREADGROUP"):
         for at in range(2, len(argv)):
+            if argv[at] == b"+":
+                argv[at] = b"-"
             if argv[at - 1].upper() == b"BLOCK" and (number(argv[at]) or 0) >= 0 and number(argv[at]) is not None:
                 argv[at] = b"10"
+    elif name in (b"ZRANK", b"ZREVRANK"):
+        del argv[3:]
+    elif name == b"COMMAND" and len(argv) > 2 and argv[2].upper() in (b"ZRANK", b"ZREVRANK") and argv[1].upper() != b"INFO":
+        del argv[5:]
     elif name in BLOCKING and len(argv) > 2:
         at = 1 if name.endswith(b"MPOP") else -1
         argv[at] = short(argv[at])

@@ -325,7 +325,7 @@ def atms(rng):
     return pick(rng, (b"9223372036854775807", b"9223372036854775806", b"-9223372036854775808", b"abc", b""))
 
 
-# --- payloads that redis-server 7.0 has dumped: an integer, a string, a list, an intset; then one of a later version, a
+# --- payloads that redis-server 7.0 has dumped: an integer, a string, a list, an intset; then one of an unknown version, a
 # wrong checksum, and values that are damaged or empty in spite of a right checksum
 
 PAYLOADS = tuple(bytes.fromhex(text) for text in (
@@ -335,7 +335,7 @@ PAYLOADS = tuple(bytes.fromhex(text) for text in (
     "0b1404000000030000000100000002000000701101000a0085d5c1065b1dd055",
     "1115150000000400817902dffe0281780283312e3504ff0a0013391ab41bfbeac8",
     "10c3172f0f2f000000040081610201018162029e78e01400011fff0a009cbe6daac1755618",
-    "000568656c6c6f0d00c1db56c5628157ca",
+    "000568656c6c6f6300f23acb9bdffb6755",
     "000568656c6c6f0a006372df7665342000",
     "01000a005bf825cc6c174356",
     "0202016101610a0057be762fc2d6523a",

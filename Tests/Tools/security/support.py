@@ -12,42 +12,9 @@ import time
 
 from .. import PATIENCE, SERVER, nodes
 from ..resp import Connection, ConnectionLost, encoded, is_error
+from ..trials import GONE, TOOL, run, same, trial, wait  # the trials import these from here
 
-TOOL = os.path.join(os.path.dirname(SERVER), "skein")
-TRIALS = {}
 NOAUTH = b"-NOAUTH Authentication required."
-GONE = (OSError, ConnectionLost)
-
-
-def trial(function):
-    """Registers a function that takes a `Site`, and may return a note for the report."""
-    TRIALS["%s.%s" % (function.__module__.rsplit(".", 1)[1], function.__name__)] = function
-    return function
-
-
-def same(got, expected, about=""):
-    assert got == expected, "%s: expected %.600r, got %.600r" % (about, expected, got)
-
-
-def wait(condition, what, seconds=20):
-    """Returns the condition's first true value. A connection that fails counts as false."""
-    deadline = time.monotonic() + seconds * PATIENCE
-    while True:
-        try:
-            if value := condition():
-                return value
-        except GONE:
-            pass
-        assert time.monotonic() < deadline, "waited in vain until " + what
-        time.sleep(0.03)
-
-
-def run(*command, code=0, env=None, stdin=""):
-    """Returns the command's output, after checking its exit code."""
-    done = subprocess.run([*map(str, command)], input=stdin, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
-                          errors="replace", timeout=600 * PATIENCE, env={**os.environ, **(env or {})})
-    assert code is None or done.returncode == code, "%s ended with %d:\n%s" % (command, done.returncode, done.stdout)
-    return done.stdout
 
 
 def files(directory):

@@ -14,7 +14,7 @@ import Testing
         "none": "", "number": "SET K 10", "mortal": "SET K abc PX 5000", "list": "RPUSH K 1 2",
         "single": "RPUSH K 1", "hash": "HSET K f 1", "set": "SADD K 1 2", "zset": "ZADD K 1 1 2 2",
         "timed": "HSET K f 1 g 2;HPEXPIRE K 5000 FIELDS 1 f", "hll": "PFADD K 1",
-        "stream": "XADD K 1-1 f v;XGROUP CREATE K g 0",
+        "stream": "XADD K 1-1 f v;XGROUP CREATE K g 0;XREADGROUP GROUP g c STREAMS K >",
     ].sorted { $0.key < $1.key }
 
     /// `K` and `L` stand for keys of all kinds.
@@ -39,7 +39,9 @@ import Testing
         XTRIM K MAXLEN 0; XSETID K 9-9; XGROUP CREATE K h 0 MKSTREAM; XGROUP SETID K g 5; XGROUP DESTROY K g;\
         COPY K L REPLACE; COPY K L DB 1; DEL K; UNLINK K; EXPIRE K 9; EXPIRE K -1; EXPIREAT K 9999; PEXPIRE K 9;\
         PEXPIREAT K 1; MOVE K 1; PERSIST K; RENAME K L; RENAMENX K L; SORT L STORE K; RESTORE K 0 DUMP REPLACE;\
-        RESTORE K 1 DUMP REPLACE ABSTTL; FLUSHDB; FLUSHALL; SWAPDB 0 1; DELEX K; DELEX K IFEQ 10; DELIFEQ K 10
+        RESTORE K 1 DUMP REPLACE ABSTTL; FLUSHDB; FLUSHALL; SWAPDB 0 1; DELEX K; DELEX K IFEQ 10; DELIFEQ K 10;\
+        RESTORE-ASKING K 0 DUMP REPLACE; MSETEX 2 K x L y PX 9; XDELEX K IDS 1 1-1; XACKDEL K g IDS 1 1-1;\
+        SKEIN.DELIFSAME K SAME
         """.split(separator: ";")
 
     /// As in Redis, what consumers of a stream do is no change for WATCH.
@@ -82,7 +84,10 @@ import Testing
                     let before = places.map { contents(of: $0.0, in: $0.1, runner) }
                     for (key, database) in places { register(key, in: database, feed) }
                     feed.entry = 2
-                    run(write, runner, ["DUMP": dump])
+                    let checksum = runner.context.peek(Array("K".utf8).span).map {
+                        runner.context.keyspace.checksum($0)
+                    }
+                    run(write, runner, ["DUMP": dump, "SAME": Array("\(checksum ?? 0)".utf8)])
                     for (at, (key, database)) in places.enumerated()
                     where contents(of: key, in: database, runner) != before[at] {
                         effective.formUnion([

@@ -12,9 +12,9 @@ import Testing
         var seen: Set<String> = []
         for line in page.split(separator: "\n") where line.hasPrefix("| ") {
             let cells = line.split(separator: "|", omittingEmptySubsequences: false)
-            // Group, as in Redis, with differences, not yet, never; with an empty cell at each end.
-            guard cells.count == 7, cells[1] != " " else { continue }
-            for (column, cell) in cells[2...5].enumerated() {
+            // Group, as in Redis, with differences, never; with an empty cell at each end.
+            guard cells.count == 6, cells[1] != " " else { continue }
+            for (column, cell) in cells[2...4].enumerated() {
                 for name in cell.split(whereSeparator: { " `".contains($0) }) {
                     let name = name.lowercased()
                     #expect(seen.insert(name).inserted, "\(name) is there twice")

@@ -39,6 +39,56 @@ import Testing
         #expect(CRC64.checksum(long.span) == slow)
     }
 
+    /// A command, its reply, and what DUMP returned on a server that is newer than Debian's.
+    private static let newer: [(String, String, String)] = [
+        // Redis 8.8
+        ("GET copy", "$5\r\nhello\r\n", "000568656c6c6f0e00112907093607347b"),
+        (
+            "SMISMEMBER copy a b", "*2\r\n:1\r\n:1\r\n",
+            "140d0d0000000200816102816202ff0e0011686fb8e70f2bac"
+        ),
+        (
+            "HPEXPIRETIME copy FIELDS 2 f g", "*2\r\n:9999999999999\r\n:-1\r\n",
+            "19ff9f724e180900001d1d00000006008166020101f4ff9f724e180900000981670202010001ff0e"
+                + "00b6fa2bcdd106538c"
+        ),
+        (
+            "XACK copy g 1-1", ":1\r\n",
+            "1b0110000000000000000100000000000000011d1d0000000a000101000101018166020001020100"
+                + "0100018176020401ff01010101010000010101670101010100000000000000010000000000000001"
+                + "961d0cb4a201000001010163961d0cb4a2010000961d0cb4a2010000010000000000000001000000"
+                + "000000000100406440640000000e00a0e2587d083e3fac"
+        ),
+        // Valkey 9.1
+        ("GET copy", "$5\r\nhello\r\n", "000568656c6c6f5000ac5816e7fb6647fe"),
+        (
+            "SMISMEMBER copy a b", "*2\r\n:1\r\n:1\r\n",
+            "140d0d0000000200816102816202ff5000ac197e562a6e5829"
+        ),
+        (
+            "HPEXPIRETIME copy FIELDS 2 f g", "*2\r\n:9999999999999\r\n:-1\r\n",
+            "16020166c001ff9f724e180900000167c002ffffffffffffffff5000416c5a347bcde622"
+        ),
+        (
+            "XACK copy g 1-1", ":1\r\n",
+            "150110000000000000000100000000000000011d1d0000000a000101000101018166020001020100"
+                + "0100018176020401ff01010101010000010101670101010100000000000000010000000000000001"
+                + "9a1d0cb4a2010000010101639a1d0cb4a20100009a1d0cb4a2010000010000000000000001000000"
+                + "00000000015000361619d5d80fc91e"
+        ),
+    ]
+
+    @Test(arguments: newer)
+    func `come from newer servers, too`(command: String, reply: String, digits: String) {
+        let text = Array(digits)
+        let bytes = stride(from: 0, to: text.count, by: 2).map {
+            UInt8(String(text[$0...$0 + 1]), radix: 16)!
+        }
+        let run = Runner()
+        #expect(restore(bytes, run) == "+OK\r\n")
+        #expect(run.run(command.split(separator: " ").map { Array($0.utf8) }) == reply)
+    }
+
     /// A compressed payload can hold many more elements than bytes.
     @Test func `have no more elements than a transaction may look at`() {
         let run = Runner()

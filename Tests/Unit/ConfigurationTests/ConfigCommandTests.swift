@@ -34,7 +34,8 @@ import Testing
         #expect(
             Self.get("Max*") == [
                 "maxclients", "10000", "maxmemory-clients", "25%", "maxmemory", "0",
-                "maxmemory-policy", "noeviction",
+                "maxmemory-policy", "noeviction", "maxmemory-evict-databases", "",
+                "maxmemory-evict-prefixes", "", "maxmemory-samples", "5",
             ])
         #expect(Self.get("*").count == 2 * Directive.all.count)
         #expect(Self.get("p?rt") == ["port", "6379"])
@@ -94,8 +95,8 @@ import Testing
                 + "can't set immutable config"
         ),
         (
-            ["maxmemory-policy", "allkeys-lru"],
-            "ERR CONFIG SET failed (possibly related to argument 'maxmemory-policy') - "
+            ["daemonize", "yes"],
+            "ERR CONFIG SET failed (possibly related to argument 'daemonize') - "
                 + "can't set immutable config"
         ),
         (

@@ -248,8 +248,7 @@ import Testing
         let configuration = try Self.parse("hz 10\nrdbcompression yes\nsave \"\"\nappendonly yes")
         #expect(
             configuration.warnings == [
-                "x.conf:1: 'hz 10' has no effect in Skein",
-                "x.conf:2: 'rdbcompression yes' has no effect in Skein",
+                "these directives have no effect in Skein: hz, rdbcompression"
             ])
     }
 

@@ -13,7 +13,7 @@ import Testing
         let node = try SingleNode()
         let client = try node.open()
         for (given, shown) in [
-            ("KEA", "AKE"), ("Kg", "gK"), ("KEg$lshzxetdm", "AKEm"), ("KEAn", "AKE"),
+            ("KEA", "AKE"), ("Kg", "gK"), ("KEg$lshzxetdm", "AKEm"), ("KEAn", "AnKE"),
             ("KEn", "nKE"),
             ("KEg$lshzxet", "g$lshzxetKE"), ("\"\"", ""),
         ] {

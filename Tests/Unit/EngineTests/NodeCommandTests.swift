@@ -69,7 +69,7 @@ import Testing
             "DEBUG SLEEP 0",
             "-ERR DEBUG command not allowed. If the enable-debug-command option is set to \"local\", you can run it from a local connection, otherwise you need to set this option in the configuration file, and then restart the server."
         ),
-        ("COMMAND DOCS get", "-ERR unknown subcommand 'DOCS'. Try COMMAND HELP."),
+        ("COMMAND DOCS nothing", "*0"),
         ("COMMAND GETKEYSANDFLAGS SET a 1", "*1\r\n*2\r\n$1\r\na\r\n*2\r\n+OW\r\n+update"),
         (
             "COMMAND GETKEYSANDFLAGS SET a 1 NX GET",
@@ -300,13 +300,14 @@ import Testing
         let victim = try cluster.open(leader)
         let killer = try cluster.open(leader)
         #expect(cluster.ask("SET a 1\r\n", victim) == "+OK\r\n")
+        let id = cluster.ask("CLIENT ID\r\n", victim).filter(\.isNumber)
         // In one turn: unsent output of an earlier turn, provisional reads, the end of the session,
         // and the end of the lease.
         engine.window[victim.session] = 0
         cluster.send("GET a\r\n", victim)
         cluster.step()
         cluster.send("GET a\r\nGET a\r\n", victim)
-        cluster.send("CLIENT KILL ID 1\r\n", killer)
+        cluster.send("CLIENT KILL ID \(id)\r\n", killer)
         cluster.now.boot = cluster.now.boot + .seconds(2)
         engine.engine.endTurn(now: cluster.now)
         #expect(engine.engine.output(of: victim.session) == 0)

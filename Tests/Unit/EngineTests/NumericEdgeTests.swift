@@ -84,10 +84,11 @@ import Testing
         client.node.engine.checkInvariants()
     }
 
-    /// Commands that end the session, change other commands' replies, or have several themselves.
+    /// Commands that end the session, change other commands' replies, have several themselves, or wait for the host.
     static let apart = [
         "quit", "reset", "client|reply", "multi", "exec", "discard", "monitor", "subscribe",
         "psubscribe", "ssubscribe", "unsubscribe", "punsubscribe", "sunsubscribe", "wait",
+        "waitaof", "migrate", "shutdown", "save", "sync", "psync", "replconf", "client|pause",
     ]
 
     @Test func `every argument of every command may be any number`() throws {

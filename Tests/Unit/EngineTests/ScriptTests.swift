@@ -194,7 +194,7 @@ import Testing
                 #expect(cluster.expect("+OK\r\n*-1\r\n", to: "MULTI\r\nEXEC\r\n", other) == nil)
                 #expect(
                     cluster.expect(
-                        "+OK\r\n+QUEUED\r\n-EXECABORT Transaction discarded because of: \(busy)+PONG\r\n",
+                        "+OK\r\n-\(busy)-EXECABORT Transaction discarded because of previous errors.\r\n-\(busy)",
                         to: "MULTI\r\nGET a\r\nEXEC\r\nPING\r\n", other) == nil)
                 let stats = cluster.ask("FUNCTION STATS\r\n", other, milliseconds: 50)
                 let running =

@@ -42,7 +42,8 @@ extension Planner {
         case .combine(into: .storeOption):
             command.keys.sorted().reduce(1) { $1 > $0 + 1 ? $1 : $0 }
         case .combine(into: .first), .combine(into: nil): command.keys[0]
-        case .assign, .collect, .count, .pop, .moveElement, .moveMember, .readStreams, nil:
+        case .assign, .assignWithOptions, .collect, .count, .pop, .moveElement, .moveMember,
+            .readStreams, nil:
             invariantFailed("\(command.name) copies no values")
         }
     }

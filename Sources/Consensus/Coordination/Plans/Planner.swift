@@ -129,6 +129,7 @@ struct Planner {
     private func spread(_ command: Command, hasWaited: Bool = false) -> Plan {
         switch command.spec.crossGroup {
         case .assign(let onlyIfAbsent): set(command, onlyIfAbsent: onlyIfAbsent)
+        case .assignWithOptions: setWithOptions(command)
         case .collect: get(command)
         case .count: .last(calls(command.name, command), Reply.sum)
         case .pop: pop(command, hasWaited: hasWaited)
@@ -151,6 +152,27 @@ struct Planner {
         return .first(calls("EXISTS", command, use: .ask)) { counts in
             counts.contains { $0.number > 0 }
                 ? .reply(.integer(0)) : .last(writes) { _ in .integer(1) }
+        }
+    }
+
+    private func setWithOptions(_ command: Command) -> Plan {
+        let check = scratchKeyspace.reply(to: command)
+        guard !check.isError else { return .reply(check) }
+        let options = command.words[(2 + 2 * command.keys.count)...].map {
+            String(decoding: $0, as: UTF8.self).lowercased()
+        }
+        let expiry = options.filter { $0 != "nx" && $0 != "xx" }.map(word)
+        let writes = calls("MSETEX", command, values: 1, use: .writeBlindly).map {
+            var call = $0
+            call.words.insert(word("\(call.words.count / 2)"), at: 1)
+            call.words += expiry
+            return call
+        }
+        guard expiry.count < options.count else { return .last(writes) { _ in .integer(1) } }
+        let wanted = options.contains("xx") ? command.keys.count : 0
+        return .first(calls("EXISTS", command, use: .ask)) { counts in
+            counts.reduce(0) { $0 + Int($1.number) } == wanted
+                ? .last(writes) { _ in .integer(1) } : .reply(.integer(0))
         }
     }
 
@@ -202,8 +224,10 @@ struct Planner {
                         .integer(known.contains { $0[at].number == 1 } ? 1 : 0)
                     })
             }
+        case .scripts(.show):
+            return .last(calls) { bodies in bodies.first { !$0.isError } ?? bodies[0] }
         case .scripts where command.spec.script == .loadScript: return load(script: command)
-        case .scripts, .range, .watch, .replicas:
+        case .scripts, .range, .watch, .replicas, .feed:
             return .reply(
                 .error("ERR '\(command.name)' cannot be part of a transaction over several groups"))
         }

@@ -61,6 +61,7 @@ struct Proposals: ~Copyable {
     var configurationIndex: LogIndex = 0
     /// The last entry that splits the group, likewise.
     var splitIndex: LogIndex = 0
+    var evictions = Evictions()
     /// Commands of the lock queue that are on their way into the log again, with their `triedAt` of then.
     var retried: [LockQueue.CommandID: LogIndex] = [:]
 
@@ -71,6 +72,7 @@ struct Proposals: ~Copyable {
         configurationIndex = 0
         splitIndex = 0
         retried = [:]
+        evictions = Evictions()
         lastChange = 0
         newestTime = 0
     }

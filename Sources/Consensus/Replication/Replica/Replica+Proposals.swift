@@ -24,7 +24,9 @@ extension Replica {
             mustFit: mustFit, effects: &effects)
         guard case .appended(let index) = proposal else { return false }
         invariant(index == core.lastIndex, "a new entry is not the last one")
-        if kind == .commands || kind == .expire || kind == .configuration || kind == .split {
+        if kind == .commands || kind == .expire || kind == .evict || kind == .configuration
+            || kind == .split
+        {
             proposals.lastChange = index
         }
         proposals.newestTime = max(proposals.newestTime, moment.clock ?? 0)
@@ -152,12 +154,12 @@ extension Replica {
     /// Proposes what is due and confirms reads, as leader.
     ///
     /// - Parameters:
-    ///   - settings: this node's settings that affect applied state.
+    ///   - settings: this node's settings that affect applied state; nil while they may be outdated.
     ///   - holdsBack: commands wait for the log write in progress.
     ///   - isAlone: there are no other members whose state could differ.
     ///   - groups: those that are active on this node, which share its time for consistency checks.
     public mutating func lead(
-        _ settings: LoggedSettings, holdsBack: Bool, isAlone: Bool, groups: Int, _ moment: Moment
+        _ settings: LoggedSettings?, holdsBack: Bool, isAlone: Bool, groups: Int, _ moment: Moment
     ) {
         invariant(isLeader, "only a leader proposes")
         // Anything else would change what a script sees, or make it wait longer. Between two batches of scripts
@@ -170,7 +172,7 @@ extension Replica {
             lookAfterWaiters(moment)
         }
         if isOpen {
-            propose(settings, moment)
+            if let settings { propose(settings, moment) }
             if isHeldByScripts {
                 proposeWaiters(moment)
             } else if !holdsBack {
@@ -178,6 +180,7 @@ extension Replica {
                 if proposeRuns(moment) == .waiting, isHeldByScripts { proposeRuns(moment) }
             }
             proposeExpiry(moment)
+            if proposals.evictions.wantedBytes > 0 { proposeEviction(moment) }
             if !isAlone { proposeConsistencyCheck(groups: groups, moment) }
         }
         confirmIndexRequests(moment)

@@ -250,7 +250,8 @@ extension Replica {
 
     private func positions(upTo committed: LogIndex) -> ReplicaPositions? {
         guard isLeader else { return nil }
-        return ReplicaPositions(committed: committed, followers: followersWithKeys.map(\.match))
+        return ReplicaPositions(
+            committed: committed, own: core.durableIndex, followers: followersWithKeys.map(\.match))
     }
 }
 

@@ -17,7 +17,7 @@ internal import Store
 /// `replied` are the commands that the origin needs no reply to: all below its oldest unanswered
 /// one, the floor, and some above it. Replicas need not keep the replies to these.
 ///
-/// `user` follows if 128 is added to the database: see `Flags.user`. Only the leader reads it, never apply.
+/// `user` follows if 128 is added to the database: see `Flags.user`. No effect of apply depends on it.
 ///
 /// `slots` is 0, or the end of the group's slots as the client's node knows them (the last one plus one), for a command
 /// that concerns all keys of the group. If they are others by now, the command is not executed.
@@ -160,6 +160,8 @@ public struct LoggedCommand: ~Escapable {
         public var byte: UInt8 { UInt8(truncatingIfNeeded: rawValue) }
         /// For a command that runs scripts, the `User.number` whose permissions they have; 0 if they have all.
         public var user: UInt64 { rawValue >> 8 }
+        /// A command without scripts has its `CommandContext.writer` in that place.
+        public var writer: UInt64 { contains(.scripted) ? 0 : user }
         public static let resp3 = Flags(rawValue: 1)
         public static let large = Flags(rawValue: 2)
         /// The read is a WAIT.

@@ -5,8 +5,7 @@ public import Store
 
 /// Settings that affect applied state, and the payload of the entry of kind `configuration` that changes them:
 /// `u8 version | count | (directive | value) ...`, LEB128. Directives: 1 `once-max-size` in bytes,
-/// 2 `once-timeout` in ms, 3 `hash-max-listpack-entries`, 4 `hash-max-listpack-value`,
-/// 5 `set-max-intset-entries`, 6 `zset-max-listpack-entries`, 7 `zset-max-listpack-value`.
+/// 2 `once-timeout` in ms, and from 3 on `EncodingLimits.fields`.
 public struct LoggedSettings: Equatable {
     var once: ClientSessions.Limits
     var encodings: EncodingLimits
@@ -25,12 +24,7 @@ public struct LoggedSettings: Equatable {
 
     /// The values, in the order of the directives' numbers.
     private var values: [Int] {
-        [
-            once.bytes, Int(once.idleMilliseconds),
-            encodings.hashMaxListpackEntries, encodings.hashMaxListpackValue,
-            encodings.setMaxIntsetEntries,
-            encodings.zsetMaxListpackEntries, encodings.zsetMaxListpackValue,
-        ]
+        [once.bytes, Int(once.idleMilliseconds)] + encodings.fields
     }
 
     public init(once: ClientSessions.Limits, encodings: EncodingLimits) {
@@ -50,11 +44,7 @@ public struct LoggedSettings: Equatable {
             switch directive {
             case 1: once.bytes = value
             case 2: once.idleMilliseconds = Int64(value)
-            case 3: encodings.hashMaxListpackEntries = value
-            case 4: encodings.hashMaxListpackValue = value
-            case 5: encodings.setMaxIntsetEntries = value
-            case 6: encodings.zsetMaxListpackEntries = value
-            case 7: encodings.zsetMaxListpackValue = value
+            case 3...UInt64(values.count): encodings.setField(Int(directive) - 3, to: value)
             default: throw .invalid("directive")
             }
         }

@@ -24,6 +24,11 @@ extension ReplicatedState {
             let idle = context.keyspace.logTime - history.usedAt
             if idle > ReplicationLimits.historyIdleMilliseconds { context.history = nil }
         }
+        if let journal = context.journal,
+            context.keyspace.logTime - journal.usedAt > ChangeJournal.idleMilliseconds
+        {
+            context.journal = nil
+        }
         guard version == EntryRecord.formatVersion, let kind = EntryKind(rawValue: kind) else {
             failure =
                 "entry \(index) of \(group) has kind \(kind), format \(version): newer than this program"
@@ -41,6 +46,7 @@ extension ReplicatedState {
             case .commands: try applyCommands(payload, &delivery)
             case .time: advance(to: try TimePayload(decoding: payload).time)
             case .expire: try applyExpiry(payload)
+            case .evict: try applyEviction(payload)
             case .fragment: try applyFragment(payload, &delivery)
             case .consistencyCheck:
                 delivery.checkDigests.append(
@@ -48,6 +54,7 @@ extension ReplicatedState {
             case .configuration: try applySettings(payload)
             case .split:
                 context.history?.noteWriteOfAll()
+                context.journal?.truncate(upTo: index)
                 try applySplit(payload, &delivery)
             case .closing: try applyClosing(payload)
             case .affinity: try applyAffinity(payload)
@@ -82,15 +89,17 @@ extension ReplicatedState {
         let expiry = try ExpirePayload(decoding: payload)
         advance(to: expiry.time)
         let (time, count) = (min(context.keyspace.logTime, transactions.expiryLimit), expiry.atMost)
-        guard let events = context.events else {
+        let (events, journal, entry) = (context.events, context.journal, applied)
+        guard events != nil || journal != nil else {
             context.keyspace.expire(upTo: time, atMost: count)
             return
         }
         context.keyspace.expire(upTo: time, atMost: count) {
+            journal?.add($2, in: $1, by: 0, entry: entry)
             switch $0 {
-            case .key: events.add(.expired, "expired", $2, in: $1)
-            case .fields: events.add(.hash, "hexpired", $2, in: $1)
-            case .emptyHash: events.add(.generic, "del", $2, in: $1)
+            case .key: events?.add(.expired, "expired", $2, in: $1)
+            case .fields: events?.add(.hash, "hexpired", $2, in: $1)
+            case .emptyHash: events?.add(.generic, "del", $2, in: $1)
             }
         }
     }

@@ -37,6 +37,8 @@ extension ReplicatedState {
         }
         if command.kind == .effects { return try applyRun(command, origin: origin) }
         guard hasSlots(upTo: command.slotsEnd) else { return .moved }
+        context.writer = command.flags.writer
+        defer { context.writer = 0 }
         guard command.flags.contains(.large) else {
             var decoder = ArgumentDecoder()
             swap(&decoder, &arguments)

@@ -40,7 +40,7 @@ public struct ReplicatedState: ~Copyable {
     /// Key for the seal in session ids: the cluster's secret hash seed.
     let sessionKey: SipHash
     /// The last entry that was applied.
-    public internal(set) var applied: LogIndex = 0
+    public internal(set) var applied: LogIndex = 0 { didSet { context.entry = applied } }
 
     /// Script runs whose effects had other replies here than on the leader: this replica's keys differ,
     /// and the next consistency check will tell.
@@ -222,7 +222,7 @@ public struct ReplicatedState: ~Copyable {
             if context.keyspace.isImaging { context.keyspace.abandonImage() }
             context.keyspace.reset()
             context.allocation = AllocationBudget()
-            (context.changes, context.history) = (nil, nil)
+            (context.changes, context.history, context.journal) = (nil, nil, nil)
         }
     }
 }

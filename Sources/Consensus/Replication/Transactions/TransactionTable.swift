@@ -131,7 +131,7 @@ struct TransactionTable {
 // In an image, with every list in ascending order and behind its count:
 //
 //     u8 closed | fence ... | (id | i64 time | group ...) ... | (id | part) ...
-//     part: home | u8 flags | log time | 5 limits | [i64 all since] | (u64 key | i64 time) ... |
+//     part: home | u8 flags | log time | 9 limits | [i64 all since] | (u64 key | i64 time) ... |
 //           length | writes | (i64 time | u64 seed) ...
 extension TransactionTable {
     func encode(into image: inout ByteBuffer) {

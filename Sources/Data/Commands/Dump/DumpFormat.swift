@@ -8,14 +8,14 @@ internal import Bytes
 /// in 32 (`0x80`) or 64 bits (`0x81`), big-endian. A string is a length and its bytes; instead of a
 /// length, `11` announces an integer of 1, 2 or 4 bytes or a string compressed with LZF.
 ///
-/// Written are the plain types, which every Redis since 4.0 can read whatever the size of the value,
-/// and for hashes with fields that expire the type of Redis 7.4. Read are all that Redis writes up to
-/// 8.4, except modules.
+/// Written are the plain types, which every Redis since 4.0 can read whatever the size of the value. Only streams and
+/// hashes with fields that expire need later ones. Read are all that Redis writes up to 8.8 and Valkey up to 9.1,
+/// except modules and arrays.
 enum DumpFormat {
     /// The version of redis-server 7.0, whose types suffice for most values.
     static let version: UInt16 = 10
-    /// The version of Redis 7.4 to 8.4. Payloads of later ones are refused, as there.
-    static let newestVersion: UInt16 = 12
+    /// The first version with fields that expire: Redis 7.4.
+    static let timedVersion: UInt16 = 12
     static let footerBytes = 10
 
     enum ValueType: UInt8 {
@@ -48,18 +48,51 @@ enum DumpFormat {
         case stream = 19
         /// Of Redis 7.2, which also keeps the time when a consumer last got something.
         case streamWithActivity = 21
+        /// Of Redis 8.6, with the ids of idempotent producers.
+        case streamWithProducers = 26
+        /// Of Redis 8.8, with pending entries that have no consumer (XNACK).
+        case streamWithUnowned = 27
+
+        /// Nil if the dialect has no such type, or Skein does not know it.
+        init?(_ byte: UInt8, _ dialect: DumpDialect) {
+            guard dialect == .redis || byte <= Self.earlyTimedHash.rawValue else { return nil }
+            self.init(rawValue: byte)
+        }
+    }
+
+    /// The dialect of a payload that `verified` accepts; nil if its version is unknown.
+    static func dialect(of payload: Span<UInt8>) -> DumpDialect? {
+        guard payload.count >= footerBytes else { return nil }
+        let at = payload.count - footerBytes
+        return DumpDialect(version: Int(payload[at]) | Int(payload[at + 1]) << 8)
     }
 
     /// The value in a payload, without type and footer, if its version and checksum are right.
     @_lifetime(copy payload)
     static func verified(_ payload: Span<UInt8>) -> Span<UInt8>? {
         let end = payload.count - footerBytes
-        guard end >= 0 else { return nil }
-        var footer = ByteReader(payload.extracting(end..<payload.count))
-        guard let version = try? footer.read(UInt16.self), version <= newestVersion,
-            let checksum = try? footer.read(UInt64.self),
+        guard dialect(of: payload) != nil else { return nil }
+        var footer = ByteReader(payload.extracting(end + 2..<payload.count))
+        guard let checksum = try? footer.read(UInt64.self),
             checksum == CRC64.checksum(payload.extracting(0..<end + 2))
         else { return nil }
         return payload.extracting(0..<end)
+    }
+}
+
+/// Redis and Valkey share the RDB format up to version 11. From type 22 on they give the same numbers different meanings.
+public enum DumpDialect: String, CaseIterable, Sendable {
+    case redis, valkey
+
+    /// The version of Valkey 9, which has left the numbers below to Redis.
+    static let valkeyVersion: UInt16 = 80
+
+    /// Nil for versions after those of Redis 8.8 and Valkey 9.1.
+    init?(version: Int) {
+        switch version {
+        case 0...14: self = .redis
+        case 80...81: self = .valkey
+        default: return nil
+        }
     }
 }

@@ -19,6 +19,14 @@ struct DumpReader: ~Escapable {
     }
 
     var isAtEnd: Bool { reader.remaining == 0 }
+    /// The bytes read so far.
+    var offset: Int { reader.offset }
+
+    @_lifetime(self: copy self)
+    mutating func skip(_ count: Int) throws(DecodeError) { _ = try reader.readBytes(count) }
+
+    @_lifetime(self: copy self)
+    mutating func readSeconds() throws(DecodeError) -> Int64 { Int64(try reader.read(Int32.self)) }
 
     @_lifetime(self: copy self)
     mutating func countElement() throws(DecodeError) {

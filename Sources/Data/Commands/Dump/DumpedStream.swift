@@ -49,7 +49,7 @@ extension StreamValue {
         return writer.finish()
     }
 
-    private func forEachPending(
+    func forEachPending(
         in group: StreamGroup, of consumer: StreamConsumer?, _ body: (PendingEntry) -> Void
     ) {
         var next = nextPending(from: .zero, in: group, of: consumer)
@@ -88,6 +88,9 @@ extension StreamValue {
             try reader.readString(into: &text)
             try restoreGroup(text.readable, &reader, type)
         }
+        if type.rawValue >= DumpFormat.ValueType.streamWithProducers.rawValue {
+            try reader.skipProducers()
+        }
     }
 
     private func restoreGroup(
@@ -111,6 +114,13 @@ extension StreamValue {
                 throw .invalid("pending entry")
             }
         }
+        func assign(_ id: StreamID, to consumer: StreamConsumer) throws(DecodeError) {
+            guard let (time, deliveries) = pending.removeValue(forKey: id) else {
+                throw .invalid("pending entry")
+            }
+            setPending(
+                PendingEntry(id, time: time, deliveries: deliveries, consumer: consumer), in: group)
+        }
         var consumerName = ByteBuffer()
         for _ in 0..<(try reader.readLength()) {
             try reader.readString(into: &consumerName)
@@ -118,17 +128,15 @@ extension StreamValue {
                 throw .invalid("consumer")
             }
             let seen = max(0, Int64(bitPattern: try reader.readWord()))
-            if type == .streamWithActivity { _ = try reader.readWord() }
-            let consumer = see(consumerName.readable, of: group, at: seen)
-            for _ in 0..<(try reader.readLength()) {
-                let id = try reader.readID()
-                guard let (time, deliveries) = pending.removeValue(forKey: id) else {
-                    throw .invalid("pending entry")
-                }
-                setPending(
-                    PendingEntry(id, time: time, deliveries: deliveries, consumer: consumer),
-                    in: group)
-            }
+            let hasActivity = type.rawValue >= DumpFormat.ValueType.streamWithActivity.rawValue
+            let active = hasActivity ? max(-1, Int64(bitPattern: try reader.readWord())) : seen
+            let consumer = see(consumerName.readable, of: group, at: seen, active: active)
+            for _ in 0..<(try reader.readLength()) { try assign(reader.readID(), to: consumer) }
+        }
+        // Redis shows these entries with an empty consumer name. Here that consumer exists.
+        for _ in 0..<(type == .streamWithUnowned ? try reader.readLength() : 0) {
+            try assign(
+                reader.readID(), to: consumer(Span(), of: group) ?? see(Span(), of: group, at: 0))
         }
         guard pending.isEmpty else { throw .invalid("pending entry") }
     }
@@ -147,6 +155,23 @@ extension DumpWriter {
 }
 
 extension DumpReader {
+    /// Skips the state of XADD IDMP, which Skein does not have:
+    ///
+    ///     duration | size | producers' count | (name | count | (message id | entry id) ...) ... | added | duplicates
+    @_lifetime(self: copy self)
+    fileprivate mutating func skipProducers() throws(DecodeError) {
+        var text = ByteBuffer()
+        for _ in 0..<2 { _ = try readNumber() }
+        for _ in 0..<(try readLength()) {
+            try readString(into: &text)
+            for _ in 0..<(try readLength()) {
+                try readString(into: &text)
+                _ = try readIDNumbers()
+            }
+        }
+        for _ in 0..<2 { _ = try readNumber() }
+    }
+
     @_lifetime(self: copy self)
     fileprivate mutating func readIDNumbers() throws(DecodeError) -> StreamID {
         StreamID(try readNumber(), try readNumber())

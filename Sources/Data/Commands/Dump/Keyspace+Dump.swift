@@ -3,7 +3,9 @@ internal import Store
 
 extension Keyspace {
     /// The payload of DUMP for a key.
-    func dump(_ handle: KeyHandle) -> ByteBuffer {
+    ///
+    /// - Parameter dialect: nil leaves out the expiries of fields, so that every server takes the payload.
+    func dump(_ handle: KeyHandle, _ dialect: DumpDialect? = .redis) -> ByteBuffer {
         switch kind(of: handle) {
         case .string:
             var writer = DumpWriter(.string)
@@ -26,7 +28,9 @@ extension Keyspace {
             return writer.finish()
         case .hash:
             let hash = hash(handle)
-            if let first = hash.nextTime { return dump(hash, firstTime: first) }
+            if let dialect, let first = hash.nextTime {
+                return dialect == .redis ? dump(hash, firstTime: first) : dumpForValkey(hash)
+            }
             var writer = DumpWriter(.hash)
             writer.append(length: hash.count)
             hash.forEach { field, value in
@@ -57,7 +61,19 @@ extension Keyspace {
             writer.append(field)
             return writer.appendElement(value)
         }
-        return writer.finish(version: DumpFormat.newestVersion)
+        return writer.finish(version: DumpFormat.timedVersion)
+    }
+
+    private func dumpForValkey(_ hash: HashValue) -> ByteBuffer {
+        var writer = DumpWriter(.earlyTimedHash)
+        writer.append(length: hash.count)
+        hash.forEach { field, value in
+            writer.append(field)
+            let fits = writer.appendElement(value)
+            writer.append(milliseconds: hash.time(of: field).map { $0 - ahead } ?? -1)
+            return fits
+        }
+        return writer.finish(version: DumpDialect.valkeyVersion)
     }
 }
 

@@ -1,10 +1,29 @@
 internal import Bytes
 internal import Store
 
-// Hashes with fields that expire, in the formats of Redis 7.4 and later.
+// Hashes with fields that expire, in the formats of Redis 7.4 and Valkey 9.
 extension RestoredValue {
     /// Redis refuses later times.
     private static let lastTime: Int64 = 1 << 48 - 1
+
+    /// Valkey 9 writes each field's time behind its value, and -1 if it has none.
+    static func valkeyHash(
+        _ reader: inout DumpReader, _ order: SipHash, _ limits: EncodingLimits, ahead: Int64
+    ) throws(DecodeError) -> HashValue {
+        let hash = HashValue(order: order)
+        var field = ByteBuffer()
+        var value = ByteBuffer()
+        for _ in 0..<(try reader.readLength()) {
+            try reader.readString(into: &field)
+            try reader.readString(into: &value)
+            let time = try reader.readMilliseconds()
+            guard time >= -1, hash.set(field.readable, value.readable, limits: limits) else {
+                throw .invalid("field")
+            }
+            if time >= 0 { hash.setTime(of: field.readable, to: min(time, lastTime) + ahead) }
+        }
+        return hash
+    }
 
     /// The types that are not of release candidates begin with the earliest time. In a listpack, three
     /// elements are a field, its value and its time. Elsewhere the time comes first, and counts from the

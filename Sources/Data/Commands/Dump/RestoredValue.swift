@@ -11,22 +11,16 @@ enum RestoredValue {
     case sortedSet(SortedSetValue)
     case stream(StreamValue)
 
-    /// Throws if the payload is damaged, empty, or of a type that does not exist here.
+    static let emptyError = DecodeError.invalid("empty value")
+
+    /// Reads the value that follows a type. Throws if it is damaged or empty.
     ///
-    /// - Parameters:
-    ///   - elementsLeft: how many elements it may have, and afterwards how many fewer were read. A
-    ///     short payload can hold many, because its strings may be compressed.
-    ///   - expansionMax: the bytes that its compressed strings may have when they are expanded.
-    ///   - ahead: how far log time is ahead of the time of day.
+    /// - Parameter ahead: how far log time is ahead of the time of day.
     init(
-        _ payload: Span<UInt8>, order: SipHash, limits: EncodingLimits, ahead: Int64,
-        expansionMax: Int, elementsLeft: inout Int
+        _ type: DumpFormat.ValueType, _ dialect: DumpDialect, from reader: inout DumpReader,
+        order: SipHash,
+        limits: EncodingLimits, ahead: Int64
     ) throws(DecodeError) {
-        var reader = DumpReader(payload, expansionMax: expansionMax, elementsMax: elementsLeft)
-        defer { elementsLeft = reader.elementsLeft }
-        guard let type = DumpFormat.ValueType(rawValue: try reader.readByte()) else {
-            throw .invalid("type")
-        }
         switch type {
         case .string:
             var text = ByteBuffer()
@@ -46,14 +40,39 @@ enum RestoredValue {
                 guard hash.set(field, value, limits: limits) else { throw .invalid("field") }
             }
             self = .hash(hash)
+        case .earlyTimedHash where dialect == .valkey:
+            self = .hash(try Self.valkeyHash(&reader, order, limits, ahead: ahead))
         case .earlyTimedHash, .earlyTimedHashListpack, .timedHash, .timedHashListpack:
             self = .hash(try Self.timedHash(type, &reader, order, limits, ahead: ahead))
         case .sortedSet, .sortedSetOfTexts, .sortedSetZiplist, .sortedSetListpack:
             self = .sortedSet(try Self.sortedSet(type, &reader, order, limits))
-        case .stream, .streamUncounted, .streamWithActivity:
+        case .stream, .streamUncounted, .streamWithActivity, .streamWithProducers,
+            .streamWithUnowned:
             self = .stream(try StreamValue(&reader, type))
         }
-        guard !isEmpty else { throw .invalid("empty value") }
+        guard !isEmpty else { throw Self.emptyError }
+    }
+
+    /// Reads the type and the value in a payload.
+    init(
+        _ dialect: DumpDialect, from reader: inout DumpReader, order: SipHash,
+        limits: EncodingLimits, ahead: Int64
+    ) throws(DecodeError) {
+        guard let type = DumpFormat.ValueType(try reader.readByte(), dialect) else {
+            throw .invalid("type")
+        }
+        try self.init(type, dialect, from: &reader, order: order, limits: limits, ahead: ahead)
+    }
+
+    var logicalBytes: Int {
+        switch self {
+        case .string(let text): text.count
+        case .list(let list): list.logicalBytes
+        case .hash(let hash): hash.logicalBytes
+        case .set(let set): set.logicalBytes
+        case .sortedSet(let set): set.logicalBytes
+        case .stream(let stream): stream.logicalBytes
+        }
     }
 
     private var isEmpty: Bool {
@@ -74,7 +93,8 @@ enum RestoredValue {
             .listpack
         case .listZiplist, .hashZiplist, .sortedSetZiplist, .quicklist: .ziplist
         case .string, .list, .set, .hash, .sortedSet, .sortedSetOfTexts, .earlyTimedHash,
-            .timedHash, .stream, .streamUncounted, .streamWithActivity:
+            .timedHash, .stream, .streamUncounted, .streamWithActivity, .streamWithProducers,
+            .streamWithUnowned:
             nil
         }
     }

@@ -146,15 +146,11 @@ public enum Functions {
     //
     // In the format of Redis: (245 | code) ... | RDB version | CRC-64, see `DumpFormat`.
 
-    private static let libraryType: UInt8 = 245
-
     @Sendable
     static func dump(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
         var writer = DumpWriter()
-        for library in context.scripts.libraries {
-            writer.append(type: libraryType)
-            writer.append(library.code.span)
-        }
+        let records = context.libraryRecords
+        writer.append(raw: records.span)
         context.reply.bulk(writer.finish().readable)
         return .done
     }
@@ -199,7 +195,7 @@ public enum Functions {
         var reader = DumpReader(payload)
         do throws(DecodeError) {
             while !reader.isAtEnd, fits {
-                guard try reader.readByte() == libraryType else {
+                guard try reader.readByte() == RDBOpcode.library.rawValue else {
                     throw .invalid("type of the payload")
                 }
                 var code = ByteBuffer()

@@ -43,6 +43,10 @@ extension Scripts {
             "script|exists", arity: -3, [.noscript], [.slow, .scripting],
             scope: .everyGroup(.scripts(.exists)), tips: [.requestAllShards, .responseLogicalAnd],
             exists),
+        // From Valkey 8.
+        CommandSpec(
+            "script|show", arity: 3, [.noscript], [.slow, .scripting],
+            scope: .everyGroup(.scripts(.show)), show),
     ]
 
     private static let functionCommands: [CommandSpec] = [

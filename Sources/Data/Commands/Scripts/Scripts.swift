@@ -5,6 +5,16 @@ internal import RESP
 enum Scripts {
     /// What replicas do with a command that the leader should have run: nothing.
     @Sendable
+    static func show(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+        if let digest = SHA1(hex: request[2]), let body = context.scripts.body(of: digest) {
+            context.reply.bulk(body.span)
+        } else {
+            context.reply.error("NOSCRIPT No matching script.")
+        }
+        return .done
+    }
+
+    @Sendable
     static func notRun(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
         context.reply.error("TRYAGAIN The script was not executed")
         return .done

@@ -1,5 +1,5 @@
-/// The limits up to which small collections stay compact, with Redis's directive names and defaults
-/// (7.0).
+/// The settings on which the effect of a command depends: the limits of compact encodings, with Redis's directive names
+/// and defaults (7.0), and how keys expire.
 ///
 /// They shape replicated state, so they change only through configuration entries in the log, never
 /// on one node. A lower limit affects a value when it is next written, as in Redis. A value never
@@ -15,6 +15,22 @@ public struct EncodingLimits: Sendable, Equatable {
     public var zsetMaxListpackEntries = 128
     /// `zset-max-listpack-value`: bytes of a member.
     public var zsetMaxListpackValue = 64
+    /// `stream-node-max-bytes` and `stream-node-max-entries`: of a block of a stream.
+    public var streamNodeMaxBytes = 4096
+    public var streamNodeMaxEntries = 100
+    /// `hll-sparse-max-bytes`.
+    public var hllSparseMaxBytes = 3000
+    public var expiry = ExpiryMode.active
 
     public init() {}
+}
+
+/// What happens to keys and fields whose time has come.
+public enum ExpiryMode: Int, Sendable {
+    /// They are dead, and the leader logs their removal.
+    case active
+    /// They are dead, but stay until a write finds them: `active-expire no`.
+    case lazy
+    /// They live on: `import-mode yes`. The source of an import may still extend their lives, and deletes them itself.
+    case suspended
 }

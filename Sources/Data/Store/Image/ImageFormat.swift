@@ -1,7 +1,7 @@
 /// An image: a keyspace as bytes. `ImageWriter` writes it, `KeyspaceLoader` reads it.
 ///
 ///     image   = header key* end
-///     header  = "SKEINIMG" version:2 logTime:8 ahead:8 limits:varint x 5 keyCount:varint
+///     header  = "SKEINIMG" version:2 logTime:8 ahead:8 limits:varint x 9 keyCount:varint
 ///     key     = [0x1f database:varint] tag:1 [expiry:8] keyBytes:string value
 ///     end     = 0x00 keyCount:varint checksum:4
 ///     string  = length:varint bytes
@@ -35,7 +35,7 @@
 /// is responsible for checksums of its parts, compression and files.
 enum ImageFormat {
     static let magic: StaticString = "SKEINIMG"
-    static let version: UInt16 = 2
+    static let version: UInt16 = 3
 
     static let end: UInt8 = 0x00
     static let database: UInt8 = 0x1f

@@ -243,7 +243,8 @@ extension EncodingLimits {
     public var fields: [Int] {
         [
             hashMaxListpackEntries, hashMaxListpackValue, setMaxIntsetEntries,
-            zsetMaxListpackEntries, zsetMaxListpackValue,
+            zsetMaxListpackEntries, zsetMaxListpackValue, streamNodeMaxBytes, streamNodeMaxEntries,
+            hllSparseMaxBytes, expiry.rawValue,
         ]
     }
 
@@ -254,7 +255,11 @@ extension EncodingLimits {
         case 1: hashMaxListpackValue = value
         case 2: setMaxIntsetEntries = value
         case 3: zsetMaxListpackEntries = value
-        default: zsetMaxListpackValue = value
+        case 4: zsetMaxListpackValue = value
+        case 5: streamNodeMaxBytes = value
+        case 6: streamNodeMaxEntries = value
+        case 7: hllSparseMaxBytes = value
+        default: expiry = ExpiryMode(rawValue: value) ?? .active
         }
     }
 }

@@ -14,6 +14,8 @@ public struct StreamConsumer: Sendable, Equatable {
     let number: UInt64
     /// When it last read, in milliseconds since 1970.
     public var seen: Int64
+    /// When it last got entries; -1 if it never has.
+    public var active: Int64
 }
 
 /// An entry that was delivered to a consumer and not acknowledged.
@@ -43,7 +45,7 @@ public struct PendingEntry: Sendable {
 /// are the records by prefix and key:
 ///
 ///     0          group's name     n | last id | entries read, or -1
-///     4n + 1     consumer's name  n of the consumer | seen
+///     4n + 1     consumer's name  n of the consumer | seen | active
 ///     4n + 2     entry's id       time | deliveries | n of the consumer: pending in the group
 ///     4n + 3     (empty)          the consumer's name
 ///     4n + 3     entry's id       pending for the consumer
@@ -119,7 +121,8 @@ extension StreamTrees {
 
     private static func consumer(_ value: Span<UInt8>) -> StreamConsumer {
         StreamConsumer(
-            number: StreamWords.read(value, 0), seen: Int64(bitPattern: StreamWords.read(value, 1)))
+            number: StreamWords.read(value, 0), seen: Int64(bitPattern: StreamWords.read(value, 1)),
+            active: Int64(bitPattern: StreamWords.read(value, 2)))
     }
 
     func consumer(_ name: Span<UInt8>, of group: StreamGroup) -> StreamConsumer? {
@@ -133,11 +136,15 @@ extension StreamTrees {
     }
 
     /// Adds a consumer, or notes that it was seen.
-    mutating func see(_ name: Span<UInt8>, of group: StreamGroup, at time: Int64) -> StreamConsumer
+    mutating func see(_ name: Span<UInt8>, of group: StreamGroup, at time: Int64, active: Int64?)
+        -> StreamConsumer
     {
         let known = consumer(name, of: group)
-        let consumer = StreamConsumer(number: known?.number ?? takeNumber(), seen: time)
-        let words = StreamWords(consumer.number, UInt64(bitPattern: time))
+        let consumer = StreamConsumer(
+            number: known?.number ?? takeNumber(), seen: time, active: active ?? known?.active ?? -1
+        )
+        let words = StreamWords(
+            consumer.number, UInt64(bitPattern: time), UInt64(bitPattern: consumer.active))
         _ = records.insert(Self.consumers(group), name, words.span)
         if known == nil { _ = records.insert(Self.delivered(consumer.number), Span(), name) }
         return consumer

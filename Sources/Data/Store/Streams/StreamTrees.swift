@@ -44,10 +44,6 @@ public enum StreamTrimming: Sendable {
 
 /// A stream. Its entries are in blocks, and the blocks in a tree by their first ids.
 struct StreamTrees: ~Copyable {
-    /// Redis's defaults for `stream-node-max-bytes` and `stream-node-max-entries`.
-    private static let blockBytesMax = 4096
-    private static let blockEntriesMax = 100
-
     /// Prefix: the milliseconds of a block's first id. Key: its sequence number. Value: a `StreamBlock`.
     var blocks = RankedTree()
     /// Groups, consumers and pending entries: see `StreamTrees+Groups.swift`.
@@ -111,10 +107,11 @@ struct StreamTrees: ~Copyable {
         return place.found ? place.rank : max(place.rank - 1, 0)
     }
 
-    /// About how many entries there are behind `id`, and not fewer unless blocks came from outside. O(log n).
+    /// About how many entries there are behind `id`, and not fewer unless blocks differ much in size. O(log n).
     func countAtMost(after id: StreamID) -> Int {
         guard head.count > 0, id < head.lastID else { return 0 }
-        return min(head.count, (blocks.count - rank(of: id)) * Self.blockEntriesMax)
+        return min(
+            head.count, (blocks.count - rank(of: id)) * max(100, head.count / blocks.count + 1))
     }
 
     static func blockID(_ milliseconds: UInt64, _ key: Span<UInt8>) -> StreamID {
@@ -141,7 +138,7 @@ struct StreamTrees: ~Copyable {
     // MARK: Adding
 
     /// Adds an entry, whose id must be greater than all before.
-    mutating func append(_ id: StreamID, _ draft: borrowing StreamDraft) {
+    mutating func append(_ id: StreamID, _ draft: borrowing StreamDraft, _ limits: EncodingLimits) {
         invariant(id > head.lastID, "a stream's ids ascend")
         var pack = ByteBuffer()
         var blockID = id
@@ -150,8 +147,8 @@ struct StreamTrees: ~Copyable {
         if blocks.count > 0 {
             blocks.withEntry(at: blocks.count - 1) { milliseconds, key, bytes in
                 let block = StreamBlock(bytes, Self.blockID(milliseconds, key))
-                guard bytes.count + draft.textBytes < Self.blockBytesMax,
-                    block.count + block.deleted < Self.blockEntriesMax
+                guard bytes.count + draft.textBytes < limits.streamNodeMaxBytes,
+                    block.count + block.deleted < limits.streamNodeMaxEntries
                 else { return }
                 blockID = block.id
                 elements = PackedElement.count(of: bytes)

@@ -45,8 +45,10 @@ public struct StreamValue {
     }
 
     /// Adds an entry, whose id must be greater than `head.lastID`.
-    public func append(_ id: StreamID, _ draft: borrowing StreamDraft) {
-        change { $0.append(id, draft) }
+    public func append(
+        _ id: StreamID, _ draft: borrowing StreamDraft, limits: EncodingLimits = EncodingLimits()
+    ) {
+        change { $0.append(id, draft, limits) }
     }
 
     /// Removes entries as XDEL does. Returns how many there were.
@@ -133,9 +135,13 @@ extension StreamValue {
     }
 
     /// Adds a consumer, or notes that it was seen.
+    ///
+    /// - Parameter active: when it last got entries; nil leaves that as it is.
     @discardableResult
-    public func see(_ name: Span<UInt8>, of group: StreamGroup, at time: Int64) -> StreamConsumer {
-        change { $0.see(name, of: group, at: time) }
+    public func see(
+        _ name: Span<UInt8>, of group: StreamGroup, at time: Int64, active: Int64? = nil
+    ) -> StreamConsumer {
+        change { $0.see(name, of: group, at: time, active: active) }
     }
 
     /// Removes a consumer with its pending entries. O(pending entries).

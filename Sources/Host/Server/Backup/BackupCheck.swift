@@ -1,7 +1,7 @@
 internal import Bytes
 internal import Engine
 internal import Raft
-internal import Recovery
+public import Recovery
 internal import Snapshot
 
 /// Reads and verifies a whole backup: for `skein backup verify`, and before a restore.
@@ -15,13 +15,14 @@ public struct BackupCheck {
     private(set) var directory: DataDirectory?
 
     /// - Parameter keys: ignored if the backup is not encrypted.
-    public init(_ path: String, keys: KeyFile? = nil) {
+    /// - Parameter export: gets the keys as they are read.
+    public init(_ path: String, keys: KeyFile? = nil, exporting export: RDBExport? = nil) {
         do throws(BackupProblem) {
             let manifest = try Self.readManifest(path)
             self.manifest = manifest
             let directory = try Self.open(path, keys)
             self.directory = directory
-            for group in manifest.groups { check(group, in: directory) }
+            for group in manifest.groups { check(group, in: directory, export) }
             guard let map else { return }
             let missing = Set([0] + map.groups).subtracting(manifest.groups.map(\.id.group.raw))
             for group in missing.sorted() {
@@ -51,9 +52,11 @@ public struct BackupCheck {
         }
     }
 
-    private mutating func check(_ group: BackupManifest.Group, in directory: DataDirectory) {
+    private mutating func check(
+        _ group: BackupManifest.Group, in directory: DataDirectory, _ export: RDBExport?
+    ) {
         do throws(BackupProblem) {
-            let file = try BackupFile(group.id, in: directory, of: map)
+            let file = try BackupFile(group.id, in: directory, of: map, exporting: export)
             map = file.map ?? map
             let found = BackupManifest.Group(file, slots: map?.slots(of: group.id.group.raw))
             guard found == group else {

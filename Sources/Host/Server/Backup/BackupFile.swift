@@ -32,9 +32,12 @@ struct BackupFile {
 
     private static let pieceBytes = 1 << 20
 
-    init(_ id: SnapshotID, in directory: DataDirectory, of known: BackupMap?) throws(BackupProblem)
-    {
+    init(
+        _ id: SnapshotID, in directory: DataDirectory, of known: BackupMap?,
+        exporting export: RDBExport? = nil
+    ) throws(BackupProblem) {
         let contents = Contents(SnapshotContents(of: id.group, in: known))
+        contents.contents.export = export
         summary = try Self.forEachChunk(of: id, in: directory) { chunk throws(BackupProblem) in
             do throws(SnapshotContents.Failure) {
                 try contents.contents.load(chunk.readable)

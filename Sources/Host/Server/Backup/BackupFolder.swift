@@ -34,6 +34,21 @@ public final class BackupFolder {
         } catch { throw BackupProblem(error) }
     }
 
+    /// A new directory whose name begins with that of a file.
+    public convenience init(temporaryBeside file: String) throws(BackupProblem) {
+        var name = Array("\(file).backup-XXXXXX".utf8CString)
+        guard mkdtemp(&name) != nil else {
+            throw BackupProblem(currentError("create a folder beside", file))
+        }
+        try self.init(String(decoding: name.dropLast().map(UInt8.init(bitPattern:)), as: UTF8.self))
+    }
+
+    /// Removes a temporary directory with its backups, as far as possible.
+    public func removeAll() {
+        for backup in (try? Self.backups(in: path)) ?? [] { try? Self.remove(backup) }
+        try? Self.remove(path)
+    }
+
     /// - Parameter keys: nil for a backup that is not encrypted.
     public func begin(keys: KeyFile? = nil) throws(BackupProblem) -> BackupWriter {
         var began = SystemClock.wallMilliseconds() / 1000

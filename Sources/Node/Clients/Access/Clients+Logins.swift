@@ -217,11 +217,7 @@ extension Clients {
             guard user.denial(of: login.blockedIn.isEmpty ? [[]] : login.blockedIn) != nil else {
                 continue
             }
-            if case .elements(let group, let number) = sessions[index].pipeline.wait {
-                _ = router.routes[group].endWait(number, .denied, now: context.now.boot)
-            } else if sessions[index].pipeline.wait == .coordinatedElements {
-                _ = endCoordinatedWait(index, .denied, &router, &context)
-            }
+            endBlockingCommand(of: index, .denied, &router, &context)
         }
         context.hasMoreWork = true
     }

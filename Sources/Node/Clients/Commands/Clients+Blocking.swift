@@ -1,6 +1,7 @@
 internal import Bytes
 internal import Commands
-internal import NodeCore
+internal import Configuration
+public import NodeCore
 internal import RESP
 internal import Raft
 internal import Replication
@@ -67,6 +68,28 @@ extension Clients {
         }
     }
 
+    /// Ends the client's wait for elements, if any.
+    mutating func endBlockingCommand(
+        of index: Int, _ end: BlockedClients.End, _ router: inout Router,
+        _ context: inout NodeContext
+    ) {
+        if case .elements(let group, let number) = sessions[index].pipeline.wait {
+            _ = router.routes[group].endWait(number, end, now: context.now.boot)
+        } else if sessions[index].pipeline.wait == .coordinatedElements {
+            _ = endCoordinatedWait(index, end, &router, &context)
+        }
+    }
+
+    /// In `import-mode`, a client that was blocked before must not pop an element that the source still has.
+    public mutating func endWaitsIfImporting(_ router: inout Router, _ context: inout NodeContext) {
+        guard context.configuration.importMode, !exchange(&isImporting, with: true) else {
+            return isImporting = context.configuration.importMode
+        }
+        for index in sessions.openIndices {
+            endBlockingCommand(of: index, .readOnly, &router, &context)
+        }
+    }
+
     /// CLIENT UNBLOCK.
     mutating func unblock(
         _ index: Int, _ request: NodeRequest, _ router: inout Router, _ context: inout NodeContext
@@ -111,15 +134,32 @@ extension Clients {
 }
 
 extension Clients {
-    /// WAIT.
+    /// WAIT and WAITAOF.
     mutating func waitForReplicas(
         _ index: Int, _ request: NodeRequest, _ spec: CommandSpec, _ router: inout Router,
         _ context: inout NodeContext
     ) -> NodeCommandStep? {
-        guard let wanted = request.integer(1) else {
+        let countsDisks = request.count == 4
+        if countsDisks {
+            guard let local = request.integer(1) else {
+                return reply(index, &context) { $0.error(ErrorText.notAnInteger) }
+            }
+            guard 0...1 ~= local else {
+                return reply(
+                    index, "ERR value is out of range, value must between 0 and 1", &context)
+            }
+            guard (request.integer(2) ?? -1) >= 0 else {
+                return reply(index, "ERR value is out of range, must be positive", &context)
+            }
+            // Otherwise leaders do not know what their followers have synced.
+            guard context.configuration.appendfsync == .always else {
+                return reply(index, "ERR WAITAOF needs appendfsync always", &context)
+            }
+        }
+        guard let wanted = request.integer(request.count - 2) else {
             return reply(index, &context) { $0.error(ErrorText.notAnInteger) }
         }
-        guard let timeout = request.integer(2) else {
+        guard let timeout = request.integer(request.count - 1) else {
             return reply(index, &context) {
                 $0.error("ERR timeout is not an integer or out of range")
             }
@@ -132,7 +172,7 @@ extension Clients {
         countReplicas(
             index,
             ReplicaWait(
-                Array(router.routes.ids.data), wanted: wanted,
+                Array(router.routes.ids.data), wanted: wanted, countsDisks: countsDisks,
                 deadline: timeout == 0 ? .distantFuture : context.now.boot + longest,
                 tableID: UInt16(spec.id)), &router, context)
         return .started
@@ -147,7 +187,7 @@ extension Clients {
                 replicaWait: wait))
         for target in wait.targets {
             enqueue(
-                index, target.group, [Array("WAIT".utf8), Array("\(target.index)".utf8), [0x30]],
+                index, target.group, wait.request(for: target.index),
                 command: CommandStatistics.none, flags: .countsReplicas, isWrite: false, &router,
                 context)
         }

@@ -17,6 +17,7 @@ extension Clients {
         public let spec: CommandSpec
         /// Its length in the input, in bytes.
         fileprivate let length: Int
+        fileprivate let outputBefore: Int
         /// The session's transaction before the command.
         fileprivate let transaction: TransactionQueue?
     }
@@ -30,6 +31,7 @@ extension Clients {
         sessions[index].info.commands += 1
         return Command(
             request: request, spec: spec, length: sessions[index].input.parser.consumed,
+            outputBefore: sessions[index].output.count,
             transaction: sessions[index].transaction)
     }
 
@@ -47,6 +49,14 @@ extension Clients {
                 PackedRequest(command.request.arguments).request, of: &sessions[index], context)
         }
         audit(index, command.request, command.spec, step, context)
+        if dispatcher.feeds.tracker.isActive { track(index, command, step) }
+        if case .done = step, !command.spec.flags.contains(.skipSlowlog) {
+            let since = sessions[index].pipeline.task?.startedAt ?? context.now.boot
+            let bytes = sessions[index].output.count - command.outputBefore
+            offerToCommandLog(
+                index, command.request.arguments, command.spec.id, since: since, replyBytes: bytes,
+                &context)
+        }
         sessions[index].pipeline.endNodeCommand()
         if sessions[index].pipeline.closesAfterCommand { sessions[index].isClosing = true }
         // CLIENT KILL and QUIT may have closed the session or dropped its input.
@@ -62,6 +72,17 @@ extension Clients {
         }
         context.diagnostics.commands.servedInPlace(command.spec.id, kind)
         return true
+    }
+
+    /// Shows the tracker the commands of a transaction that has begun, and ends the effect of CLIENT CACHING.
+    private mutating func track(_ index: Int, _ command: Command, _ step: NodeCommandStep) {
+        if case .started = step, sessions[index].transaction == nil,
+            let transaction = command.transaction
+        {
+            dispatcher.feeds.tracker.note(transaction, of: &sessions[index])
+        }
+        if case .node(.client) = command.spec.scope { return }
+        if sessions[index].transaction == nil { sessions[index].tracking?.isExcepted = false }
     }
 
     mutating func audit(
@@ -211,8 +232,9 @@ extension Clients {
         return .started
     }
 
-    /// Applies a changed configuration to the sessions' parsers.
-    public mutating func configurationChanged(_ context: borrowing NodeContext) {
+    /// Applies a changed configuration to the sessions' parsers and to the command log.
+    public mutating func configurationChanged(_ context: inout NodeContext) {
+        context.diagnostics.commandLog.configure(context.configuration.commandLog)
         for index in sessions.openIndices {
             sessions[index].input.parser.limits = context.respLimits
             sessions[index].input.parser.limits.isUnauthenticated =
@@ -244,6 +266,8 @@ extension Clients {
         sessions[index].noTouch = false
         sessions[index].wantsFollowerReads = false
         sessions[index].consistency.level = .linearizable
+        sessions[index].migration.isImportSource = false
+        dispatcher.feeds.tracker.end(&sessions[index])
         forgetLogin(index, context)
         dispatcher.monitors.remove(sessions[index].id)
         unsubscribeAll(index)
@@ -370,11 +394,29 @@ extension Clients {
             return kill(index, request, &context)
         case .unblock:
             return unblock(index, request, &router, &context)
+        case .pause: error = pause(request, context)
+        case .unpause: endPause()
+        // `redirect` asks for redirects to the primary, and every node acts as one.
+        case .capabilities:
+            if request.word(2) == Migration.capability(of: context) { return quit(index, &context) }
+        case .importSource: error = Self.flag(request, &sessions[index].migration.isImportSource)
+        case .tracking: return setTracking(index, request, &context)
+        case .caching: error = TrackingClient.except(sessions[index].tracking, request.word(2))
+        case .redirection:
+            let id = sessions[index].tracking?.options.redirect ?? -1
+            return reply(index, &context) { $0.integer(id) }
+        case .trackingInfo:
+            let client = sessions[index].tracking
+            return reply(index, &context) { TrackingClient.describe(client, to: &$0) }
         case .help:
             return reply(index, &context) {
                 NodeReplies.help(
                     [
                         "CLIENT <subcommand>:",
+                        "CACHING (YES|NO)", "CAPA <capability> [...]", "GETREDIR",
+                        "IMPORT-SOURCE (ON|OFF)",
+                        "PAUSE <milliseconds> [WRITE|ALL]", "UNPAUSE", "TRACKINGINFO",
+                        "TRACKING (ON|OFF) [REDIRECT <id>] [BCAST] [PREFIX <prefix> ...] [OPTIN] [OPTOUT] [NOLOOP]",
                         "GETNAME",
                         "ID", "INFO", "KILL <ip:port>", "KILL <option> <value> [...]",
                         "LIST [TYPE (NORMAL|MASTER|REPLICA|PUBSUB)] [ID <id> ...]",
@@ -385,6 +427,59 @@ extension Clients {
             }
         }
         return reply(index, error, &context)
+    }
+
+    /// `CLIENT PAUSE milliseconds [WRITE | ALL]`. Returns the error, if any.
+    private mutating func pause(_ request: NodeRequest, _ context: borrowing NodeContext) -> String?
+    {
+        guard request.count <= 4 else {
+            return
+                "ERR unknown subcommand or wrong number of arguments for '\(request.shown(1))'. Try CLIENT HELP."
+        }
+        let mode = request.count == 4 ? request.word(3) : "all"
+        guard mode == "all" || mode == "write" else {
+            return "ERR CLIENT PAUSE mode must be WRITE or ALL"
+        }
+        guard let time = request.integer(2) else {
+            return "ERR timeout is not an integer or out of range"
+        }
+        guard time >= 0 else { return "ERR timeout is negative" }
+        dispatcher.pause.begin(
+            until: context.now.boot + .milliseconds(min(time, EngineLimits.blockingTimeMax)),
+            holdsAll: mode == "all")
+        return nil
+    }
+
+    /// CLIENT TRACKING.
+    private mutating func setTracking(
+        _ index: Int, _ request: NodeRequest, _ context: inout NodeContext
+    ) -> NodeCommandStep? {
+        let options: TrackingOptions
+        do { options = try TrackingOptions(request, over: sessions[index].tracking?.options) } catch
+        { return reply(index, error.text, &context) }
+        let target =
+            options.redirect == 0
+            ? nil : sessions.openIndices.first { sessions[$0].info.id == options.redirect }
+        guard options.redirect == 0 || target != nil else {
+            return reply(index, TrackingOptions.noTarget.text, &context)
+        }
+        switch request.word(2) {
+        case "off": dispatcher.feeds.tracker.end(&sessions[index])
+        case "on":
+            // The beginning of the changes counts as a gap. It is worth a short wait to spare the client that.
+            dispatcher.feeds.follower.want(now: context.now.boot)
+            let waited =
+                context.now.boot - (sessions[index].pipeline.blockedSince ?? context.now.boot)
+            if !dispatcher.feeds.follower.isEstablished, waited < .milliseconds(200),
+                takeRefusal(index) == nil
+            {
+                return retryLater(index, context)
+            }
+            dispatcher.feeds.tracker.begin(
+                &sessions[index], options, target: target.map { sessions[$0].id }, context)
+        default: return reply(index, "ERR syntax error", &context)
+        }
+        return reply(index, nil, &context)
     }
 
     private static func flag(_ request: NodeRequest, _ flag: inout Bool) -> String? {
@@ -469,21 +564,23 @@ extension Clients {
 
     /// Redis's client types. `node` matches nothing, because peers do not connect as clients.
     private enum ClientType {
-        case normal, subscribed, node
+        case normal, subscribed, replica, node
 
         init?(_ name: String) {
             switch name {
             case "normal": self = .normal
             case "pubsub": self = .subscribed
-            case "master", "replica", "slave": self = .node
+            case "replica", "slave": self = .replica
+            case "master": self = .node
             default: return nil
             }
         }
 
         func includes(_ session: borrowing Session) -> Bool {
             switch self {
-            case .normal: session.subscriptions == nil
+            case .normal: session.subscriptions == nil && !session.migration.isReplica
             case .subscribed: session.subscriptions != nil
+            case .replica: session.migration.isReplica
             case .node: false
             }
         }
@@ -496,6 +593,8 @@ extension Clients {
         var type: ClientType?
         var user: [UInt8]?
         var skipsMe = true
+        /// MAXAGE, in seconds.
+        var age: Int64?
         var error: String?
 
         init(_ request: NodeRequest, _ users: UserTable) {
@@ -513,6 +612,15 @@ extension Clients {
                         return
                     }
                     self.id = id
+                case "maxage":
+                    guard let age = request.integer(at + 1), age > 0 else {
+                        error =
+                            request.integer(at + 1) == nil
+                            ? "ERR maxage is not an integer or out of range"
+                            : "ERR maxage should be greater than 0"
+                        return
+                    }
+                    self.age = age
                 case "addr": address = value
                 case "laddr": localAddress = value
                 case "user":
@@ -564,6 +672,11 @@ extension Clients {
             if filter.skipsMe && other == index { return false }
             if let type = filter.type, !type.includes(sessions[other]) { return false }
             if let user = filter.user, sessions[other].login.name != user { return false }
+            if let age = filter.age,
+                (context.now.boot - sessions[other].info.openedAt).milliseconds / 1000 < age
+            {
+                return false
+            }
             if let id = filter.id, sessions[other].info.id != id { return false }
             if let address = filter.address, sessions[other].info.address != address {
                 return false
@@ -596,6 +709,9 @@ extension Dispatcher {
             (monitors.clients.contains(session.id), "O"),
             (session.subscriptions != nil, "P"), (session.pipeline.isBlocked, "b"),
             (session.transaction != nil, "x"), (session.isClosing, "c"),
+            (session.migration.isReplica, "S"), (session.tracking != nil, "t"),
+            (session.tracking?.isRedirectBroken == true, "R"),
+            (session.tracking?.options.mode == .broadcast, "B"),
             (session.info.noEvict, "e"),
         ]
         let flags = letters.contains { $0.0 } ? letters.map { $0 ? $1 : "" }.joined() : "N"
@@ -612,6 +728,6 @@ extension Dispatcher {
         )
         let user = String(decoding: session.login.name, as: UTF8.self)
         return
-            "id=\(session.info.id) addr=\(session.info.address) laddr=\(session.info.localAddress) fd=\(session.info.descriptor) name=\(session.info.name) age=\(age) idle=\(idle) flags=\(flags) db=\(session.database) sub=\(channels) psub=\(patterns) ssub=\(shards) multi=\(session.transaction?.commands.count ?? -1) qbuf=\(held) qbuf-free=\(session.input.bytes.capacity - held) argv-mem=0 multi-mem=0 rbs=\(session.output.capacity) rbp=0 obl=\(output) oll=0 omem=0 tot-mem=\(session.input.bytes.capacity + session.output.capacity) events=r cmd=\(command) user=\(user) redir=-1 resp=\(session.resp.rawValue) lib-name=\(session.info.libraryName) lib-ver=\(session.info.libraryVersion)"
+            "id=\(session.info.id) addr=\(session.info.address) laddr=\(session.info.localAddress) fd=\(session.info.descriptor) name=\(session.info.name) age=\(age) idle=\(idle) flags=\(flags) db=\(session.database) sub=\(channels) psub=\(patterns) ssub=\(shards) multi=\(session.transaction?.commands.count ?? -1) qbuf=\(held) qbuf-free=\(session.input.bytes.capacity - held) argv-mem=0 multi-mem=0 rbs=\(session.output.capacity) rbp=0 obl=\(output) oll=0 omem=0 tot-mem=\(session.input.bytes.capacity + session.output.capacity) events=r cmd=\(command) user=\(user) redir=\(session.tracking?.options.redirect ?? -1) resp=\(session.resp.rawValue) lib-name=\(session.info.libraryName) lib-ver=\(session.info.libraryVersion)"
     }
 }

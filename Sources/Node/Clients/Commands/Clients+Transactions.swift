@@ -164,7 +164,8 @@ extension Clients {
             return .started
         }
         let flags: LoggedCommand.Flags =
-            transaction.runsScript ? dispatcher.scriptFlags(of: sessions[index]) : []
+            transaction.runsScript
+            ? dispatcher.scriptFlags(of: sessions[index]) : sessions[index].writeFlags
         if transaction.byteCount + watched.byteCount > context.limits.inlineCommandBytes {
             sessions[index].pipeline.beginLargeCommand(to: group)
             sessions[index].pipeline.startedAt = context.now.boot

@@ -2,8 +2,7 @@ internal import Bytes
 public import Commands
 public import RESP
 
-/// COMMAND and its subcommands except DOCS. Without DOCS, redis-cli shows its built-in help, which
-/// is more detailed than ours would be.
+/// COMMAND and its subcommands.
 public struct CommandReplies {
     /// The cluster's version. Commands of later versions are unknown.
     let version: UInt32
@@ -32,6 +31,14 @@ public struct CommandReplies {
                     reply.null()
                 }
             }
+        case .docs:
+            let named = (2..<request.count).compactMap { find(request.word($0)) }
+            CommandDocs.write(
+                request.count > 2
+                    ? named
+                    : CommandTable.all.filter {
+                        $0.since <= version && !$0.name.description.contains("|")
+                    }, to: &reply)
         case .list:
             list(request, to: &reply)
         case .getKeys: keys(request, withFlags: false, to: &reply)
@@ -39,7 +46,8 @@ public struct CommandReplies {
         case .help:
             NodeReplies.help(
                 [
-                    "COMMAND [<subcommand>]:", "COUNT", "GETKEYS <full-command>",
+                    "COMMAND [<subcommand>]:", "COUNT", "DOCS [<command-name> ...]",
+                    "GETKEYS <full-command>",
                     "GETKEYSANDFLAGS <full-command>", "INFO [<command-name> ...]",
                     "LIST [FILTERBY (MODULE <name>|ACLCAT <category>|PATTERN <pattern>)]",
                 ], to: &reply)

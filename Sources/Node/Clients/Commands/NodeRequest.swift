@@ -10,14 +10,21 @@ public struct NodeRequest {
 
     init(_ request: Request) { arguments = request.copied }
 
+    public init(words: [String]) { arguments = words.map { Array($0.utf8) } }
+
     public var count: Int { arguments.count }
 
     public func text(_ position: Int) -> String {
         String(decoding: arguments[position], as: UTF8.self)
     }
 
-    /// The argument in lower case, for comparisons with names.
-    public func word(_ position: Int) -> String { text(position).lowercased() }
+    /// The argument with ASCII letters in lower case, for comparisons with names. Unicode's rules would turn the Kelvin sign
+    /// into `k`, and so find keywords where the permission check has found none.
+    public func word(_ position: Int) -> String {
+        String(
+            decoding: arguments[position].map { (0x41...0x5A).contains($0) ? $0 | 0x20 : $0 },
+            as: UTF8.self)
+    }
 
     /// The argument as Redis prints it in errors: up to the first zero byte.
     public func shown(_ position: Int) -> String {

@@ -8,6 +8,8 @@ public enum ScriptHelp {
         "    Reply with 1 for each digest whose script is cached, and 0 for the others.",
         "FLUSH [ASYNC|SYNC]",
         "    Empty the script cache of every group. The option makes no difference.",
+        "SHOW <sha1>",
+        "    Reply with the source of a cached script.",
         "KILL",
         "    Abort a running script and discard its writes. Cross-group scripts cannot be",
         "    killed; they end at request-timeout.",

@@ -56,7 +56,8 @@ extension Dispatcher {
         mayRead: Bool, _ router: inout Router, _ replicas: inout LocalReplicas,
         _ context: inout NodeContext
     ) -> Step {
-        if session.consistency.level != .linearizable,
+        // A stale value could be older than an invalidation that the client has already got.
+        if session.consistency.level != .linearizable, session.tracking == nil,
             readStale(&session, request, spec, group: group, &replicas, &context)
         {
             return .done
@@ -233,7 +234,7 @@ extension Dispatcher {
         }
         let write = router.routes[group].append(
             request, to: .writes, spec.id == CommandTable.onceID ? .once : .command,
-            flags: runsScript ? session.flags.union(scriptFlags(of: session)) : session.flags,
+            flags: runsScript ? session.flags.union(scriptFlags(of: session)) : session.writeFlags,
             database: session.database,
             session: session.id, ticket: session.pipeline.nextTicket,
             after: session.pipeline.inProgress.last(in: .writes, of: group),

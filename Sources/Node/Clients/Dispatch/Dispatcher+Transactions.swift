@@ -146,6 +146,11 @@ extension Dispatcher {
                 ? context.now.boot
                 : Self.timeout(of: request, spec).map { context.now.boot + $0 } ?? .distantFuture
         }
+        if waitsUntil == nil {
+            var bytes = ByteBuffer()
+            CommandLog.abbreviate(request, into: &bytes)
+            session.pipeline.abbreviated = bytes.copyBytes()
+        }
         let item = session.nextItem(UInt16(spec.id), now: context.now)
         context.diagnostics.commands.step(spec.id)
         session.pipeline.begin(.writes, .undetermined)

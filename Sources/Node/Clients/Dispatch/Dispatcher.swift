@@ -27,12 +27,15 @@ struct Dispatcher: ~Copyable {
     var habits = ScriptHabits()
     var bus: MessageBus
     var gate: Gatekeeper
+    var feeds: Feeds
+    var pause = ClientPause()
     /// Sessions that were closed for exceeding a per-client or total memory limit.
     var dropped: [SessionID] = []
     private let addressOnly = AddressOnly()
 
     init(order: SipHash, _ access: AccessDirectives) {
         bus = MessageBus(order: order)
+        feeds = Feeds(order: order)
         gate = Gatekeeper(audit: AuditTrail(access))
     }
 
@@ -92,7 +95,7 @@ struct Dispatcher: ~Copyable {
                     session.input.isParsed = true
                 }
             }
-            let consumed = parser.consumed
+            let (consumed, outputBefore) = (parser.consumed, session.output.count)
             var step = executeOne(
                 &session, parser, input.readable.extracting(session.input.cursor..<input.count),
                 mayRead: mayRead, &router, &replicas, &context)
@@ -101,13 +104,16 @@ struct Dispatcher: ~Copyable {
                     &session, parser, input.readable.extracting(session.input.cursor..<input.count),
                     group: group, &router, &replicas, &context)
             }
-            if !monitors.isEmpty || gate.audit.isOn {
-                switch step {
-                case .done, .taken:
-                    let rest = input.readable.extracting(session.input.cursor..<input.count)
+            switch step {
+            case .done, .taken:
+                let rest = input.readable.extracting(session.input.cursor..<input.count)
+                if !monitors.isEmpty || gate.audit.isOn || feeds.tracker.isActive {
                     observe(parser.request(over: rest), of: &session, context)
-                case .wait, .node, .held, .placeable: break
                 }
+                noteForCommandLog(
+                    parser, rest, replyBytes: session.output.count - outputBefore, of: session,
+                    &context)
+            case .wait, .node, .held, .placeable: break
             }
             switch step {
             case .done:
@@ -137,12 +143,39 @@ struct Dispatcher: ~Copyable {
         return .waiting
     }
 
-    /// Shows a command that was accepted to the monitors and the audit log.
+    /// Offers a large request to the command log, and a command that was served in place.
+    @inline(__always)
+    private func noteForCommandLog(
+        _ parser: borrowing RequestParser, _ input: Span<UInt8>, replyBytes: Int,
+        of session: borrowing Session, _ context: inout NodeContext
+    ) {
+        let now = context.now.boot
+        if parser.consumed >= context.diagnostics.commandLog.requestBytesMin {
+            context.diagnostics.commandLog.add(
+                large: parser.request(over: input), bytes: parser.consumed, of: session.id, now: now
+            )
+        }
+        guard replyBytes > 0, session.transaction == nil, let command = session.info.lastCommand,
+            context.diagnostics.commandLog.wants(
+                command, waited: .seconds(0), replyBytes: replyBytes, of: session.id)
+        else { return }
+        context.diagnostics.commandLog.add(
+            CommandLog.Call(of: session.id, since: now, repliedAt: now, replyBytes: replyBytes),
+            parser.request(over: input))
+    }
+
+    /// Shows a command that was accepted to the monitors, the audit log and the tracker.
     private mutating func observe(
         _ request: Request, of session: inout Session, _ context: borrowing NodeContext
     ) {
         guard !session.login.wasRefused else { return }
         if !monitors.isEmpty, session.transaction == nil { show(request, of: &session, context) }
+        if feeds.tracker.isActive, session.transaction == nil {
+            if case .found(let spec) = CommandTable.resolve(request) {
+                feeds.tracker.note(request, spec, of: session)
+            }
+            session.tracking?.isExcepted = false
+        }
         if gate.audit.isOn, case .found(let spec) = CommandTable.resolve(request) {
             gate.audit.record(
                 request, spec, result: session.transaction == nil ? "accepted" : "queued",
@@ -212,6 +245,11 @@ struct Dispatcher: ~Copyable {
                 )
             }
         }
+        if pause.isActive || context.configuration.importMode,
+            let step = restrict(&session, spec, &context)
+        {
+            return step
+        }
         if spec.id == CommandTable.onceID {
             return executeOnce(&session, request, spec, &router, &replicas, &context)
         }
@@ -229,6 +267,9 @@ struct Dispatcher: ~Copyable {
                     $0.error(text: refusal)
                 }
             }
+            if let error = busyError(router, replicas, context), !spec.flags.contains(.allowBusy) {
+                return refuse(&session, spec, error, &context)
+            }
             if let refusal = queue(request, spec, in: transaction, of: session, router, context) {
                 return replyInPlace(&session, spec, isRejection: true, &context) {
                     $0.error(refusal)
@@ -244,7 +285,11 @@ struct Dispatcher: ~Copyable {
             }
         }
         switch spec.scope {
-        case .node(.ping): return ping(&session, request, spec, &context)
+        case .node(.ping):
+            if let error = busyError(router, replicas, context) {
+                return refuse(&session, spec, error, &context)
+            }
+            return ping(&session, request, spec, &context)
         case .node(.publish(let kind)): return publish(&session, request, spec, kind, &context)
         case .node(let command):
             guard session.pipeline.wait == .nothing, session.leaseMark == nil else { return .wait }
@@ -283,6 +328,41 @@ struct Dispatcher: ~Copyable {
                 &replicas, &context)
         case .container: invariantFailed("\(spec.name) was found without a subcommand")
         }
+    }
+
+    /// Holds a command during CLIENT PAUSE, or refuses a write in `import-mode`. Returns nil if it may proceed.
+    private func restrict(
+        _ session: inout Session, _ spec: CommandSpec, _ context: inout NodeContext
+    ) -> Step? {
+        func changesKeys(_ spec: CommandSpec) -> Bool {
+            spec.isWrite && !spec.flags.contains(.readonly) && spec.script != .loadScript
+        }
+        let specs =
+            spec.id == Self.execID
+            ? (session.transaction?.tableIDs ?? []).map { CommandTable.all[Int($0)] } : [spec]
+        if pause.isActive, !session.migration.isReplica,
+            pause.holdsAll
+                || specs.contains(where: { $0.hasEffect && !$0.flags.contains(.readonly) })
+        {
+            return .wait
+        }
+        guard context.configuration.importMode, !session.migration.isImportSource,
+            specs.contains(where: changesKeys)
+        else { return nil }
+        let step = refuse(
+            &session, spec, "READONLY You can't write while data is being imported (import-mode).",
+            &context)
+        if case .done = step, spec.id == Self.execID { session.endTransaction() }
+        return step
+    }
+
+    /// With one group, a slow script holds up everything, and PING and MULTI say so as in Redis.
+    private func busyError(
+        _ router: borrowing Router, _ replicas: borrowing LocalReplicas,
+        _ context: borrowing NodeContext
+    ) -> StaticString? {
+        guard let group = router.routes.ids.onlyData else { return nil }
+        return router.busyScript(in: group, replicas, context)?.busyError
     }
 
     private static let readyID = CommandTable.all.first { $0.name.description == "skein.ready" }!.id

@@ -15,6 +15,7 @@ extension Clients {
         _ index: Int, _ command: EveryGroupCommand, _ request: NodeRequest, _ spec: CommandSpec,
         _ router: inout Router, _ replicas: borrowing LocalReplicas, _ context: inout NodeContext
     ) -> NodeCommandStep? {
+        if case .feed = command { return reply(index, "ERR Only nodes send SKEIN.FEED", &context) }
         if case .swapDatabases = command, sessions[index].isInClusterMode {
             return reply(index, Redirects.noSwap, &context)
         }
@@ -89,7 +90,7 @@ extension Clients {
             beginSingle(
                 index, UInt16(spec.id), group: groupOfCursor(request, router, context),
                 request: request.arguments, &router, context)
-        case .watch: invariantFailed("WATCH was handled above")
+        case .watch, .feed: invariantFailed("\(spec.name) was handled above")
         case .replicas: return waitForReplicas(index, request, spec, &router, &context)
         case .scripts(let command):
             let flags: LoggedCommand.Flags = spec.script != nil ? .scripted : []
@@ -102,7 +103,7 @@ extension Clients {
                 beginGather(
                     index, spec, merge: .maximum, request: request.arguments, isWrite: false,
                     &router, replicas, context)
-            case .kill:
+            case .kill, .show:
                 beginGather(
                     index, spec, merge: .firstSuccess, request: request.arguments, isWrite: false,
                     &router, replicas, context)
@@ -341,10 +342,16 @@ extension Clients {
     private mutating func countGathered(
         _ index: Int, _ gather: Gather, _ kind: ReplyKind, _ context: inout NodeContext
     ) {
+        let since = sessions[index].pipeline.startedAt.take() ?? context.now.boot
         context.diagnostics.commands.replied(
-            gather.tableID, kind,
-            since: sessions[index].pipeline.startedAt.take() ?? context.now.boot,
-            now: context.now.boot)
+            gather.tableID, kind, since: since, now: context.now.boot)
+        guard let question = gather.question, gather.tableID != CommandStatistics.none else {
+            return
+        }
+        let bytes = gather.parts.reduce(0) { $0 + $1.count }
+        offerToCommandLog(
+            index, question.request, Int(gather.tableID), since: since, replyBytes: bytes,
+            isLogged: question.isWrite, &context)
     }
 
     /// RANDOMKEY, second step: asks one group, chosen with a probability proportional to its number
@@ -391,4 +398,132 @@ extension Clients {
         return isAsked ? .started : reply(index, &context) { $0.raw(listing.reply.span) }
     }
 
+}
+
+/// Commands that take several steps, and those of Redis's replication.
+extension Clients {
+    /// Advances the current command's task, which `make` creates at first.
+    private mutating func run(
+        _ index: Int, _ make: @autoclosure () -> any ClientTask, _ router: inout Router,
+        _ context: inout NodeContext
+    ) -> NodeCommandStep? {
+        let refusal = takeRefusal(index)
+        if sessions[index].pipeline.task == nil {
+            if let error = refusal ?? context.whyNoMember.map({ "CLUSTERDOWN \($0)" }) {
+                return reply(index, error, &context)
+            }
+            sessions[index].pipeline.task = TaskRun(make(), now: context.now.boot)
+        }
+        // Each step has its own timeout, so the task as a whole has none.
+        guard let task = sessions[index].pipeline.task,
+            let write = task.advance(
+                &sessions[index], &dispatcher.feeds.requests, &hostRequests, &router, context)
+        else { return retryLater(index, context) }
+        return reply(index, &context, write)
+    }
+
+    public mutating func migrate(
+        _ index: Int, _ request: NodeRequest, _ router: inout Router, _ context: inout NodeContext
+    ) -> NodeCommandStep? {
+        let database = sessions[index].database
+        return run(index, Migration(request, database: database), &router, &context)
+    }
+
+    /// DEBUG OBJECT, DIGEST-VALUE, DIGEST and POPULATE.
+    public mutating func debugKeys(
+        _ index: Int, _ request: NodeRequest, _ router: inout Router, _ context: inout NodeContext
+    ) -> NodeCommandStep? {
+        let database = sessions[index].database
+        switch request.word(1) {
+        case "digest": return run(index, DigestInspection(), &router, &context)
+        case "populate":
+            guard let count = request.integer(2),
+                let size = request.count > 4 ? request.integer(4) : 0, min(count, size) >= 0
+            else {
+                return reply(index, "ERR value is out of range, must be positive", &context)
+            }
+            let prefix = request.count > 3 ? request.arguments[3] : Array("key".utf8)
+            return run(
+                index,
+                Population(
+                    count: Int(count), prefix: prefix, size: Int(min(size, 1 << 40)),
+                    database: database), &router, &context)
+        case let name:
+            return run(
+                index,
+                KeyInspection(
+                    keys: Array(request.arguments[2...]), database: database,
+                    wantsDigests: name != "object"), &router, &context)
+        }
+    }
+
+    /// CLUSTER SLOT-STATS for a master of cluster mode.
+    public mutating func slotStatistics(
+        _ index: Int, _ request: NodeRequest, of master: ClusterTopology.Node,
+        _ router: inout Router, _ context: inout NodeContext
+    ) -> NodeCommandStep? {
+        run(
+            index, SlotInspection(request, groups: master.groups, slots: master.slots), &router,
+            &context)
+    }
+
+    /// Whether the current command has called this before. For commands that begin a snapshot and then wait for it.
+    public mutating func hasBegunSaving(_ index: Int) -> Bool {
+        exchange(&sessions[index].pipeline.isSaving, with: true)
+    }
+
+    /// REPLCONF.
+    public mutating func configureReplica(
+        _ index: Int, _ request: NodeRequest, _ context: inout NodeContext
+    ) -> NodeCommandStep? {
+        guard request.count % 2 == 1 else { return reply(index, "ERR syntax error", &context) }
+        for at in stride(from: 1, to: request.count, by: 2) {
+            // These two have no reply.
+            if request.word(at) == "ack" || request.word(at) == "getack" {
+                let session = sessions[index].id
+                if let offset = request.integer(at + 1), offset >= 0 {
+                    dispatcher.feeds.exports.first { $0.session == session }?.acknowledge(
+                        Int(offset))
+                }
+                return .done(.success)
+            }
+            if let error = sessions[index].migration.options.set(
+                request.shown(at), to: request.text(at + 1))
+            {
+                return reply(index, error, &context)
+            }
+        }
+        return reply(index, nil, &context)
+    }
+
+    /// SYNC and PSYNC. There is no partial resynchronization.
+    public mutating func beginExport(
+        _ index: Int, _ request: NodeRequest, _ context: inout NodeContext
+    ) -> NodeCommandStep? {
+        guard !sessions[index].migration.isReplica else { return .done(.success) }
+        if let reason = context.whyNoMember {
+            return reply(index, "CLUSTERDOWN \(reason)", &context)
+        }
+        let (options, isPartial) = (sessions[index].migration.options, request.count > 1)
+        // Such a client would save the empty file, and never notice.
+        guard options.takesMark || isPartial && !options.wantsFileOnly else {
+            return reply(
+                index, "ERR Skein streams its RDB file, which needs REPLCONF capa eof", &context)
+        }
+        guard dispatcher.feeds.exports.count < EngineLimits.exportsMax else {
+            return reply(index, "ERR Too many replicas follow this node", &context)
+        }
+        // A reply or a message would damage the stream.
+        dispatcher.feeds.tracker.end(&sessions[index])
+        dispatcher.monitors.remove(sessions[index].id)
+        unsubscribeAll(index)
+        (sessions[index].migration.isReplica, sessions[index].replyMode) = (true, .off)
+        dispatcher.feeds.exports.append(
+            Export(sessions[index].id, options, isPartial: isPartial, &context))
+        context.log(
+            .notice,
+            "export-started addr=\(sessions[index].info.address) dialect=\(options.dialect.rawValue)"
+        )
+        return .done(.success)
+    }
 }

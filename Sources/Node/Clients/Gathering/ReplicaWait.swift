@@ -10,6 +10,8 @@ internal import Routing
 /// many replicas have all committed entries, and polls with exponential backoff while there are too few.
 struct ReplicaWait {
     let wanted: Int64
+    /// WAITAOF. A committed write is synced on a majority, so one copy counts as the local one, whichever node has it.
+    private let countsDisks: Bool
     let deadline: Instant
     let tableID: UInt16
     /// The log index that each group's replicas must reach; 0 until the leader has reported it.
@@ -20,11 +22,22 @@ struct ReplicaWait {
     /// CLIENT UNBLOCK ends the wait.
     var end: BlockedClients.End?
 
-    init(_ groups: [GroupID], wanted: Int64, deadline: Instant, tableID: UInt16) {
+    init(
+        _ groups: [GroupID], wanted: Int64, countsDisks: Bool = false, deadline: Instant,
+        tableID: UInt16
+    ) {
         self.wanted = wanted
+        self.countsDisks = countsDisks
         self.deadline = deadline
         self.tableID = tableID
         targets = groups.map { ($0, 0) }
+    }
+
+    /// What a group's leader is asked.
+    func request(for index: Int64) -> [[UInt8]] {
+        (countsDisks ? ["WAITAOF", "\(index)", "0", "0"] : ["WAIT", "\(index)", "0"]).map {
+            Array($0.utf8)
+        }
     }
 
     /// Whether the client gets its reply now.
@@ -42,7 +55,7 @@ struct ReplicaWait {
                 continue
             }
             targets[at].index = index
-            count = min(count, found)
+            count = min(count, countsDisks ? max(0, found - 1) : found)
         }
     }
 
@@ -59,7 +72,8 @@ struct ReplicaWait {
     }
 
     var reply: [UInt8] {
-        end?.reply ?? Array(":\(count)\r\n".utf8)
+        (countsDisks && end == .timeout ? nil : end?.reply)
+            ?? Array("\(countsDisks ? "*2\r\n:1\r\n" : ""):\(count)\r\n".utf8)
     }
 }
 

@@ -18,11 +18,16 @@ extension MessageBus {
     ) {
         // What a script writes speculatively has not happened yet.
         guard !replicas[group].isRunningScript else { return }
+        let hasListeners = pubsub.eventListeners > 0 || pubsub.hasEventListenersElsewhere
+        let notesMisses = hasListeners && context.configuration.notifiedEvents.notesMisses
         let isWanted =
-            pubsub.eventListeners > 0 && !context.configuration.notifiedEvents.isEmpty
+            notesMisses
+            || pubsub.eventListeners > 0 && !context.configuration.notifiedEvents.isEmpty
             || hasDistantListeners(to: group, replicas, context)
-        guard isWanted != (replicas[group].events != nil) else { return }
-        replicas[group].events = isWanted ? KeyspaceEvents() : nil
+        if isWanted != (replicas[group].events != nil) {
+            replicas[group].events = isWanted ? KeyspaceEvents() : nil
+        }
+        if isWanted { replicas[group].events?.notesMisses = notesMisses }
     }
 
     /// Whether this node may have to send other nodes the events of the next entries.
@@ -65,9 +70,12 @@ extension MessageBus {
         let wanted = context.configuration.notifiedEvents
         var (entry, isMaker, distant) = (LogIndex?.none, false, [NodeID]())
         for event in events.list {
-            if event.entry != entry {
-                entry = event.entry
-                let makers = eventMakers(of: group, at: event.entry, replicas)
+            if event.entry == nil {
+                // Only this node knows of a read.
+                (entry, isMaker, distant) = (nil, true, pubsub.eventListeners(outside: []))
+            } else if let index = event.entry, index != entry {
+                entry = index
+                let makers = eventMakers(of: group, at: index, replicas)
                 // No other node sends these events to a leader that is removing itself.
                 isMaker = makers.contains(context.id) || replicas[group].isLeader
                 distant = distantListeners(to: group, makers, replicas, context)

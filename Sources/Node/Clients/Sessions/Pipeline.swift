@@ -61,6 +61,12 @@ public struct Pipeline: ~Copyable {
     /// The current command has asked the host for something, and what the host has replied.
     var hasAskedHost = false
     var hostReply: HostReply?
+    /// The current command's progress, if it is a `ClientTask`.
+    var task: TaskRun?
+    /// The current command has begun a snapshot, and waits for its end.
+    var isSaving = false
+    /// The arguments of the coordinator's job, for the slow log: see `CommandLog.abbreviate`.
+    var abbreviated: [UInt8] = []
 
     /// Whether the client waits in a blocking command.
     var isBlocked: Bool {
@@ -74,6 +80,7 @@ public struct Pipeline: ~Copyable {
     /// A node command has its reply, and waits no more.
     mutating func endNodeCommand() {
         (blockedSince, changesSettings, hasAskedHost, hostReply) = (nil, false, false, nil)
+        (task, isSaving) = (nil, false)
     }
 
     /// Records one more command in flight to a group.
@@ -179,6 +186,9 @@ public struct Pipeline: ~Copyable {
 
     /// The ticket for a command that starts now.
     var nextTicket: UInt32 { order.next &+ UInt32(inFlight) }
+
+    /// Whether the command before this ticket is in flight.
+    func awaitsReply(before ticket: UInt32) -> Bool { ticket &- order.next &- 1 < UInt32(inFlight) }
 
     func isNext(_ ticket: UInt32) -> Bool {
         let ahead = ticket &- order.next

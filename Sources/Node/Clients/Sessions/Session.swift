@@ -39,6 +39,9 @@ public struct Session: ~Copyable {
     /// READONLY: this node's own replicas serve reads, which remain linearizable.
     var wantsFollowerReads = false
     var consistency = ReadConsistency()
+    /// Nil unless CLIENT TRACKING is on.
+    var tracking: TrackingClient?
+    var migration = MigrationRole()
     var database = 0
     var replyMode = ReplyMode.on
     /// The connection closes once the output is written.
@@ -54,6 +57,21 @@ public struct Session: ~Copyable {
         return flags
     }
     private let addressOnly = AddressOnly()
+
+    /// The part that the connection plays in moving data in or out.
+    struct MigrationRole {
+        /// CLIENT IMPORT-SOURCE: it may write in `import-mode`.
+        var isImportSource = false
+        /// It has sent SYNC or PSYNC.
+        var isReplica = false
+        var options = Export.Options()
+    }
+
+    /// `flags` for a write without scripts.
+    var writeFlags: LoggedCommand.Flags {
+        guard let tracking, tracking.options.ignoresOwnWrites else { return flags }
+        return flags.union(LoggedCommand.Flags(user: tracking.writer))
+    }
 
     struct LeaseMark {
         var cursor: Int
@@ -105,6 +123,7 @@ public struct Session: ~Copyable {
         pipeline.order = ReplyOrder()
         pipeline.gather = nil
         pipeline.replicaWait = nil
+        pipeline.task = nil
         endTransaction()
         (pipeline.completing, pipeline.executing) = (nil, [])
     }

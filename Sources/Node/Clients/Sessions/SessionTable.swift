@@ -15,6 +15,12 @@ public struct SessionTable: ~Copyable {
     /// Sessions with new output.
     var flushing: [SessionID] = []
 
+    /// Puts the node into the ids of new clients. Behind a load balancer, CLIENT TRACKING REDIRECT or CLIENT KILL may name a
+    /// connection of another node, and must not hit one of this node then.
+    mutating func numberClients(for node: UInt16) {
+        nextClientID = max(nextClientID, Int64(max(node, 1) - 1) % 9000 * 1_000_000_000_000 + 1)
+    }
+
     mutating func open(
         address: String, localAddress: String, descriptor: Int32, isInClusterMode: Bool = false,
         limits: RESPLimits, now: Instant

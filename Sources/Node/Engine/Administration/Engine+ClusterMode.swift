@@ -26,6 +26,13 @@ extension Engine {
         switch command {
         case .help: return reply(index) { NodeReplies.help(Self.clusterHelp, to: &$0) }
         case .id: return reply(index) { $0.bulk(view.nodes[view.own].id) }
+        // A shard is a master with its replicas, so it changes with the leaderships.
+        case .shardID:
+            return reply(index) { $0.bulk(view.nodes[view.nodes[view.own].master ?? view.own].id) }
+        case .slotStatistics:
+            return clients.slotStatistics(
+                index, request, of: view.nodes[view.nodes[view.own].master ?? view.own], &router,
+                &context)
         case .keySlot:
             let key = request.arguments[2]
             return reply(index) { $0.integer(Int64(HashSlot.of(key: key.span).raw)) }
@@ -247,6 +254,8 @@ extension Engine {
         "CLUSTER <subcommand>:",
         "COUNT-FAILURE-REPORTS <node-id>", "COUNTKEYSINSLOT <slot>", "FAILOVER [FORCE|TAKEOVER]",
         "FORGET <node-id>", "GETKEYSINSLOT <slot> <count>", "INFO", "KEYSLOT <key>", "LINKS",
-        "MEET <ip> <port> [<bus-port>]", "MYID", "NODES", "REPLICAS <node-id>", "SHARDS", "SLOTS",
+        "MEET <ip> <port> [<bus-port>]", "MYID", "MYSHARDID", "NODES", "REPLICAS <node-id>",
+        "SHARDS", "SLOTS",
+        "SLOT-STATS (SLOTSRANGE <first> <last> | ORDERBY key-count [LIMIT <n>] [ASC|DESC])",
     ]
 }

@@ -46,6 +46,7 @@ extension Groups {
             if replicas[group].core.leader == peer {
                 diverged(group, at: frame.index, &peers, &context)
             }
+        case .excessMemory: try MemoryPressure.receive(&reader, of: group, &replicas, context)
         case .heldEntriesWanted: tellHeldEntries(of: group, to: peer, &peers, context)
         case .heldEntries:
             receive(try HeldEntriesFrame(from: &reader), of: group, from: peer, &context)
@@ -94,6 +95,7 @@ extension Groups {
         case .take: beginStream(header, .reply, to: peer, &peers)
         }
         if version > context.cluster.clusterVersion || outrunsSnapshot(group, context)
+            || pressure.holdsWrites
             || !addProposal(group, run: run, hasScripts: hasScripts, &peers, context)
         {
             replicas[group].spoilStream(of: peer, isRead: false)

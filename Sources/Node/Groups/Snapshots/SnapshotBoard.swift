@@ -43,6 +43,11 @@ public struct SnapshotBoard: ~Copyable {
     /// Whether a snapshot is being written or is wanted.
     public var isBusy: Bool { taking != nil || groups.ids.contains { groups[$0].isWanted } }
 
+    /// Whether a wanted snapshot may begin now, and does not wait for its retry after a failure.
+    public func isDue(now: Instant) -> Bool {
+        groups.ids.contains { groups[$0].isWanted && groups[$0].retryAt <= now }
+    }
+
     /// Whether the current snapshot needs another event loop turn.
     var hasWork: Bool { taking?.hasCapacity ?? false }
 
@@ -111,7 +116,7 @@ public struct SnapshotBoard: ~Copyable {
     }
 
     /// Requests a snapshot of every group, including groups whose last attempt has just failed.
-    mutating func wantAll() {
+    public mutating func wantAll() {
         for group in groups.ids {
             groups[group].isWanted = true
             groups[group].retryAt = Instant(nanoseconds: .min)

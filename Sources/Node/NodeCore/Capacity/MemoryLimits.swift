@@ -59,8 +59,11 @@ public struct MemoryLimits {
     }
 
     /// Divides the free memory among this node's groups, whose leaders all may use their shares at once.
-    public mutating func divide(among groups: Int) {
-        let belowMaxMemory = own.maxMemory > 0 ? own.maxMemory - keyBytes : nil
+    ///
+    /// - Parameter mayEvict: whether eviction will make up for what exceeds `maxmemory`.
+    public mutating func divide(among groups: Int, mayEvict: Bool = false) {
+        var belowMaxMemory = own.maxMemory > 0 ? own.maxMemory - keyBytes : nil
+        if mayEvict { belowMaxMemory = belowMaxMemory.map { max($0, own.maxMemory / 2) } }
         isExceeded = belowMaxMemory ?? 0 < 0 || freeBytes ?? 0 < 0
         guard freeBytes != nil || belowMaxMemory != nil else { return }
         let groups = max(1, groups)

@@ -6,6 +6,7 @@ public struct Diagnostics: ~Copyable {
     public let startedAt: Instant
     /// Per-command metrics. `CommandStatistics` describes what is counted.
     public var commands = CommandStatistics()
+    public var commandLog = CommandLog()
     public private(set) var counts = EventCounts()
     public private(set) var turns = TurnTimes()
     public private(set) var rates = Rates()
@@ -80,6 +81,7 @@ public struct ReplicaCounts {
     public var hits: UInt64 = 0
     public var misses: UInt64 = 0
     public var expired: UInt64 = 0
+    public var evicted: UInt64 = 0
     public var repeated = 0
     public var skipped = 0
 

@@ -16,12 +16,16 @@ public struct BlockedClients: ~Copyable {
         case timeout, unblocked
         /// The user has lost the permission for the command.
         case denied
+        /// `import-mode` has begun.
+        case readOnly
 
         /// The error that the client gets; nil if it gets the command's reply for a timeout.
         public var reply: [UInt8]? {
             switch self {
             case .timeout: nil
             case .unblocked: Array("-UNBLOCKED client unblocked via CLIENT UNBLOCK\r\n".utf8)
+            case .readOnly:
+                Array("-UNBLOCKED the cluster has become read-only (import-mode)\r\n".utf8)
             case .denied:
                 Array(
                     "-NOPERM this user has lost the permission for the command in which it was blocked\r\n"

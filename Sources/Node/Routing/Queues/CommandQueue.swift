@@ -410,6 +410,19 @@ public struct CommandQueue: ~Copyable {
         return (items[index].session, encoded.copied)
     }
 
+    /// Lends the bytes of a pending command, if it is among the first of the queue and `isWanted`.
+    @inline(__always)
+    func lend(_ sequence: UInt64, if isWanted: (Item) -> Bool, _ body: (Item, Span<UInt8>) -> Void)
+    {
+        guard sequence >= head, sequence - head < min(items.count, 64) else { return }
+        let index = Int(sequence - head)
+        let item = items[index]
+        guard !item.hasReply, isWanted(item) else { return }
+        var start = 0
+        for at in 0..<index { start += items[at].length }
+        body(item, bytes.readable.extracting(start..<start + item.length))
+    }
+
     /// The oldest command without a reply.
     var floor: UInt64 { replied.floor }
 

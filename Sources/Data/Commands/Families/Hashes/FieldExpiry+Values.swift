@@ -63,7 +63,7 @@ extension FieldExpiry {
                 keepsTime: options.keepsTimes || options.time != nil,
                 limits: context.keyspace.limits)
             guard let time = options.time else { continue }
-            _ = changes.expire(request[position], of: hash, at: time, now: context.now)
+            _ = changes.expire(request[position], of: hash, at: time, now: context.expiryTime)
         }
         context.note(.hash, "hset", request[1])
         changes.note(request[1], &context)
@@ -188,7 +188,9 @@ extension CommandContext {
         var changes = FieldChanges()
         for position in fields {
             replyValue(of: request[position], in: hash)
-            if hash.contains(request[position]) { change(&changes, request[position], hash, now) }
+            if hash.contains(request[position]) {
+                change(&changes, request[position], hash, expiryTime)
+            }
         }
         changes.note(request[1], &self)
         removeIfEmpty(handle, request[1])

@@ -54,7 +54,8 @@ enum FieldExpiry {
                 context.reply.integer(0)
                 continue
             }
-            let isDeleted = changes.expire(request[position], of: hash, at: time, now: context.now)
+            let isDeleted = changes.expire(
+                request[position], of: hash, at: time, now: context.expiryTime)
             context.reply.integer(isDeleted ? 2 : 1)
         }
         changes.note(request[1], &context)
@@ -225,7 +226,7 @@ extension CommandContext {
             if !hash.contains(request[position]) {
                 reply.integer(-2)
             } else {
-                reply.integer(hash.time(of: request[position]).map { form($0, now) } ?? -1)
+                reply.integer(hash.time(of: request[position]).map { form($0, min($0, now)) } ?? -1)
             }
         }
         return .done

@@ -8,15 +8,16 @@ extension Hashes {
     static func hscan(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
         guard let cursor = context.scanCursor(request),
             let hash = context.hash(request[1], orElse: Missing.emptyScan)?.value,
-            let options = ScanOptions(parsing: request, from: 3, takesType: false, &context)
+            let options = ScanOptions(
+                parsing: request, from: 3, takesType: false, takesNoValues: true, &context)
         else { return .done }
         context.replyScan(options, of: hash.count) { context, options in
             var written = 0
             let next = hash.scan(from: cursor, wanted: options.count) { field, value in
                 guard options.matches(field) else { return }
                 context.reply.bulk(field)
-                context.reply.bulk(value)
-                written += 2
+                if !options.omitsValues { context.reply.bulk(value) }
+                written += options.omitsValues ? 1 : 2
             }
             return (next, written)
         }

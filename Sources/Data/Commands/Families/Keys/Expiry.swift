@@ -165,7 +165,7 @@ extension CommandContext {
             reply.integer(-1)
             return .done
         }
-        reply.integer(form(expiry, now))
+        reply.integer(form(expiry, min(expiry, now)))
         return .done
     }
 }

@@ -42,6 +42,17 @@ extension Keys {
             "restore", arity: -4, [.write, .denyoom], [.keyspace, .write, .slow, .dangerous],
             keys: .one(.at(1, [.ow, .update])), restore),
         CommandSpec(
+            "restore-asking", arity: -4, [.write, .denyoom, .asking],
+            [.keyspace, .write, .slow, .dangerous],
+            keys: .one(.at(1, [.ow, .update])), restore),
+        CommandSpec(
+            "migrate", arity: -6, [.write, .noscript, .noMulti, .movablekeys],
+            [.keyspace, .write, .slow, .dangerous],
+            scope: .node(.migrate), keys: .one(.ofMigrate), tips: [.nondeterministicOutput]),
+        CommandSpec(
+            "skein.delifsame", arity: 3, [.write, .noscript], [.keyspace, .write, .slow],
+            keys: .one(.at(1, [.rm, .access, .delete])), deleteIfSame),
+        CommandSpec(
             "object", arity: -2, [], [.slow], scope: .container),
         CommandSpec(
             "object|encoding", arity: 3, [.readonly], [.keyspace, .read, .slow],

@@ -37,21 +37,24 @@ extension Keys {
             context.reply.error("ERR Invalid TTL value, must be >= 0")
             return .done
         }
-        guard let payload = DumpFormat.verified(request[3]) else {
+        guard let dialect = DumpFormat.dialect(of: request[3]),
+            let payload = DumpFormat.verified(request[3])
+        else {
             context.reply.error("ERR DUMP payload version or checksum are wrong")
             return .done
         }
         guard context.mayLookAt(bytes: payload.count) else { return .done }
         // To insert an element takes longer than to look at one.
         let most = (CommandContext.lookedAtMax - context.lookedAt) / 4
-        var left = most
         let expansionMax = min(Strings.bytesMax, context.scratchBytesMax)
+        var reader = DumpReader(payload, expansionMax: expansionMax, elementsMax: most)
         let result = Result { () throws(DecodeError) in
             try RestoredValue(
-                payload, order: context.keyspace.order, limits: context.keyspace.limits,
-                ahead: context.keyspace.ahead, expansionMax: expansionMax, elementsLeft: &left)
+                dialect, from: &reader, order: context.keyspace.order,
+                limits: context.keyspace.limits,
+                ahead: context.keyspace.ahead)
         }
-        context.lookedAt += 4 * (most - max(0, left))
+        context.lookedAt += 4 * (most - max(0, reader.elementsLeft))
         guard case .success(let value) = result else {
             if case .failure(DumpReader.tooExpanded) = result, expansionMax < Strings.bytesMax {
                 context.refuseAllocation()
@@ -64,16 +67,37 @@ extension Keys {
         context.reply.ok()
         // As in Redis, a time too far in the future wraps around to the past.
         let expiry = life &+ (options.isAbsolute ? context.keyspace.ahead : context.now)
-        guard life == 0 || expiry > context.now else {
+        guard life == 0 || expiry > context.expiryTime else {
             context.removeTarget(request[1])
             return .done
         }
         context.store(value, at: request[1])
         context.note(.new, "new", request[1])
         context.note(.generic, "restore", request[1])
-        if life > 0, let handle = context.find(request[1]) {
-            context.keyspace.setExpiry(handle, expiry)
+        guard life > 0 || options.idleSeconds > 0 || options.frequency != nil,
+            let handle = context.keyspace.locate(request[1], in: context.database)
+        else { return .done }
+        context.keyspace.setUse(
+            handle, at: context.now - 1000 * options.idleSeconds, frequency: options.frequency)
+        if life > 0 { context.keyspace.setExpiry(handle, expiry) }
+        return .done
+    }
+
+    /// `SKEIN.DELIFSAME key checksum`, the last step of MIGRATE: deletes the key if it still has the value and the expiry
+    /// that were sent. Replies with 1 if it does, 0 if they differ, and -1 if the key is gone.
+    @Sendable
+    static func deleteIfSame(_ context: inout CommandContext, _ request: borrowing Request)
+        -> Outcome
+    {
+        guard let checksum = context.integer(request, 2) else { return .done }
+        guard let handle = context.peek(request[1]) else {
+            context.reply.integer(-1)
+            return .done
         }
+        guard context.mayLookAt(context.keyspace.copyingEffort(handle)) else { return .done }
+        let isSame = context.keyspace.checksum(handle) == checksum
+        if isSame { context.remove(handle, request[1]) }
+        context.reply.integer(isSame ? 1 : 0)
         return .done
     }
 }
@@ -81,9 +105,10 @@ extension Keys {
 private struct RestoreOptions {
     private(set) var replaces = false
     private(set) var isAbsolute = false
+    private(set) var idleSeconds: Int64 = 0
+    private(set) var frequency: UInt8?
 
-    /// Writes the error reply and returns nil for invalid options. IDLETIME and FREQ are checked,
-    /// but have no effect: they help Redis choose keys to evict.
+    /// Writes the error reply and returns nil for invalid options.
     init?(_ context: inout CommandContext, _ request: borrowing Request) {
         var (hasIdleTime, hasFrequency) = (false, false)
         var position = 4
@@ -101,6 +126,7 @@ private struct RestoreOptions {
                     return nil
                 }
                 hasIdleTime = true
+                idleSeconds = min(seconds, 1 << 23)
             } else if hasValue, !hasIdleTime, request.matches(position, "freq") {
                 position += 1
                 guard let frequency = context.integer(request, position) else { return nil }
@@ -109,6 +135,7 @@ private struct RestoreOptions {
                     return nil
                 }
                 hasFrequency = true
+                self.frequency = UInt8(frequency)
             } else {
                 context.reply.error(ErrorText.syntax)
                 return nil
@@ -128,19 +155,6 @@ extension CommandContext {
         case .set(let set): keyspace.set(key, in: database, to: set)
         case .sortedSet(let set): keyspace.set(key, in: database, to: set)
         case .stream(let stream): keyspace.set(key, in: database, to: stream)
-        }
-    }
-}
-
-extension RestoredValue {
-    fileprivate var logicalBytes: Int {
-        switch self {
-        case .string(let text): text.count
-        case .list(let list): list.logicalBytes
-        case .hash(let hash): hash.logicalBytes
-        case .set(let set): set.logicalBytes
-        case .sortedSet(let set): set.logicalBytes
-        case .stream(let stream): stream.logicalBytes
         }
     }
 }

@@ -115,13 +115,19 @@ enum Keys {
     @Sendable
     static func objectFreq(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome
     {
-        guard context.peek(request[2]) != nil else {
+        guard let handle = context.peek(request[2]) else {
             context.reply.null()
             return .done
         }
-        context.reply.error(
-            "ERR An LFU maxmemory policy is not selected, access frequency not tracked. Please note that when switching between policies at runtime LRU and LFU data will take some time to adjust."
-        )
+        // Counters differ between replicas, so a logged command cannot see them.
+        guard context.mode == .read, let count = context.keyspace.frequency(handle, at: context.now)
+        else {
+            context.reply.error(
+                "ERR An LFU maxmemory policy is not selected, access frequency not tracked. Please note that when switching between policies at runtime LRU and LFU data will take some time to adjust."
+            )
+            return .done
+        }
+        context.reply.integer(Int64(count))
         return .done
     }
 

@@ -22,7 +22,8 @@ enum ClusterMode {
                 ("cluster|getkeysinslot", 4, .slotKeys), ("cluster|info", 2, .info),
                 ("cluster|links", 2, .links),
                 ("cluster|nodes", 2, .nodes), ("cluster|shards", 2, .shards),
-                ("cluster|slots", 2, .slots),
+                ("cluster|slots", 2, .slots), ("cluster|myshardid", 2, .shardID),
+                ("cluster|slot-stats", -4, .slotStatistics),
             ], [.stale], [.slow], tips: [.nondeterministicOutput])
         + rows(
             [

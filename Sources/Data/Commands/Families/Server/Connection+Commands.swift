@@ -53,6 +53,9 @@ enum Connection {
             "command|count", arity: 2, [.loading, .stale], [.slow, .connection],
             scope: .node(.command(.count))),
         CommandSpec(
+            "command|docs", arity: -2, [.loading, .stale], [.slow, .connection],
+            scope: .node(.command(.docs)), tips: [.nondeterministicOutputOrder]),
+        CommandSpec(
             "command|getkeys", arity: -4, [.loading, .stale], [.slow, .connection],
             scope: .node(.command(.getKeys))),
         CommandSpec(
@@ -104,6 +107,34 @@ enum Connection {
             "client|unblock", arity: -3, [.admin, .noscript, .loading, .stale],
             [.admin, .slow, .dangerous, .connection],
             scope: .node(.client(.unblock))),
+        CommandSpec(
+            "client|pause", arity: -3, [.admin, .noscript, .loading, .stale],
+            [.admin, .slow, .dangerous, .connection],
+            scope: .node(.client(.pause))),
+        CommandSpec(
+            "client|unpause", arity: 2, [.admin, .noscript, .loading, .stale],
+            [.admin, .slow, .dangerous, .connection],
+            scope: .node(.client(.unpause))),
+        CommandSpec(
+            "client|tracking", arity: -3, [.noscript, .loading, .stale], [.slow, .connection],
+            scope: .node(.client(.tracking))),
+        CommandSpec(
+            "client|caching", arity: 3, [.noscript, .loading, .stale], [.slow, .connection],
+            scope: .node(.client(.caching))),
+        CommandSpec(
+            "client|getredir", arity: 2, [.noscript, .loading, .stale], [.slow, .connection],
+            scope: .node(.client(.redirection))),
+        CommandSpec(
+            "client|trackinginfo", arity: 2, [.noscript, .loading, .stale], [.slow, .connection],
+            scope: .node(.client(.trackingInfo))),
+        // From Valkey 8.
+        CommandSpec(
+            "client|capa", arity: -3, [.noscript, .loading, .stale], [.slow, .connection],
+            scope: .node(.client(.capabilities))),
+        CommandSpec(
+            "client|import-source", arity: 3, [.admin, .noscript, .loading, .stale],
+            [.admin, .slow, .dangerous, .connection],
+            scope: .node(.client(.importSource))),
         // From 7.2; client libraries send CLIENT SETINFO on every connect.
         CommandSpec(
             "client|no-touch", arity: 3, [.noscript, .loading, .stale], [.slow, .connection],

@@ -1,16 +1,19 @@
 internal import RESP
 
-/// WAIT. The client's node asks every group's leader until enough replicas have the client's writes.
+/// WAIT and WAITAOF. The client's node asks every group's leader until enough replicas have the client's writes.
 enum Wait {
     static let commands: [CommandSpec] = [
         CommandSpec(
             "wait", arity: 3, [.noscript], [.slow, .connection], scope: .everyGroup(.replicas),
-            tips: [.requestAllShards, .responseMin], countReplicas)
+            tips: [.requestAllShards, .responseMin], countReplicas),
+        CommandSpec(
+            "waitaof", arity: 4, [.noscript], [.slow, .connection], scope: .everyGroup(.replicas),
+            tips: [.requestAllShards, .responseMin], countReplicas),
     ]
 
     /// The leader's part: `WAIT index 0` replies with an index of the log and the number of other
     /// replicas that have everything up to there on disk. 0 stands for all that was committed when the
-    /// command arrived.
+    /// command arrived. `WAITAOF index 0 0` counts the leader's own disk, too.
     static func countReplicas(_ context: inout CommandContext, _ request: borrowing Request)
         -> Outcome
     {
@@ -21,7 +24,8 @@ enum Wait {
         let index = asked > 0 ? UInt64(asked) : positions.committed
         context.reply.array(2)
         context.reply.integer(Int64(index))
-        context.reply.integer(Int64(positions.followers.count { $0 >= index }))
+        let own = request.count == 4 && positions.own >= index ? 1 : 0
+        context.reply.integer(Int64(own + positions.followers.count { $0 >= index }))
         return .done
     }
 }
@@ -29,10 +33,12 @@ enum Wait {
 /// How far the replicas of a group are, as its leader knows.
 public struct ReplicaPositions: Sendable {
     public let committed: UInt64
-    /// What each of the other replicas has on disk.
+    /// What the leader has on disk, and what each of the other replicas has.
+    public let own: UInt64
     public let followers: [UInt64]
 
-    public init(committed: UInt64, followers: [UInt64]) {
+    public init(committed: UInt64, own: UInt64, followers: [UInt64]) {
+        self.own = own
         self.committed = committed
         self.followers = followers
     }

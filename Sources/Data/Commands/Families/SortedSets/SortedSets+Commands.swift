@@ -54,10 +54,10 @@ extension SortedSets {
             "zlexcount", arity: 4, [.readonly, .fast], [.read, .sortedset, .fast],
             keys: .one(.at(1, [.ro, .access])), zlexcount),
         CommandSpec(
-            "zrank", arity: 3, [.readonly, .fast], [.read, .sortedset, .fast],
+            "zrank", arity: -3, [.readonly, .fast], [.read, .sortedset, .fast],
             keys: .one(.at(1, [.ro, .access])), zrank),
         CommandSpec(
-            "zrevrank", arity: 3, [.readonly, .fast], [.read, .sortedset, .fast],
+            "zrevrank", arity: -3, [.readonly, .fast], [.read, .sortedset, .fast],
             keys: .one(.at(1, [.ro, .access])), zrevrank),
         CommandSpec(
             "zincrby", arity: 4, [.write, .denyoom, .fast], [.write, .sortedset, .fast],

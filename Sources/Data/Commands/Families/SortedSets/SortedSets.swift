@@ -41,27 +41,36 @@ enum SortedSets {
 
     @Sendable
     static func zrank(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
-        guard let set = context.sortedSet(request[1], orElse: Missing.null)?.value else {
-            return .done
-        }
-        if let rank = set.rank(of: request[2]) {
-            context.reply.integer(Int64(rank))
-        } else {
-            context.reply.null()
-        }
-        return .done
+        rank(&context, request, descending: false)
     }
 
     @Sendable
     static func zrevrank(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
-        guard let set = context.sortedSet(request[1], orElse: Missing.null)?.value else {
+        rank(&context, request, descending: true)
+    }
+
+    private static func rank(
+        _ context: inout CommandContext, _ request: borrowing Request, descending: Bool
+    ) -> Outcome {
+        guard request.count <= 4 else {
+            return context.wrongArity(descending ? "zrevrank" : "zrank")
+        }
+        let withScore = request.count == 4
+        guard !withScore || request.matches(3, "withscore") else {
+            context.reply.error(ErrorText.syntax)
             return .done
         }
-        if let rank = set.rank(of: request[2]) {
-            context.reply.integer(Int64(set.count - 1 - rank))
-        } else {
-            context.reply.null()
+        func missing(_ context: inout CommandContext) {
+            if withScore { context.reply.nullArray() } else { context.reply.null() }
         }
+        guard let set = context.sortedSet(request[1], orElse: missing)?.value else { return .done }
+        guard let rank = set.rank(of: request[2]) else {
+            missing(&context)
+            return .done
+        }
+        if withScore { context.reply.array(2) }
+        context.reply.integer(Int64(descending ? set.count - 1 - rank : rank))
+        if withScore { context.reply.double(set.score(of: request[2]) ?? 0) }
         return .done
     }
 

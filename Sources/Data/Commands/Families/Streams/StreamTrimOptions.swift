@@ -8,11 +8,9 @@ struct StreamTrimOptions {
     private(set) var wholeBlocks = false
     private(set) var limit = 0
     private(set) var mustExist = false
+    private var references: StreamReferences?
     /// The position of XADD's id.
     private(set) var end = 2
-
-    /// The most entries that `~` removes without LIMIT: a hundred blocks.
-    private static let limitOfBlocks = 10_000
 
     /// Writes the error reply and returns nil for invalid options.
     init?(_ context: inout CommandContext, _ request: borrowing Request, isAdding: Bool) {
@@ -32,6 +30,8 @@ struct StreamTrimOptions {
                 self.limit = Int(limit)
                 isLimited = true
                 end += 1
+            } else if references == nil, let given = StreamReferences(request, at: end) {
+                references = given
             } else if isAdding, request.matches(end, "nomkstream") {
                 mustExist = true
             } else if isAdding {
@@ -44,6 +44,8 @@ struct StreamTrimOptions {
             }
             end += 1
         }
+        // Without LIMIT, `~` removes at most a hundred blocks.
+        if wholeBlocks, !isLimited { limit = 100 * context.keyspace.limits.streamNodeMaxEntries }
         guard let error = finish(isAdding: isAdding, isLimited: isLimited) else { return }
         context.reply.error(error)
         return nil
@@ -85,7 +87,6 @@ struct StreamTrimOptions {
         if isLimited, !wholeBlocks {
             return "ERR syntax error, LIMIT cannot be used without the special ~ option"
         }
-        if wholeBlocks, !isLimited { limit = Self.limitOfBlocks }
         return nil
     }
 
@@ -94,7 +95,12 @@ struct StreamTrimOptions {
         _ stream: StreamValue, _ key: Span<UInt8>, _ context: inout CommandContext
     ) -> Int {
         guard let trimming else { return 0 }
-        let removed = stream.trim(trimming, wholeBlocks: wholeBlocks, limit: limit)
+        let removed =
+            if let references, references != .keep {
+                references.trim(stream, trimming, limit: limit, &context)
+            } else {
+                stream.trim(trimming, wholeBlocks: wholeBlocks, limit: limit)
+            }
         if removed > 0 { context.note(.stream, "xtrim", key) }
         return removed
     }

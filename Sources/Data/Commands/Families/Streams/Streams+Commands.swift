@@ -21,6 +21,13 @@ extension Streams {
             CommandSpec(
                 "xdel", arity: -3, [.write, .fast], [.write, .stream, .fast],
                 keys: .one(.at(1, [.rw, .delete])), xdel),
+            // From Redis 8.2.
+            CommandSpec(
+                "xdelex", arity: -5, [.write, .fast], [.write, .stream, .fast],
+                keys: .one(.at(1, [.rw, .delete])), xdelex),
+            CommandSpec(
+                "xackdel", arity: -6, [.write, .fast], [.write, .stream, .fast],
+                keys: .one(.at(1, [.rw, .update, .delete])), xackdel),
             CommandSpec(
                 "xtrim", arity: -4, [.write], [.write, .stream, .slow],
                 keys: .one(.at(1, [.rw, .delete])), tips: [.nondeterministicOutput], xtrim

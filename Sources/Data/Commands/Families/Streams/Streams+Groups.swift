@@ -186,11 +186,12 @@ extension CommandContext {
 
     /// A consumer that acts now, and is created if it is missing.
     mutating func consumer(
-        _ name: Span<UInt8>, of group: StreamGroup, _ stream: StreamValue, _ key: Span<UInt8>
+        _ name: Span<UInt8>, of group: StreamGroup, _ stream: StreamValue, _ key: Span<UInt8>,
+        getsEntries: Bool = false
     ) -> StreamConsumer {
         if events != nil, stream.consumer(name, of: group) == nil {
             events?.add(.stream, "xgroup-createconsumer", key, in: database)
         }
-        return stream.see(name, of: group, at: now)
+        return stream.see(name, of: group, at: now, active: getsEntries ? now : nil)
     }
 }

@@ -52,11 +52,13 @@ extension Streams {
         let now = context.now
         context.reply.array(stream.consumerCount(of: group))
         stream.forEachConsumer(of: group) { name, consumer in
-            context.reply.map(3)
+            context.reply.map(4)
             context.reply.bulk("name")
             context.reply.bulk(name)
             context.reply.field("pending", stream.pendingCount(of: consumer))
             context.reply.field("idle", Int(max(now &- consumer.seen, 0)))
+            context.reply.field(
+                "inactive", consumer.active < 0 ? -1 : Int(max(now &- consumer.active, 0)))
             return !context.reply.isCut
         }
         return .done
@@ -145,10 +147,11 @@ extension ReplyWriter {
             bulk("consumers")
             array(stream.consumerCount(of: group))
             stream.forEachConsumer(of: group) { name, consumer in
-                map(4)
+                map(5)
                 bulk("name")
                 bulk(name)
                 field("seen-time", Int(consumer.seen))
+                field("active-time", Int(consumer.active))
                 field("pel-count", stream.pendingCount(of: consumer))
                 pending(in: group, of: consumer, stream, limit: limit)
                 return !isCut

@@ -238,7 +238,7 @@ extension CommandContext {
         _ consumer: inout StreamConsumer?, _ name: Span<UInt8>, _ group: StreamGroup,
         _ stream: StreamValue, _ key: Span<UInt8>
     ) {
-        let owner = consumer ?? self.consumer(name, of: group, stream, key)
+        let owner = consumer ?? self.consumer(name, of: group, stream, key, getsEntries: true)
         consumer = owner
         let before = old?.deliveries ?? 1
         stream.setPending(

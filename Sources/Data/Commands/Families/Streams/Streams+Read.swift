@@ -128,7 +128,9 @@ public enum StreamWait {
         guard let keys = StreamReadOptions.keys(of: request) else { return 0 }
         var hasLast = false
         for position in keys.upperBound..<request.count
-        where request[position].count > 0 && request[position][0] == UInt8(ascii: "$") {
+        where request[position].count > 0
+            && [UInt8(ascii: "$"), UInt8(ascii: "+")].contains(request[position][0])
+        {
             hasLast = true
         }
         return hasLast ? 42 * keys.count : 0
@@ -191,7 +193,9 @@ extension Streams {
             count += 1
             if context.asksOnly { break }
             context.reply.name(ofPair: request[position])
-            let consumer = context.consumer(request[name + 1], of: group, stream, request[position])
+            let consumer = context.consumer(
+                request[name + 1], of: group, stream, request[position],
+                getsEntries: isNew && !options.needsNoAck)
             if isNew {
                 let ids = context.reply.deliver(stream, after: group.lastID, limit: limit)
                 var group = group
@@ -254,10 +258,13 @@ extension CommandContext {
         for position in options.keys {
             if isOther(request[position]) { return nil }
             let text = request[position + options.keys.count].beforeZero
-            if text.count == 1, text[0] == UInt8(ascii: "$") {
+            if text.count == 1, text[0] == UInt8(ascii: "$") || text[0] == UInt8(ascii: "+") {
                 hasLast = true
                 let known = attempt.flatMap { $0.lastIDs.isEmpty ? nil : $0.lastIDs[ids.count] }
-                ids.append(known ?? streamIfAny(request[position])?.head.lastID ?? .zero)
+                let stream = streamIfAny(request[position])
+                // `+` reads the last entry, if there is one.
+                let beforeLast = text[0] == UInt8(ascii: "+") ? stream?.lastEntryID?.previous : nil
+                ids.append(known ?? beforeLast ?? stream?.head.lastID ?? .zero)
             } else if text.count == 1, text[0] == UInt8(ascii: ">") {
                 reply.error(
                     "ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option."

@@ -36,7 +36,7 @@ enum Streams {
                 request[options.end], given, after: known?.head.lastID ?? .zero, draft.textBytes),
             let stream = known ?? context.streamOrNew(request[1])
         else { return .done }
-        stream.append(id, draft)
+        stream.append(id, draft, limits: context.keyspace.limits)
         context.reply.id(id)
         context.note(.stream, "xadd", request[1])
         _ = options.trim(stream, request[1], &context)

@@ -20,10 +20,10 @@ struct HyperLogLog {
     static let registerCount = 16384
     private static let headerBytes = 16
     private static let denseBytes = headerBytes + registerCount * 6 / 8
-    /// Redis's default for hll-sparse-max-bytes. A constant, because all nodes must agree.
-    private static let sparseBytesMax = 3000
 
     private(set) var bytes: [UInt8]
+    /// `hll-sparse-max-bytes`.
+    var sparseBytesMax = 3000
 
     /// An empty one.
     init() {
@@ -163,7 +163,7 @@ struct HyperLogLog {
         let after = first + run.count - 1 - register
         if after > 0 { runs += Run(value: run.value, count: after).bytes }
         let growth = runs.count - run.byteCount
-        guard growth <= 0 || bytes.count + growth <= Self.sparseBytesMax else { return .noCapacity }
+        guard growth <= 0 || bytes.count + growth <= sparseBytesMax else { return .noCapacity }
         bytes.replaceSubrange(at..<min(at + run.byteCount, bytes.count), with: runs)
         joinRuns(from: previous ?? Self.headerBytes)
         return .raised

@@ -7,6 +7,7 @@ enum HyperLogLogs {
     @Sendable
     static func pfadd(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
         guard var (log, isChanged) = context.hyperLogLogOrNew(request[1]) else { return .done }
+        log.sparseBytesMax = context.keyspace.limits.hllSparseMaxBytes
         for position in 2..<request.count {
             guard let raised = log.add(request[position]) else { return context.damaged() }
             if raised { isChanged = true }
@@ -42,6 +43,7 @@ enum HyperLogLogs {
         guard let union = context.union(request),
             var (log, _) = context.hyperLogLogOrNew(request[1])
         else { return .done }
+        log.sparseBytesMax = context.keyspace.limits.hllSparseMaxBytes
         guard !union.isDense || log.makeDense() else { return context.damaged() }
         for (register, value) in union.registers.enumerated() where value > 0 {
             _ = log.raise(register, to: value)

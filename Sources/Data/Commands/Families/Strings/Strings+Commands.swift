@@ -39,6 +39,11 @@ extension Strings {
             keys: .one(.from(1, to: -1, step: 2, [.ow, .insert])),
             crossGroup: .assign(onlyIfAbsent: true),
             tips: [.requestMultiShard, .responseMin], msetnx),
+        // From Redis 8.4.
+        CommandSpec(
+            "msetex", arity: -4, [.write, .denyoom, .movablekeys], [.write, .string, .slow],
+            keys: .one(.counted(at: 1, step: 2, [.ow, .update])), crossGroup: .assignWithOptions,
+            tips: [.requestMultiShard, .responseAllSucceeded], msetex),
         CommandSpec(
             "append", arity: 3, [.write, .denyoom, .fast], [.write, .string, .fast],
             keys: .one(.at(1, [.rw, .insert])), append),

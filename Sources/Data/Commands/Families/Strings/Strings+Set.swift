@@ -159,7 +159,7 @@ private struct SetOptions {
         return expiry.unit == option.unit && expiry.isRelative == option.isRelative
     }
 
-    private static func expiry(_ request: borrowing Request, _ position: Int) -> ExpiryOption? {
+    static func expiry(_ request: borrowing Request, _ position: Int) -> ExpiryOption? {
         let number = position + 1
         if request.matches(position, "ex") { return .relative(.seconds, at: number) }
         if request.matches(position, "px") { return .relative(.milliseconds, at: number) }
@@ -170,6 +170,61 @@ private struct SetOptions {
             return ExpiryOption(position: number, unit: .milliseconds, isRelative: false)
         }
         return nil
+    }
+}
+
+extension Strings {
+    /// `MSETEX count key value ... [NX | XX] [EX s | PX ms | EXAT s | PXAT ms | KEEPTTL]`
+    @Sendable
+    static func msetex(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+        guard let count = request.integer(at: 1), 1...Int64(Int32.max) ~= count else {
+            context.reply.error("ERR invalid numkeys value")
+            return .done
+        }
+        let end = 2 + 2 * Int(count)
+        guard end <= request.count else {
+            context.reply.error("ERR wrong number of key-value pairs")
+            return .done
+        }
+        var (mustExist, option, keepsExpiry): (Bool?, ExpiryOption?, Bool) = (nil, nil, false)
+        var position = end
+        while position < request.count {
+            if request.matches(position, "nx"), mustExist != true {
+                mustExist = false
+            } else if request.matches(position, "xx"), mustExist != false {
+                mustExist = true
+            } else if request.matches(position, "keepttl"), option == nil {
+                keepsExpiry = true
+            } else if position + 1 < request.count, !keepsExpiry,
+                let next = SetOptions.expiry(request, position),
+                option.map({ $0.unit == next.unit && $0.isRelative == next.isRelative }) ?? true
+            {
+                option = next
+                position += 1
+            } else {
+                context.reply.error(ErrorText.syntax)
+                return .done
+            }
+            position += 1
+        }
+        let time = option?.time(&context, request, command: "msetex")
+        guard option == nil || time != nil else { return .done }
+        let keys = stride(from: 2, to: end, by: 2)
+        if let mustExist {
+            for key in keys where (context.find(request[key]) != nil) != mustExist {
+                context.reply.integer(0)
+                return .done
+            }
+        }
+        for key in keys {
+            context.setString(
+                request[key], to: request[key + 1],
+                expiry: time.map { .set($0) } ?? (keepsExpiry ? .keep : .remove))
+            context.note(.string, "set", request[key])
+            if time != nil { context.note(.generic, "expire", request[key]) }
+        }
+        context.reply.integer(1)
+        return .done
     }
 }
 
@@ -192,7 +247,7 @@ extension CommandContext {
 
     /// Sets a key's expiry, or removes the key at once if that time has come.
     mutating func expire(_ handle: KeyHandle, _ key: Span<UInt8>, at time: Int64) {
-        if time <= now {
+        if time <= expiryTime {
             remove(handle, key)
         } else {
             keyspace.setExpiry(handle, time)

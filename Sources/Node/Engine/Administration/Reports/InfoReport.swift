@@ -108,7 +108,7 @@ enum InfoReport {
             "client_recent_max_input_buffer:0",
             "client_recent_max_output_buffer:0",
             "blocked_clients:\(engine.clients.blockedCount(engine.router))",
-            "tracking_clients:0",
+            "tracking_clients:\(engine.clients.trackingCounts.clients)",
             "clients_in_timeout_table:0",
         ]
     }
@@ -132,7 +132,9 @@ enum InfoReport {
             "used_memory_peak_human:\(human(max(resident, host.peakBytes)))",
             "total_system_memory:\(host.systemBytes)",
             "total_system_memory_human:\(human(host.systemBytes))", "maxmemory:\(limit)",
-            "maxmemory_human:\(human(limit))", "maxmemory_policy:noeviction",
+            "maxmemory_human:\(human(limit))",
+            "maxmemory_policy:\(engine.context.configuration.eviction.policy.rawValue)",
+            "dataset_capacity:\(host.memoryBytes > 0 ? MemoryLimits.capacity(ofProcess: host.memoryBytes) : 0)",
             "mem_clients_normal:\(engine.context.clientMemory.bytes)",
             "maxmemory_clients:\(engine.context.clientMemory.bytesMax == .max ? 0 : engine.context.clientMemory.bytesMax)",
             "mem_fragmentation_ratio:\(ratio(resident, used))",
@@ -207,7 +209,11 @@ enum InfoReport {
             "client_output_buffer_limit_disconnections:\(counts[.outputLimitDisconnections])",
             "sync_full:0",
             "sync_partial_ok:0", "sync_partial_err:0",
-            "expired_keys:\(current.expired - before.expired)", "evicted_keys:0",
+            "expired_keys:\(current.expired - before.expired)",
+            "evicted_keys:\(current.evicted - min(current.evicted, before.evicted))",
+            "tracking_total_keys:\(engine.clients.trackingCounts.keys)",
+            "tracking_total_items:\(engine.clients.trackingCounts.readers)",
+            "tracking_total_prefixes:\(engine.clients.trackingCounts.prefixes)",
             "keyspace_hits:\(current.hits - before.hits)",
             "keyspace_misses:\(current.misses - before.misses)",
             "pubsub_channels:\(engine.clients.subscriptions[.channel].count)",
@@ -277,6 +283,7 @@ enum InfoReport {
             lines.append("raft_leader_port:\(peer?.hello?.clientPort ?? 0)")
             lines.append("connected_slaves:0")
         }
+        lines += engine.clients.exportSummaries.enumerated().map { "export\($0):\($1)" }
         let id = engine.membership.map.map(PublicID.replicationID)
         lines.append("master_failover_state:no-failover")
         lines.append("master_replid:\(id ?? String(repeating: "0", count: 40))")

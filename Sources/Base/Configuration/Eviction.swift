@@ -1,0 +1,59 @@
+/// `maxmemory-policy`: what happens when the keys reach `maxmemory`.
+public enum MaxMemoryPolicy: String, CaseIterable, Sendable {
+    case volatileLRU = "volatile-lru"
+    case volatileLFU = "volatile-lfu"
+    case volatileRandom = "volatile-random"
+    case volatileTTL = "volatile-ttl"
+    case allKeysLRU = "allkeys-lru"
+    case allKeysLFU = "allkeys-lfu"
+    case allKeysRandom = "allkeys-random"
+    case noEviction = "noeviction"
+}
+
+/// The directives about eviction, with Redis's defaults.
+public struct EvictionDirectives: Equatable, Sendable {
+    public var policy = MaxMemoryPolicy.noEviction
+    /// `maxmemory-samples`.
+    public var samples = 5
+    /// `lfu-log-factor` and `lfu-decay-time`.
+    public var logFactor = 10
+    public var decayMinutes = 1
+    /// `maxmemory-evict-databases` and `maxmemory-evict-prefixes`: a key may be evicted only if it matches both. Empty for all.
+    public var databases: [Int] = []
+    public var prefixes: [String] = []
+}
+
+extension Directive {
+    static let eviction: [Directive] = [
+        .choice("maxmemory-policy", \.eviction.policy, .clusterWide),
+        .words(
+            "maxmemory-evict-databases", .clusterWide,
+            read: { $0.eviction.databases.map(String.init).joined(separator: " ") },
+            write: { (configuration, words) throws(ValueError) in
+                var databases: Set<Int> = []
+                for word in words where !word.isEmpty {
+                    guard let number = strictInteger(word) else {
+                        throw ValueError("argument couldn't be parsed into an integer")
+                    }
+                    try check(number, in: 0...15)
+                    databases.insert(number)
+                }
+                configuration.eviction.databases = databases.sorted()
+            }),
+        .words(
+            "maxmemory-evict-prefixes", .clusterWide,
+            read: { $0.eviction.prefixes.joined(separator: " ") },
+            write: { (configuration, words) throws(ValueError) in
+                // The value travels as one line, where a blank would make two shorter prefixes.
+                guard words.count <= 64,
+                    !words.contains(where: { $0.contains(where: \.isWhitespace) })
+                else {
+                    throw ValueError("at most 64 prefixes without blanks are possible")
+                }
+                configuration.eviction.prefixes = words.filter { !$0.isEmpty }
+            }),
+        .integer("maxmemory-samples", \.eviction.samples, 1...64, .clusterWide),
+        .integer("lfu-log-factor", \.eviction.logFactor, 0...Int(Int32.max), .clusterWide),
+        .integer("lfu-decay-time", \.eviction.decayMinutes, 0...Int(Int32.max), .clusterWide),
+    ]
+}

@@ -1,0 +1,77 @@
+public import Bytes
+internal import Store
+
+/// The names of the keys that a replica's latest entries have changed, for client-side caching and for replicas of Redis.
+///
+/// A consumer's cursor is a log index, so it is valid on every replica of the group. A replica keeps a journal only while
+/// somebody asks for it (`Feed`), and only the last few megabytes. A consumer whose cursor is older must assume that every
+/// key has changed. Flushes and splits truncate the journal for that reason.
+///
+///     record = u8 database | varint writer | varint length | key
+public final class ChangeJournal {
+    /// The journal holds between one and two generations.
+    private static let generationBytes = 2 << 20
+    /// A change of a longer key truncates the journal, because consumers send names back in one frame.
+    static let keyBytesMax = 16 << 10
+    /// A journal that nobody has asked for is dropped after this much log time.
+    public static let idleMilliseconds: Int64 = 10_000
+
+    private struct Generation: ~Copyable {
+        var records = ByteBuffer()
+        /// Where the records of each entry begin.
+        var starts: [(entry: UInt64, offset: Int)] = []
+
+        func append(after cursor: UInt64, to bytes: inout ByteBuffer) {
+            var first = starts.count
+            while first > 0, starts[first - 1].entry > cursor { first -= 1 }
+            guard first < starts.count else { return }
+            bytes.append(records.readable.extracting(droppingFirst: starts[first].offset))
+        }
+    }
+
+    private var older = Generation()
+    private var newer = Generation()
+    /// The changes of all later entries are here.
+    private var completeAfter: UInt64
+    /// When a consumer last asked, in milliseconds of log time.
+    public internal(set) var usedAt: Int64 = 0
+
+    init(after entry: UInt64) { completeAfter = entry }
+
+    public func add(_ key: Span<UInt8>, in database: Int, by writer: UInt64, entry: UInt64) {
+        guard key.count <= Self.keyBytesMax else { return truncate(upTo: entry) }
+        if newer.records.count >= Self.generationBytes {
+            completeAfter = max(completeAfter, older.starts.last?.entry ?? 0)
+            older = exchange(&newer, with: Generation())
+        }
+        if newer.starts.last?.entry != entry { newer.starts.append((entry, newer.records.count)) }
+        newer.records.append(UInt8(database))
+        newer.records.append(varint: writer)
+        newer.records.append(lengthPrefixed: key)
+    }
+
+    /// Any key may have changed in this entry.
+    public func truncate(upTo entry: UInt64) { completeAfter = entry }
+
+    /// The records of the entries after `cursor`; nil if some are missing. A key may occur several times.
+    public func records(after cursor: UInt64) -> [UInt8]? {
+        guard cursor >= completeAfter else { return nil }
+        var bytes = ByteBuffer()
+        older.append(after: cursor, to: &bytes)
+        newer.append(after: cursor, to: &bytes)
+        return bytes.copyBytes()
+    }
+
+    /// Calls `body` with each record's key, database and writer (`CommandContext.writer`).
+    public static func forEach(in records: Span<UInt8>, _ body: (Span<UInt8>, Int, UInt64) -> Void)
+        throws(DecodeError)
+    {
+        var reader = ByteReader(records)
+        while reader.remaining > 0 {
+            let database = Int(try reader.read(UInt8.self))
+            guard database < Keyspace.databaseCount else { throw .invalid("database") }
+            let writer = try reader.readVarint()
+            body(try reader.readLengthPrefixed(), database, writer)
+        }
+    }
+}

@@ -1,0 +1,229 @@
+internal import Bytes
+internal import Cluster
+internal import RESP
+internal import Store
+
+/// SKEIN.FEED: what a node reads from a group on behalf of tracking clients, replicas of Redis, MIGRATE and DEBUG. Clients
+/// cannot send it. As an ordinary read it is linearizable, and follows the group's leader. It uses no key.
+///
+///     POSITION                  -> last applied index
+///     CHANGES index             -> [last applied index, records of `ChangeJournal` or null if they are incomplete]
+///     SCAN cursor dialect       -> [next cursor, untimed hashes, RDB records]
+///     VALUES dialect key ...    -> for each of the first keys: null, or [expiry or 0, payload, checksum, field, expiry ...]
+///     LIBRARIES checksum        -> [checksum, RDB records, payload of FUNCTION DUMP], or null if they have that checksum
+///     DIGEST cursor             -> [next cursor, sum of the keys' digests]
+///     DESCRIBE key              -> [value's digest, line of DEBUG OBJECT], or null
+///     SLOTS                     -> for each slot with keys in database 0: slot, count
+///
+/// POSITION and CHANGES make the replica keep a journal. Cursors are those of SCAN. With the dialect `untimed`, payloads and
+/// records lack the expiries of fields: SCAN then names the hashes that have some, and VALUES lists them.
+public enum Feed {
+    public enum Verb: String, Sendable {
+        case position, changes, scan, values, libraries, digest, describe, slots
+    }
+
+    static let commands: [CommandSpec] = [
+        CommandSpec(
+            "skein.feed", arity: -2, [.admin, .noscript, .noMulti], [.admin, .slow, .dangerous],
+            scope: .everyGroup(.feed), run)
+    ]
+
+    /// The longest key that a request may name, in bytes.
+    public static let keyBytesMax = ChangeJournal.keyBytesMax
+    /// In place of a `DumpDialect`.
+    public static let untimed = "untimed"
+    /// A reply ends after the key with which it exceeds this.
+    private static let pageBytes = 256 << 10
+
+    /// The arguments of a request.
+    public static func request(_ verb: Verb, _ words: String..., keys: [[UInt8]] = []) -> [[UInt8]]
+    {
+        (["SKEIN.FEED", verb.rawValue] + words).map { Array($0.utf8) } + keys
+    }
+
+    @Sendable
+    private static func run(_ context: inout CommandContext, _ request: borrowing Request)
+        -> Outcome
+    {
+        let number = request.count > 2 ? request.integer(at: 2) : nil
+        switch (context.mode == .read ? Verb(rawValue: request[1].text) : nil, request.count) {
+        case (.position, 2):
+            _ = journal(&context)
+            context.reply.integer(Int64(context.entry))
+        case (.changes, 3) where number ?? -1 >= 0:
+            let records = journal(&context).records(after: UInt64(number ?? 0))
+            context.reply.array(2)
+            context.reply.integer(Int64(context.entry))
+            if let records { context.reply.bulk(records.span) } else { context.reply.null() }
+        case (.scan, 4):
+            scan(&context, from: number ?? 0, DumpDialect(rawValue: request[3].text))
+        case (.values, 4...):
+            values(&context, request, DumpDialect(rawValue: request[2].text))
+        case (.libraries, 3): libraries(&context, request, known: number)
+        case (.digest, 3): digest(&context, from: number ?? 0)
+        case (.describe, 3): describe(&context, request[2])
+        case (.slots, 2): slots(&context)
+        default: context.reply.error(ErrorText.syntax)
+        }
+        return .done
+    }
+
+    private static func journal(_ context: inout CommandContext) -> ChangeJournal {
+        let journal = context.journal ?? ChangeJournal(after: context.entry)
+        journal.usedAt = context.now
+        context.journal = journal
+        return journal
+    }
+
+    /// Visits keys until `body` returns false, or the group has no more. Returns the next cursor.
+    private static func page(
+        _ context: borrowing CommandContext, from raw: Int64, _ body: (KeyHandle) -> Bool
+    ) -> Int64 {
+        var cursor = ScanCursor(raw: UInt64(bitPattern: raw))
+        var hasSpace = true
+        repeat {
+            cursor = context.keyspace.scan(from: cursor, in: context.database, atLeast: 1) {
+                if !body($0) { hasSpace = false }
+            }
+        } while hasSpace && context.keyspace.goesOn(cursor)
+        return Int64(cursor.raw)
+    }
+
+    private static func scan(
+        _ context: inout CommandContext, from cursor: Int64, _ dialect: DumpDialect?
+    ) {
+        var writer = DumpWriter(selecting: context.database)
+        var (totals, visited) = (RDBTotals(), 0)
+        var untimed: [[UInt8]] = []
+        let next = page(context, from: cursor) {
+            context.keyspace.appendRecord(of: $0, dialect, to: &writer, &totals)
+            if dialect == nil, hasFieldExpiries($0, context.keyspace),
+                context.keyspace.key(of: $0).count <= keyBytesMax
+            {
+                untimed.append(context.keyspace.key(of: $0).copied)
+            }
+            visited += 1
+            return writer.bytes.count < pageBytes && visited < 1000
+        }
+        guard totals.oversized.isEmpty else { return context.reply.error(ErrorText.stringTooLong) }
+        context.reply.array(3)
+        context.reply.integer(next)
+        context.reply.array(untimed.count)
+        for name in untimed { context.reply.bulk(name.span) }
+        context.reply.bulk(writer.bytes.readable.extracting(first: totals.keys > 0 ? .max : 0))
+    }
+
+    private static func values(
+        _ context: inout CommandContext, _ request: borrowing Request, _ dialect: DumpDialect?
+    ) {
+        let list = context.reply.openArray()
+        var (position, bytes) = (3, 0)
+        while position < request.count, bytes < pageBytes {
+            defer { position += 1 }
+            guard let handle = alive(request[position], context) else {
+                context.reply.null()
+                continue
+            }
+            let payload = context.keyspace.dump(handle, dialect)
+            guard payload.count <= Strings.bytesMax else {
+                context.reply.discard(list)
+                return context.reply.error(ErrorText.stringTooLong)
+            }
+            let expiries = dialect == nil ? fieldExpiries(handle, context.keyspace) : []
+            context.reply.array(3 + 2 * expiries.count)
+            context.reply.integer(context.keyspace.absoluteExpiry(of: handle))
+            context.reply.bulk(payload.readable)
+            context.reply.integer(context.keyspace.checksum(handle))
+            for (field, expiry) in expiries {
+                context.reply.bulk(field.span)
+                context.reply.integer(expiry)
+            }
+            bytes += payload.count
+        }
+        context.reply.closeArray(list, count: position - 3)
+    }
+
+    private static func hasFieldExpiries(_ handle: KeyHandle, _ keyspace: borrowing Keyspace)
+        -> Bool
+    {
+        keyspace.kind(of: handle) == .hash && keyspace.hash(handle).nextTime != nil
+    }
+
+    private static func fieldExpiries(_ handle: KeyHandle, _ keyspace: borrowing Keyspace) -> [(
+        [UInt8], Int64
+    )] {
+        guard hasFieldExpiries(handle, keyspace) else { return [] }
+        let (hash, ahead) = (keyspace.hash(handle), keyspace.ahead)
+        var expiries: [([UInt8], Int64)] = []
+        hash.forEach { field, _ in
+            if let time = hash.time(of: field) { expiries.append((field.copied, time - ahead)) }
+            return true
+        }
+        return expiries
+    }
+
+    private static func alive(_ key: Span<UInt8>, _ context: borrowing CommandContext) -> KeyHandle?
+    {
+        guard let handle = context.keyspace.locate(key, in: context.database),
+            !context.keyspace.isDead(handle)
+        else { return nil }
+        return handle
+    }
+
+    private static func libraries(
+        _ context: inout CommandContext, _ request: borrowing Request, known: Int64?
+    ) {
+        let records = context.libraryRecords
+        let checksum = Int64(bitPattern: CRC64.checksum(records.span))
+        guard checksum != known else { return context.reply.null() }
+        context.reply.array(3)
+        context.reply.integer(checksum)
+        context.reply.bulk(records.span)
+        _ = Functions.dump(&context, request)
+    }
+
+    private static func digest(_ context: inout CommandContext, from cursor: Int64) {
+        var (sum, effort): (UInt64, Int) = (0, 0)
+        let next = page(context, from: cursor) {
+            effort += 16 + context.keyspace.copyingEffort($0)
+            if !context.keyspace.isDead($0) {
+                var digest = StateHash(seed: UInt64(context.database))
+                digest.feed(context.keyspace.key(of: $0))
+                digest.feed(context.keyspace.checksum($0))
+                sum &+= digest.value
+            }
+            return effort < 1 << 15
+        }
+        context.reply.array(2)
+        context.reply.integer(next)
+        context.reply.integer(Int64(bitPattern: sum))
+    }
+
+    private static func describe(_ context: inout CommandContext, _ key: Span<UInt8>) {
+        guard let handle = alive(key, context) else { return context.reply.null() }
+        let length = context.keyspace.dump(handle).count - DumpFormat.footerBytes - 1
+        let idle = context.idleSeconds(handle)
+        context.reply.array(2)
+        context.reply.integer(
+            Int64(
+                bitPattern: RestoredValue(handle, in: context.keyspace).digest(
+                    at: .min, ahead: context.keyspace.ahead) ?? 0))
+        context.reply.bulk(
+            "Value at:0x0 refcount:1 encoding:\(context.keyspace.encodingName(handle)) serializedlength:\(length) "
+                + "lru:\((context.now / 1000 - idle) & 0xff_ffff) lru_seconds_idle:\(idle)")
+    }
+
+    private static func slots(_ context: inout CommandContext) {
+        let list = context.reply.openArray()
+        var count = 0
+        for range in context.keyspace.ranges {
+            for slot in Int(range.first.raw)...Int(range.last.raw)
+            where context.keyspace.keyCount(0, slot: slot) > 0 {
+                context.reply.integer(Int64(slot))
+                context.reply.integer(Int64(context.keyspace.keyCount(0, slot: slot)))
+                count += 2
+            }
+        }
+        context.reply.closeArray(list, count: count)
+    }
+}

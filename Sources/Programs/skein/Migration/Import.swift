@@ -1,0 +1,143 @@
+import ArgumentParser
+import Glibc
+
+/// `skein import dump.rdb`, `skein import redis://HOST`
+struct Import: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        abstract:
+            "Copies the data of a Redis or Valkey into the cluster, from an RDB file or live.",
+        discussion: """
+            A file is read completely before anything is written, so that damage, module types and too \
+            little memory are found first.
+
+            With a URL, this follows the server as a replica; of a Redis Cluster, all its primaries. \
+            Meanwhile the cluster serves reads and refuses other writers. When both sides are in sync, \
+            press Enter or run it again with --cut-over: it compares all keys, stops the source's writes \
+            for good, and opens Skein for them. docs/migrating.md has the details.
+
+            An import that was interrupted can be run again. Exits with 0 when it is complete, else with 1.
+            """)
+
+    @Argument(
+        help:
+            "An RDB file, or redis://[[USER:]PASSWORD@]HOST[:PORT]; rediss:// for TLS. The password may also be in $SKEIN_SOURCE_PASSWORD."
+    )
+    var source: String
+
+    @OptionGroup var member: Node.Member
+
+    @Flag(help: "Delete the keys that the cluster has already.")
+    var flush = false
+
+    @Flag(help: "For a file: keep the keys that the cluster has, except those of the same names.")
+    var merge = false
+
+    @Flag(help: "Leave out keys of module types and of databases above 15.")
+    var skipUnsupported = false
+
+    @Flag(help: "Begin although the data seems too large for the nodes' memory.")
+    var skipMemoryCheck = false
+
+    @OptionGroup(title: "Live import") var live: LiveOptions
+
+    struct LiveOptions: ParsableArguments {
+        @Flag(help: "Cut over as soon as both sides are in sync.")
+        var cutOver = false
+
+        @Flag(
+            help:
+                "You have stopped the source's writers yourself, so it needs neither CLIENT PAUSE nor CONFIG SET."
+        )
+        var writersStopped = false
+
+        @Flag(help: "Give up an import: end import-mode, and keep the keys copied so far.")
+        var abort = false
+
+        @Option(help: "Where the source's RDB file and its stream wait, in files without names.")
+        var spoolDir = "/var/tmp"
+
+        @Option(help: "The CA certificates to trust for the source; the system's if not given.")
+        var sourceCacert = ""
+
+        @Option(help: "The client certificate for the source.")
+        var sourceCert = ""
+
+        @Option(help: "Its private key.")
+        var sourceKey: String?
+    }
+
+    private var isLive: Bool { source.contains("://") }
+
+    func validate() throws {
+        if merge, flush || isLive {
+            throw ValidationError("--merge is for a file, and excludes --flush.")
+        }
+        if !isLive, live.cutOver || live.abort || live.writersStopped {
+            throw ValidationError("This option is for a live import.")
+        }
+    }
+
+    func run() throws {
+        do {
+            let target = try ImportTarget(member)
+            if isLive {
+                try LiveImport(self, into: target).run()
+            } else {
+                try importFile(into: target)
+            }
+        } catch {
+            complain("skein: \(error)")
+            throw ExitCode(1)
+        }
+    }
+
+    private func importFile(into target: ImportTarget) throws {
+        let file = try MappedFile(path: source)
+        var survey = Survey()
+        try survey.add(file, named: source)
+        try survey.check(skipsUnsupported: skipUnsupported)
+        let state = try target.state()
+        let own = ImportState.file(file.fingerprint)
+        let hasKeys = try target.hasKeys()
+        if try target.isInImportMode() {
+            throw ConnectionError(
+                "a live import is in progress: finish it, or give it up with --abort")
+        }
+        guard !hasKeys || flush || merge || state == own else {
+            throw ConnectionError(
+                "the cluster has keys already: say --flush to delete them, or --merge to keep them")
+        }
+        if !skipMemoryCheck {
+            try target.checkMemory(for: survey.bytes, besideKeys: merge && state != own)
+        }
+        if flush { try target.perform([words("FLUSHALL")]) }
+        let begun = now()
+        try target.setState(own)
+        let loader = Loader(into: target, dropsExpired: true)
+        try loader.load(file)
+        try loader.finish()
+        try target.setState(nil)
+        survey.print()
+        say(
+            "imported \(survey.keyCount - loader.expiredCount) keys in \(seconds(since: begun)) s"
+                + (loader.expiredCount > 0 ? "; \(loader.expiredCount) had expired" : ""))
+    }
+}
+
+/// Prints a line at once, also into a pipe.
+func say(_ line: String) {
+    print(line)
+    fflush(nil)
+}
+
+/// Milliseconds of a clock that never jumps, or with `CLOCK_REALTIME` since 1970.
+func now(_ clock: clockid_t = CLOCK_MONOTONIC) -> Int64 {
+    var time = timespec()
+    clock_gettime(clock, &time)
+    return Int64(time.tv_sec) * 1000 + Int64(time.tv_nsec) / 1_000_000
+}
+
+func seconds(since start: Int64) -> String {
+    let tenths = (now() - start + 50) / 100
+    return "\(tenths / 10).\(tenths % 10)"
+}

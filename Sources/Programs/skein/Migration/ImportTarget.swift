@@ -1,0 +1,255 @@
+import Cluster
+import Glibc
+import RESP
+
+/// How far an import has come. It is kept in the key `skein:import` of database 0, so that it can change in one transaction
+/// with the data, and is gone when the import is complete.
+enum ImportState: Equatable {
+    /// A place in a source's replication stream.
+    struct Position: Equatable {
+        var replicationID: String
+        /// Of the last byte that is applied.
+        var offset: Int
+        /// The database that the stream has selected.
+        var database = 0
+    }
+
+    /// The file with this fingerprint is being loaded.
+    case file(String)
+    /// The sources' RDB files are being loaded.
+    case loading
+    /// One position for each source.
+    case following([Position])
+
+    static let key = Array("skein:import".utf8)
+
+    init?(_ reply: ParsedReply) {
+        let fields = String(decoding: reply.bytes ?? [], as: UTF8.self).split(separator: " ").map(
+            String.init)
+        switch fields.first {
+        case "file" where fields.count == 2: self = .file(fields[1])
+        case "loading": self = .loading
+        case "following" where fields.count % 3 == 1:
+            self = .following(
+                stride(from: 1, to: fields.count, by: 3).map {
+                    Position(
+                        replicationID: fields[$0], offset: Int(fields[$0 + 1]) ?? 0,
+                        database: Int(fields[$0 + 2]) ?? 0)
+                })
+        default: return nil
+        }
+    }
+
+    /// The command that stores it.
+    var command: Words {
+        let text =
+            switch self {
+            case .file(let fingerprint): "file \(fingerprint)"
+            case .loading: "loading"
+            case .following(let positions):
+                positions.reduce("following") {
+                    "\($0) \($1.replicationID) \($1.offset) \($1.database)"
+                }
+            }
+        return words("SET") + [Self.key] + words(text)
+    }
+}
+
+/// The cluster that an import writes to, through any node that works.
+final class ImportTarget {
+    /// An error that another attempt would meet again.
+    struct Refusal: Error, CustomStringConvertible { let description: String }
+
+    /// How long the cluster may be unavailable, in milliseconds.
+    private static let outageMax: Int64 = 300_000
+
+    private let member: Node.Member
+    private let nodes: [NodeLine]
+    private var connection: NodeConnection?
+    private var nextNode = 0
+    /// A write whose reply was lost may take effect until then.
+    private var uncertainUntil: Int64 = 0
+    private let requestTimeout: Int64
+
+    init(_ member: Node.Member) throws {
+        self.member = member
+        let first = try member.connect()
+        nodes = try NodeLine.all(through: first).filter { $0.state == "member" && $0.port > 0 }
+        requestTimeout = Int64(
+            ReplyFields(try first.call(["CONFIG", "GET", "request-timeout"])).integer(
+                "request-timeout"))
+    }
+
+    /// Runs `body` until it throws no `ConnectionError`, each time on a new connection that has database 0 selected.
+    func retrying<Result>(_ body: (NodeConnection) throws -> Result) throws -> Result {
+        let begun = now()
+        var hasComplained = false
+        while true {
+            do {
+                let node = try connection ?? connect()
+                connection = node
+                return try body(node)
+            } catch let error as ConnectionError {
+                guard !error.isAboutPassword, now() - begun < Self.outageMax else {
+                    throw Refusal(description: error.description)
+                }
+                if !hasComplained { complain("skein: the cluster: \(error); trying again") }
+                hasComplained = true
+                (connection, uncertainUntil) = (nil, now() + requestTimeout + 1000)
+                nextNode = (nextNode + 1) % (nodes.count + 1)
+                usleep(100_000)
+            }
+        }
+    }
+
+    private func connect() throws -> NodeConnection {
+        let seconds = Int(requestTimeout / 1000) + 10
+        let node =
+            nextNode == 0
+            ? try member.connect(seconds: seconds)
+            : try member.login.connect(
+                host: nodes[nextNode - 1].host, port: nodes[nextNode - 1].port, seconds: seconds)
+        try node.call(["CLIENT", "IMPORT-SOURCE", "ON"])
+        return node
+    }
+
+    /// Throws an error reply: as a `ConnectionError` if another attempt may succeed.
+    static func check(_ reply: ParsedReply, of command: @autoclosure () -> Words) throws {
+        guard let text = reply.errorText else { return }
+        if ["TRYAGAIN", "CLUSTERDOWN", "UNCERTAIN", "LOADING", "BUSY "].contains(
+            where: text.hasPrefix)
+        {
+            throw ConnectionError(text)
+        }
+        let remedy =
+            text.contains("OOM ") ? " Give the nodes more memory, and run the import again." : ""
+        throw Refusal(description: "the cluster refuses \(describe(command())): \(text)\(remedy)")
+    }
+
+    /// The name and the first argument of a command.
+    static func describe(_ command: Words) -> String {
+        "'"
+            + command.prefix(2).map { String(decoding: $0.prefix(80), as: UTF8.self) }.joined(
+                separator: " ") + "'"
+    }
+
+    /// Executes commands that may be repeated, and returns their replies, none of which is an error.
+    @discardableResult
+    func perform(_ commands: [Words], in database: Int = 0) throws -> [ParsedReply] {
+        let all = [words("SELECT", "\(database)")] + commands
+        return try retrying { node in
+            let replies = try node.call(all: all)
+            for (reply, command) in zip(replies, all) { try Self.check(reply, of: command) }
+            return Array(replies.dropFirst())
+        }
+    }
+
+    /// Waits until no write of a failed attempt can take effect any more.
+    func settle() {
+        while now() < uncertainUntil { usleep(50_000) }
+    }
+
+    // MARK: State
+
+    func state() throws -> ImportState? {
+        ImportState(try perform([words("GET") + [ImportState.key]])[0])
+    }
+
+    func setState(_ state: ImportState?) throws {
+        settle()
+        try perform([state?.command ?? words("DEL") + [ImportState.key]])
+    }
+
+    func hasKeys() throws -> Bool {
+        try perform((0..<16).flatMap { [words("SELECT", "\($0)"), words("DBSIZE")] }).contains {
+            $0.number ?? 0 > 0
+        }
+    }
+
+    func isInImportMode() throws -> Bool {
+        try perform([words("CONFIG", "GET", "import-mode")])[0].elements.last
+            == .bulk(Array("yes".utf8))
+    }
+
+    func setImportMode(_ isOn: Bool) throws {
+        try perform([words("CONFIG", "SET", "import-mode", isOn ? "yes" : "no")])
+        guard isOn else { return }
+        // Each group takes the mode from its own log, a moment later. It has done so once a key outlives its expiry.
+        let map = try groupMap()
+        var probes: [Int: [UInt8]] = [:]
+        for number in 0... {
+            let key = ImportState.key + ":\(number)".utf8
+            probes[map.group(of: key)] = key
+            if probes.count == map.count { break }
+        }
+        for key in probes.values {
+            try retrying { node in
+                for _ in 0..<100 {
+                    if try node.call(all: [
+                        words("SELECT", "0"), words("SET") + [key] + words("", "PXAT", "1000000"),
+                        words("DEL") + [key],
+                    ]).last == .integer(1) {
+                        return
+                    }
+                    usleep(20_000)
+                }
+                throw ConnectionError("a group has not entered import-mode")
+            }
+        }
+    }
+
+    // MARK: The cluster
+
+    /// The groups' slots.
+    struct GroupMap {
+        fileprivate var groupOfSlot = [Int](repeating: 0, count: HashSlot.count)
+        fileprivate(set) var count = 0
+
+        /// From 0 to `count` - 1.
+        func group(of key: [UInt8]) -> Int {
+            count == 1 ? 0 : groupOfSlot[Int(HashSlot.of(key: key.span).raw)]
+        }
+    }
+
+    func groupMap() throws -> GroupMap {
+        var map = GroupMap()
+        for line in try perform([words("SKEIN.GROUPS")])[0].elements {
+            let fields = ReplyFields(try NodeReply(line))
+            guard fields.integer("number") > 0 else { continue }
+            for slot in fields.integer("first-slot")...fields.integer("last-slot") {
+                map.groupOfSlot[slot] = map.count
+            }
+            map.count += 1
+        }
+        guard map.count > 0 else { throw Refusal(description: "the cluster is not founded yet") }
+        return map
+    }
+
+    /// Throws if some node cannot hold its share of so many bytes.
+    ///
+    /// - Parameter besideKeys: whether the keys that it has now stay.
+    func checkMemory(for bytes: Int, besideKeys: Bool) throws {
+        let holders = nodes.filter { !$0.isWitness }
+        let factor = ReplyFields(
+            try NodeReply(try perform([words("CONFIG", "GET", "replication-factor")])[0])
+        ).integer("replication-factor")
+        let share = bytes * min(factor, holders.count) / max(1, holders.count)
+        for node in holders {
+            guard
+                let info = try?
+                    (node.link == "myself" ? member.connect() : member.connect(to: node))?.info(
+                        "memory"),
+                let limit = ["maxmemory", "dataset_capacity"].compactMap({
+                    info[$0].flatMap { Int($0) }
+                }).filter({ $0 > 0 }).min()
+            else { continue }
+            let free =
+                limit - (besideKeys ? info["used_memory_dataset"].flatMap { Int($0) } ?? 0 : 0)
+            guard share > free else { continue }
+            throw Refusal(
+                description:
+                    "nothing was written: node \(node.name) would need about \(FileSize(share)) of memory, and has \(FileSize(max(0, free))). "
+                    + "Raise maxmemory, add memory or nodes, or say --skip-memory-check")
+        }
+    }
+}

@@ -1,0 +1,115 @@
+import Bytes
+import Commands
+import RESP
+
+/// A key of a database.
+struct KeyName: Hashable {
+    let database: Int
+    let name: [UInt8]
+}
+
+/// The next commands of a source's replication stream, translated for Skein. They are applied in one transaction.
+struct StreamBatch {
+    var commands: [(database: Int, words: Words)] = []
+    /// FUNCTION and SCRIPT, which may be repeated, and cannot be in a transaction over several groups.
+    private(set) var scriptCommands: [Words] = []
+    /// The position behind them.
+    private(set) var end: ImportState.Position
+    /// Whether one of them flushes or swaps databases.
+    private(set) var concernsAllKeys = false
+    /// The names of the commands that Skein does not have, and which were left out.
+    private(set) var unknown: [String] = []
+
+    /// Takes whole commands and whole transactions from `bytes`, until there are `commandsMax`.
+    init(_ bytes: [UInt8], at start: ImportState.Position, commandsMax: Int) throws {
+        end = start
+        var parser = RequestParser(
+            limits: RESPLimits(
+                bulkBytesMax: 1 << 40, argumentsMax: 1 << 30, inlineBytesMax: 1 << 16))
+        var (cursor, transaction): (Int, [Words]?) = (0, nil)
+        while commands.count < commandsMax {
+            let rest = bytes.span.extracting(droppingFirst: cursor)
+            switch parser.parse(rest) {
+            case .incomplete: return
+            case .failed:
+                throw ImportTarget.Refusal(
+                    description: "the source's stream is damaged at offset \(start.offset + cursor)"
+                )
+            case .empty: break
+            case .request:
+                let request = parser.request(over: rest)
+                if request.matches(0, "multi") {
+                    transaction = []
+                } else if request.matches(0, "exec") {
+                    for command in transaction.take() ?? [] { add(command) }
+                } else if transaction?.append(request.copied) == nil {
+                    add(request.copied)
+                }
+            }
+            cursor += parser.consumed
+            parser.reset()
+            if transaction == nil { end.offset = start.offset + cursor }
+        }
+    }
+
+    private mutating func add(_ command: Words) {
+        func word(_ at: Int) -> String {
+            at < command.count
+                ? String(decoding: command[at].prefix(32), as: UTF8.self).lowercased() : ""
+        }
+        var command = command
+        switch word(0) {
+        case "select": return end.database = Int(word(1)) ?? 0
+        // Subscribers are still at the source, Skein has no idempotent producers, and PFCOUNT writes only a cached result.
+        case "ping", "replconf", "publish", "spublish", "xcfgset", "xidmprecord", "pfcount": return
+        case "function", "script":
+            if word(0) == "function", word(1) == "load", word(2) != "replace" {
+                command.insert(Array("REPLACE".utf8), at: 2)
+            }
+            return scriptCommands.append(command)
+        case "flushall", "flushdb", "swapdb": concernsAllKeys = true
+        case "xadd":
+            var at = 2
+            while let count = Self.optionLengths[word(at)] {
+                let length = count + (["=", "~"].contains(word(at + 1)) ? 1 : 0)
+                if word(at).hasPrefix("idmp") {
+                    command.removeSubrange(at..<min(at + length, command.count))
+                    break
+                }
+                at += length
+            }
+        // `XNACK key group mode IDS count id ...`: a consumer without a name gets the entries, idle since 1970.
+        case "xnack" where word(4) == "ids":
+            let ids = command.dropFirst(6).prefix(Int(word(5)) ?? 0)
+            command =
+                words("XCLAIM") + command[1...2] + words("", "0") + ids
+                + words("TIME", "0", "JUSTID")
+        default: break
+        }
+        let packed = PackedRequest(command)
+        guard end.database < 16 else {
+            return unknown.append("\(word(0)) in database \(end.database)")
+        }
+        guard case .found(let spec) = CommandTable.resolve(packed.request), spec.isWrite else {
+            return unknown.append(word(0))
+        }
+        commands.append((end.database, command))
+    }
+
+    /// The options of XADD, with their arguments.
+    private static let optionLengths = [
+        "nomkstream": 1, "keepref": 1, "delref": 1, "acked": 1, "maxlen": 2, "minid": 2, "limit": 2,
+        "idmpauto": 2, "idmp": 3,
+    ]
+
+    /// The keys of a command.
+    static func keys(of command: Words, in database: Int) -> [KeyName] {
+        let packed = PackedRequest(command)
+        guard case .found(let spec) = CommandTable.resolve(packed.request) else { return [] }
+        var keys: [KeyName] = []
+        spec.keys.forEachKey(of: packed.request) {
+            keys.append(KeyName(database: database, name: command[$0]))
+        }
+        return keys
+    }
+}

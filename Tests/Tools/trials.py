@@ -1,0 +1,77 @@
+"""Named trials on real processes, and their runner: for `scripts/test security` and `scripts/test migration`."""
+
+import argparse
+import concurrent.futures
+import contextlib
+import fnmatch
+import os
+import shutil
+import subprocess
+import time
+import traceback
+
+from . import PATIENCE, SERVER, nodes
+from .resp import ConnectionLost
+
+TOOL = os.path.join(os.path.dirname(SERVER), "skein")
+TRIALS = {}
+GONE = (OSError, ConnectionLost)
+
+
+def trial(function):
+    """Registers a function that takes a `Site`, and may return a note for the report."""
+    TRIALS["%s.%s" % (function.__module__.rsplit(".", 1)[1], function.__name__)] = function
+    return function
+
+
+def same(got, expected, about=""):
+    assert got == expected, "%s: expected %.600r, got %.600r" % (about, expected, got)
+
+
+def wait(condition, what, seconds=20):
+    """Returns the condition's first true value. A connection that fails counts as false."""
+    deadline = time.monotonic() + seconds * PATIENCE
+    while True:
+        try:
+            if value := condition():
+                return value
+        except GONE:
+            pass
+        assert time.monotonic() < deadline, "waited in vain until " + what
+        time.sleep(0.03)
+
+
+def run(*command, code=0, env=None, stdin=""):
+    """Returns the command's output, after checking its exit code."""
+    done = subprocess.run([*map(str, command)], input=stdin, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
+                          errors="replace", timeout=600 * PATIENCE, env={**os.environ, **(env or {})})
+    assert code is None or done.returncode == code, "%s ended with %d:\n%s" % (command, done.returncode, done.stdout)
+    return done.stdout
+
+
+def run_trial(name, site):
+    started, directory = time.monotonic(), nodes.new_directory("skein-trial-", None)
+    try:
+        with contextlib.ExitStack() as cleanup:
+            note = TRIALS[name](site(directory, cleanup))
+    except (Exception, SystemExit):
+        print("FAILED: %s; the logs are in %s\n%s" % (name, directory, traceback.format_exc()), flush=True)
+        return False
+    shutil.rmtree(directory)
+    print("✔ Test %s passed after %.1f s%s" % (name, time.monotonic() - started, ": " + note if note else ""), flush=True)
+    return True
+
+
+def main(tool, description, site, jobs):
+    """Runs the trials that the command line selects. `site` makes a trial's argument from a directory and an `ExitStack`."""
+    parser = argparse.ArgumentParser(prog="scripts/test " + tool, description=description)
+    parser.add_argument("patterns", nargs="*", metavar="PATTERN", help="only these trials, such as '%s.*'" % min(TRIALS).split(".")[0])
+    parser.add_argument("--jobs", type=int, default=jobs, metavar="N", help="trials at a time (%d)" % jobs)
+    parser.add_argument("--list", action="store_true", help="print the trials' names")
+    options = parser.parse_args()
+    names = [name for name in TRIALS if any(fnmatch.fnmatch(name, pattern) for pattern in options.patterns or ["*"])]
+    if options.list or not names:
+        print("\n".join(names or TRIALS))
+        return 0 if names else 2
+    with concurrent.futures.ThreadPoolExecutor(options.jobs) as pool:
+        return 0 if all(list(pool.map(lambda name: run_trial(name, site), names))) else 1
