@@ -122,7 +122,7 @@ exec_tool() { exec env PYTHONPATH="$root" PYTHONSAFEPATH=1 "$python" -m Tests.To
 names_tool() {
     case "${1:-}" in
         coverage | mutate | torture | upgrade) return 0 ;;
-        applications | clients | deployment | differential | hostile | security) ;;
+        applications | clients | deployment | differential | hostile | migration | security) ;;
         *) return 1 ;;
     esac
     for word in "$@"; do
@@ -201,6 +201,13 @@ prepare_hostile() {
     need_redis_cli
     need_server
     [ "${1:-}" != --partition ] || need nft nftables ip iproute2 unshare util-linux
+}
+
+prepare_migration() {
+    [ -n "${SKEIN_SERVER:-}" ] || build_release skein-server skein >&2
+    need_redis_server
+    need prometheus-redis-exporter prometheus-redis-exporter
+    install_redis_py
 }
 
 prepare_mutate() { need_to_build; }

@@ -3,13 +3,11 @@ minimum."""
 
 import contextlib
 import os
-import shutil
 import statistics
 import subprocess
 import sys
 
-from .. import ROOT
-from ..nodes import Redis, Skein
+from ..nodes import NEWER_SERVERS, Redis, Skein, newer_server
 from ..resp import encoded, table
 from . import quota
 from .chart import bar_chart
@@ -50,7 +48,6 @@ ROWS = {
 NODES_MINIMA = {"set": 1.6, "set-p16": 1.6, "get": 1.6, "get-p16": 1.6, "mget": 0.7}
 GROUPS_MINIMA = {"set-p16": 0.75, "get-p16": 0.75, "mget": 0.5, "multi": 0.25, "add-job": 0.2}
 REDIS_MINIMA = {"set-1": 0.9, "set": 0.9, "set-p16": 0.9, "get": 1.0, "get-p16": 0.9, "script": 0.8, "eval-ro": 0.8}
-RIVALS = {"redis": "8.8", "valkey": "9.1"}
 
 
 def table_parser(mode, description, minima, clients):
@@ -150,20 +147,8 @@ def groups_table():
         return compare(options, "three nodes", [contender.name for contender in contenders], lambda _: contenders)
 
 
-def installed(name):
-    """The path of the server from conda-forge, which is installed below .build on first use."""
-    prefix = os.path.join(ROOT, ".build", "%s-%s" % (name, RIVALS[name]))
-    binary = os.path.join(prefix, "bin", name + "-server")
-    if not os.path.exists(binary):
-        if not shutil.which("micromamba"):
-            sys.exit("bench: give --%s PATH, or install micromamba" % name)
-        subprocess.run(["micromamba", "create", "--quiet", "--yes", "--prefix", prefix, "--override-channels", "--channel",
-                        "conda-forge", "%s-server=%s" % (name, RIVALS[name])], check=True, stdout=sys.stderr)
-    return binary
-
-
 def rival(cleanup, options, name):
-    binary = getattr(options, name) or installed(name)
+    binary = getattr(options, name) or newer_server(name) or sys.exit("bench: give --%s PATH, or install micromamba" % name)
     version = subprocess.check_output([binary, "--version"], text=True).split("v=")[1].split()[0]
     server = Redis("--appendonly", "yes", "--appendfsync", "always", "--auto-aof-rewrite-percentage", "0", "--hz", "10",
                    parent=options.dir, binary=binary)
@@ -176,11 +161,11 @@ def redis_table():
     """One node against the faster of Redis and Valkey with appendfsync always. EVAL_RO goes to the leader of three
 nodes."""
     parser = table_parser("--redis-table", redis_table.__doc__, REDIS_MINIMA, clients=50)
-    for name, version in RIVALS.items():
+    for name, version in NEWER_SERVERS.items():
         parser.add_argument("--" + name, metavar="PATH", help="%s-server (%s, installed with micromamba)" % (name, version))
     options = parser.parse_args()
     with contextlib.ExitStack() as cleanup:
-        rivals = [rival(cleanup, options, name) for name in RIVALS]
+        rivals = [rival(cleanup, options, name) for name in NEWER_SERVERS]
         single = cluster(cleanup, options, "skein", 1)
 
         def contenders_for(test):

@@ -1,0 +1,236 @@
+"""Moving in: RESTORE, files, and live imports."""
+
+import os
+import re
+import subprocess
+
+from .. import ROOT, SERVER, nodes
+from ..trials import TOOL, run, same, trial, wait
+from .support import Error, Load, contents, fill, wait_until_equal, with_references
+
+ALL = "redis7", "redis8", "valkey9"
+
+
+def saved(site, source):
+    site.client(source.port)("SAVE")
+    return os.path.join(source.dir, "dump.rdb")
+
+
+@with_references(*ALL)
+def file(site, reference):
+    source, skein = site.redis(reference), site.skein(1, "initial-groups 4")
+    fill(source.port, fields_expire=reference != "redis7")
+    theirs, ours = site.client(source.port), site.client(skein.base)
+    # These go in pieces.
+    theirs.many([["SET", "large", "0123456789" * 500_000, "EX", 5000], ["RPUSH", "large list", *["%0600d" % n for n in range(8000)]]])
+    path = saved(site, source)
+    output = run(TOOL, "import", path, "-p", skein.base)
+    assert all(re.search("^%s +[1-9]" % kind, output, re.M) for kind in "string list hash set zset stream total".split()), output
+    wait_until_equal(lambda: contents(skein.base), lambda: contents(source.port))
+    same(ours("FCALL seven 0"), 7)
+    assert "--flush" in run(TOOL, "import", path, "-p", skein.base, code=1)
+
+    ours("FLUSHALL")
+    for database in 0, 3:
+        theirs("SELECT", database)
+        same(theirs("MIGRATE", "127.0.0.1", skein.base, "", database, 20000, "COPY", "KEYS", *theirs("KEYS *")), "OK")
+    # MIGRATE sends the time that a key has left, so it expires a little later.
+    coarse = lambda port: {key: (kind, value, expiry > 0) for key, (kind, value, expiry) in contents(port).items()}
+    wait_until_equal(lambda: coarse(skein.base), lambda: coarse(source.port))
+
+
+@trial
+def refusals(site):
+    """Nothing is written if the file is damaged or too large."""
+    source, skein = site.redis("redis7"), site.skein(1, "maxmemory 2mb")
+    site.client(source.port)("DEBUG POPULATE 30000")
+    with open(saved(site, source), "rb") as dump:
+        whole = dump.read()
+    flipped = whole.replace(b"value:77", b"value:78", 1)
+    for content, expected in (whole[:-100], "ends too early"), (flipped, "checksum"), (b"REDIS0099" + whole[9:], "newer"), \
+            (b"*1\r\n$4\r\nPING\r\n", "not an RDB file"), (whole, "would need about"):
+        with open(site.path("bad.rdb"), "wb") as bad:
+            bad.write(content)
+        output = run(TOOL, "import", site.path("bad.rdb"), "-p", skein.base, code=1)
+        assert expected in output and "nothing was written" in output, output
+    same(site.client(skein.base)("DBSIZE"), 0)
+
+
+@with_references("redis8")
+def foreign_types(site, reference):
+    source, skein = site.redis(reference), site.skein(1)
+    theirs, ours = site.client(source.port), site.client(skein.base)
+    theirs.many([["VADD", "vectors", "VALUES", 1, 1, "e"], ["SET", "k", "v"], ["XADD", "s", "IDMP", "p", "i", "*", "a", "b"],
+                 ["XGROUP", "CREATE", "s", "g", 0], ["XREADGROUP", "GROUP", "g", "c", "STREAMS", "s", ">"]])
+    theirs("XNACK", "s", "g", "FAIL", "IDS", 1, theirs("XRANGE s - +")[0][0])
+    assert "module type vectorset, such as 'vectors'" in run(TOOL, "import", saved(site, source), "-p", skein.base, code=1)
+    same(ours("DBSIZE"), 0)
+    run(TOOL, "import", saved(site, source), "-p", skein.base, "--skip-unsupported")
+    same(sorted(ours("KEYS *")), [b"k", b"s"])
+    same(len(ours("XAUTOCLAIM s g other 60000 0")[1]), 1, "an entry that was given back can be claimed at once")
+    theirs("ARSET array 0 x")
+    assert "'array' is an array" in run(TOOL, "import", saved(site, source), "-p", skein.base, "--flush", code=1)
+
+
+def cut_over(site, url, port):
+    """Returns the pause in milliseconds."""
+    importer = site.tool("import", url, "-p", port, "--cut-over")
+    importer.wait_for("cut over")
+    output = importer.output()
+    assert "continuing with" in output and "all equal" in output and "warning" not in output, output
+    same(importer.process.wait(), 0)
+    return int(re.search(r"paused for (\d+) ms", output)[1])
+
+
+@with_references(*ALL)
+def live(site, reference):
+    """The steps of docs/migrating.md, while the importer and the leader are killed. Then the way back."""
+    options = {"fields_expire": reference != "redis7"}
+    source, skein = site.redis(reference), site.skein(3, "initial-groups %d" % (1 if reference == "redis8" else 4))
+    fill(source.port, **options)
+    load, url = Load(site, source.port, **options), "redis://127.0.0.1:%d" % source.port
+    importer = site.tool("import", url, "-p", skein.base)
+    importer.wait_for("in sync")
+    assert site.client(skein.base)("SET mine 1").startswith("READONLY")
+    for _ in range(2):
+        load.write_more()
+        importer.kill()
+        importer = site.tool("import", url, "-p", skein.base)
+        importer.wait_for("continuing with")
+    leader = wait(skein.leader, "there is a leader")
+    skein.kill(leader)
+    load.write_more(3000)
+    skein.start()
+    assert importer.process.poll() is None, importer.output()
+    importer.kill()
+    pause = cut_over(site, url, skein.base)
+    load.stop()
+    assert site.client(source.port)("SET late 1").startswith("NOREPLICAS")
+    wait_until_equal(lambda: contents(skein.base), lambda: contents(source.port))
+
+    load, theirs = Load(site, skein.base, **options), site.client(source.port)
+    theirs.many([["CONFIG", "SET", "min-replicas-to-write", 0], ["REPLICAOF", "127.0.0.1", skein.ports[1]]])
+    wait(lambda: theirs.info("replication")["master_link_status"] == "up", "the replica has loaded the file")
+    load.write_more(2000)
+    load.stop()
+    ours = site.client(skein.ports[1])
+    wait(lambda: ours.info("replication").get("export0", "").endswith("pending_keys=0,pending_bytes=0"), "the replica has caught up")
+    wait_until_equal(lambda: contents(skein.base), lambda: contents(source.port))
+    same(theirs("REPLICAOF NO ONE"), "OK")
+    same(theirs("FCALL seven 0"), 7)
+    return "writes paused for %d ms" % pause
+
+
+@trial
+def least_permissions(site):
+    """The user of docs/migrating.md is enough, and a lesser one is refused before anything is copied. PFCOUNT is in the
+    stream, and a worker that was blocked in Skein takes no job."""
+    source, skein = site.redis("redis7"), site.skein(1)
+    theirs, ours, worker = site.client(source.port), site.client(skein.base), site.client(skein.base)
+    with open(os.path.join(ROOT, "docs/migrating.md")) as document:
+        rules = re.search("^ACL SETUSER importer .*", document.read(), re.M)[0]
+    url = "redis://importer:PASSWORD@127.0.0.1:%d" % source.port
+    theirs(rules + " -dump -exists")
+    assert "+dump +exists" in run(TOOL, "import", url, "-p", skein.base, code=1)
+    theirs.many([rules.split(), ["ACL", "LOG", "RESET"]])
+    worker.connection.send(b"BLPOP jobs 0\r\n")
+    wait(lambda: ours.info("clients")["blocked_clients"] == "1", "the worker waits")
+    importer = site.tool("import", url, "-p", skein.base)
+    importer.wait_for("in sync")
+    theirs.many([["PFADD", "p", 1], ["PFCOUNT", "p"], ["RPUSH", "jobs", "job"]])
+    wait(lambda: ours("LLEN jobs") == 1, "the job has arrived")
+    assert worker.reply().startswith("UNBLOCKED")
+    importer.kill()
+    assert "all equal" in run(TOOL, "import", url, "-p", skein.base, "--cut-over")
+    same(theirs("ACL LOG"), [])
+
+
+@trial
+def late_persist(site):
+    """A key must not expire in Skein while the write that saves it is still on its way."""
+    source, skein = site.redis("redis7"), site.skein(1)
+    theirs, ours, url = site.client(source.port), site.client(skein.base), "redis://127.0.0.1:%d" % source.port
+    importer = site.tool("import", url, "-p", skein.base)
+    importer.wait_for("in sync")
+    theirs("SET k 5 PX 3000")
+    wait(lambda: ours("GET k"), "the key has arrived")
+    importer.kill()
+    same(theirs.many([["PERSIST", "k"], ["INCR", "k"]]), [1, 6])
+    wait(lambda: ours("PTTL k") == 0, "its time has come")
+    cut_over(site, url, skein.base)
+    same(ours.many([["GET", "k"], ["TTL", "k"], ["DBSIZE"], ["SET", "mine", 1]]), [b"6", -1, 1, "OK"])
+
+
+@trial
+def lost_backlog(site):
+    """Without the writes since an interruption it copies everything again. It can also be given up."""
+    source, skein = site.redis("redis7", "--repl-backlog-size", "16kb", "--repl-diskless-sync", "no"), site.skein(1)
+    theirs, url = site.client(source.port), "redis://127.0.0.1:%d" % source.port
+    theirs("SET gone 1")
+    importer = site.tool("import", url, "-p", skein.base)
+    importer.wait_for("in sync")
+    importer.kill()
+    theirs("DEL gone")
+    fill(source.port, count=10000)
+    importer = site.tool("import", url, "-p", skein.base)
+    importer.wait_for("in sync")
+    assert "copying everything again" in importer.output()
+    theirs.many([["SWAPDB", 0, 3], ["INCR", "after"]])
+    wait_until_equal(lambda: {key: value for key, value in contents(skein.base).items() if key[1] != b"skein:import"},
+                     lambda: contents(source.port))
+    run(TOOL, "import", url, "-p", skein.base, "--abort")
+    same(site.client(skein.base)("SET mine 1"), "OK")
+
+
+@trial
+def cluster(site):
+    sources = [site.redis("redis7", "--cluster-enabled", "yes", "--cluster-port", str(nodes.free_port())) for _ in range(2)]
+    clients, skein = [site.client(source.port) for source in sources], site.skein(1, "initial-groups 2")
+    for client, slots in zip(clients, [(0, 8191), (8192, 16383)]):
+        client("CLUSTER", "ADDSLOTSRANGE", *slots)
+    clients[0]("CLUSTER", "MEET", "127.0.0.1", sources[1].port, clients[1]("CONFIG GET cluster-port")[1])
+    wait(lambda: all(b"cluster_state:ok" in client("CLUSTER INFO") for client in clients), "the source is a cluster")
+    loads = [Load(site, source.port, tag=tag) for source, tag in zip(sources, ["{b}", "{a}"])]
+    url = "redis://127.0.0.1:%d" % sources[0].port
+    loads[0].write_more()
+    importer = site.tool("import", url, "-p", skein.base)
+    importer.wait_for("in sync")
+    loads[1].write_more()
+    importer.kill()
+    cut_over(site, url, skein.base)
+    wait_until_equal(lambda: contents(skein.base), lambda: contents(*[source.port for source in sources], databases=[0]))
+
+
+@trial
+def directory_of_redis(site):
+    """Debian's redis.conf starts a node once the lines that one message lists are gone, and the node points to its files."""
+    stock = "/etc/redis/redis.conf"
+    if not os.access(stock, os.R_OK):
+        return "left out: %s cannot be read" % stock
+    with open(stock) as conf:
+        lines = conf.readlines()
+    os.makedirs(site.path("data/appendonlydir"))
+    with open(site.path("data/dump.rdb"), "w"), open(site.path("redis.conf"), "w") as conf:
+        conf.writelines(lines)
+    port = nodes.free_base_port(1)
+    command = [SERVER, site.path("redis.conf"), "--port", str(port), "--dir", site.path("data"), "--logfile", site.path("log")]
+    refused = {int(number) for number in re.findall(r"redis\.conf:(\d+)", run(*command, code=1))}
+    assert 0 < len(refused) < 5, refused
+    with open(site.path("redis.conf"), "w") as conf:
+        conf.writelines(line for number, line in enumerate(lines, 1) if number not in refused)
+    nodes.spawn(site.cleanup, *command, stderr=subprocess.DEVNULL)
+    wait(lambda: not isinstance(site.client(port)("SET k v"), Error), "the node serves")
+    with open(site.path("log")) as log:
+        text = log.read()
+    assert "skein import %s" % site.path("data/dump.rdb") in text and "appendonlydir" in text, text
+
+
+@trial
+def guide(_site):
+    """docs/migrating.md names only options that exist."""
+    with open(os.path.join(ROOT, "docs/migrating.md")) as document:
+        text = document.read()
+    for command in "import", "export":
+        known = run(TOOL, command, "--help")
+        options = {option for line in re.findall("skein %s .*" % command, text) for option in re.findall(r" (--[a-z-]+)", line)}
+        assert options and all(option in known for option in options), options

@@ -1,0 +1,12 @@
+"""Moves data between real nodes and real Redis and Valkey servers, and tries eviction, tracking and the operators' commands.
+Redis 8.8 and Valkey 9.1 come from conda-forge; without micromamba their trials are left out."""
+
+from .. import trials
+from . import caching, exporting, importing, newer, operations
+from .support import Site
+
+MODULES = caching, exporting, importing, newer, operations  # they register the trials
+
+
+def main():
+    return trials.main("migration", __doc__, Site, jobs=2)

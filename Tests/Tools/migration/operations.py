@@ -1,0 +1,127 @@
+"""The commands with which operators inspect and control nodes."""
+
+import re
+import signal
+import subprocess
+import time
+import urllib.request
+
+from .. import nodes
+from ..resp import encoded
+from ..trials import run, same, trial, wait
+from .support import Error
+
+
+def phases(client, name):
+    entry = next(entry for entry in client("SLOWLOG GET -1 WITHPHASES") if entry[3][0] == name)
+    times = dict(zip(entry[6][::2], entry[6][1::2]))
+    assert abs(sum(times.values()) - entry[2]) <= 4, entry
+    return times
+
+
+@trial
+def slow_log(site):
+    skein = site.skein(3, "election-timeout 3000", "latency-monitor-threshold 100")
+    leader = skein.leader()
+    client, followers = site.client(skein.ports[leader - 1]), [node for node in (1, 2, 3) if node != leader]
+    client.many([["CLIENT", "SETNAME", "me"], ["SADD", "large", *range(200000)], ["SLOWLOG", "RESET"]])
+    same(client("COMMANDLOG GET 1 LARGE-REQUEST")[0][3][-1], b"... (199971 more arguments)")
+
+    client("SUNIONSTORE copy large large")
+    assert phases(client, b"SUNIONSTORE")[b"apply"] > 2000
+    client("SMEMBERS large")
+    same(client("COMMANDLOG GET 1 LARGE-REPLY")[0][3], [b"SMEMBERS", b"large"])
+
+    for node in followers:
+        skein.send_signal(node, signal.SIGSTOP)
+    client.connection.send(encoded("SET", "k", "x" * 200))
+    time.sleep(0.5)
+    for node in followers:
+        skein.send_signal(node, signal.SIGCONT)
+    same(client.reply(), "OK")
+    times = phases(client, b"SET")
+    assert times[b"replication"] + times[b"sync"] > 300_000, times
+    entry = next(entry for entry in client("SLOWLOG GET") if entry[3][0] == b"SET")
+    same([len(entry), entry[3][2][128:], entry[5]], [6, b"... (72 more bytes)", b"me"])
+    assert b"command" in [event[0] for event in client("LATENCY LATEST")] and client("LATENCY HISTORY command")
+    assert b"#" in client("LATENCY GRAPH command") and b"SLOWLOG" in client("LATENCY DOCTOR")
+    same(client("LATENCY HISTOGRAM set")[1][:2], [b"calls", 1])
+
+    client.many([["CONFIG", "SET", "slowlog-log-slower-than", 0], ["SLOWLOG", "RESET"], ["GET", "k"], ["AUTH", "secret"]])
+    same([entry[3] for entry in client("SLOWLOG GET")], [[b"AUTH", b"(redacted)"], [b"GET", b"k"], [b"SLOWLOG", b"RESET"]])
+
+
+@trial
+def pause_save_and_stop(site):
+    skein = site.skein(3)
+    leader = skein.leader()
+    admin, writer = site.client(skein.ports[leader - 1]), site.client(skein.ports[leader - 1])
+    admin("CLIENT PAUSE 60000 WRITE")
+    writer.connection.send(encoded("SET", "k", 1))
+    time.sleep(0.3)
+    same(admin("GET k"), None)
+    admin("CLIENT UNPAUSE")
+    same([writer.reply(), writer("WAITAOF 1 2 0")], ["OK", [1, 2]])
+    begun = time.monotonic()
+    same(admin.many([["CLIENT", "PAUSE", 300], ["GET", "k"]]), ["OK", b"1"])
+    assert time.monotonic() - begun >= 0.29
+
+    same(admin("SAVE"), "OK")
+    same(admin.info("persistence")["rdb_bgsave_in_progress"], "0")
+    assert any("snapshot" in line and line.startswith("n%d " % leader) for line in skein.log())
+    same(admin("FAILOVER"), "OK")
+    wait(lambda: skein.leader() not in (None, leader), "another node leads")
+    same(admin.connection.raw(encoded("SHUTDOWN"), quiet=10), b" [closed]")
+    wait(lambda: any("stopped reason=shutdown" in line for line in skein.log()), "the node has stopped")
+
+
+@trial
+def debug_and_cluster(site):
+    port = nodes.free_port()
+    one, four = site.client(site.skein(1).base), site.client(site.skein(1, "initial-groups 4", "redirect-port %d" % port).base)
+    same(one("DEBUG DIGEST"), "0" * 40)
+    for client in one, four:
+        client.many([["SET", "key:7", "mine"], ["DEBUG", "POPULATE", 5000], ["HSET", "h", "a", 1, "b", 2]])
+    same([four("DBSIZE"), four("GET key:7"), four("GET key:4999")], [5001, b"mine", b"value:4999"])
+    same(one("DEBUG DIGEST"), four("DEBUG DIGEST"))
+    one("HSET h b 3")
+    assert one("DEBUG DIGEST") != four("DEBUG DIGEST") and one("DEBUG DIGEST-VALUE h") != four("DEBUG DIGEST-VALUE h")
+    assert "encoding:listpack" in four("DEBUG OBJECT h") and four("DEBUG OBJECT missing") == "ERR no such key"
+    same(one.many([["MULTI"], ["DEBUG", "RELOAD"], ["EXEC"]])[-1], ["OK"])
+
+    one.many([["FLUSHALL"], ["DEBUG", "SET-ACTIVE-EXPIRE", 0], ["SET", "k", 1, "PX", 10]])
+    time.sleep(0.3)
+    same([one("GET k"), one("DBSIZE")], [None, 1])
+    one("DEBUG SET-ACTIVE-EXPIRE 1")
+    wait(lambda: one("DBSIZE") == 0, "the key is removed")
+
+    master = site.client(port)
+    same(len(master("CLUSTER MYSHARDID")), 40)
+    same(sum(row[1][1] for row in master("CLUSTER SLOT-STATS SLOTSRANGE 0 16383")), 5001)
+    slot, (_, keys) = master("CLUSTER SLOT-STATS ORDERBY key-count LIMIT 1")[0]
+    same(master("CLUSTER", "COUNTKEYSINSLOT", slot), keys)
+
+
+@trial
+def documentation(site):
+    client = site.client(site.skein(1).base)
+    names = {name for name in client("COMMAND LIST") if not name.endswith(b"|help")}
+    documented = {name for name in names if b"Explains the subcommands." not in client("COMMAND", "DOCS", name)[1][:2]}
+    same(names - documented, set())
+    shown = run("redis-cli", "-p", client.port, "HELP", "SET")
+    assert re.search(r"key value \[NX\|XX\|IFEQ expected\] \[GET\] \[EX seconds\|", shown), shown
+    assert not any(isinstance(client(command), Error) for command in ["LOLWUT", "MODULE LIST", "BGREWRITEAOF", "CLIENT CAPA redirect"])
+
+
+@trial
+def prometheus_exporter(site):
+    skein, port = site.skein(1), nodes.free_port()
+    site.client(skein.base).many([["SET", "k", 1], ["DEBUG", "SLEEP", "0.02"]])
+    with open(site.path("exporter.log"), "w") as log:
+        nodes.spawn(site.cleanup, "prometheus-redis-exporter", "-redis.addr", "redis://127.0.0.1:%d" % skein.base, "-check-keys", "k",
+                    "-web.listen-address", "127.0.0.1:%d" % port, stdout=log, stderr=subprocess.STDOUT)
+    text = wait(lambda: urllib.request.urlopen("http://127.0.0.1:%d/metrics" % port).read().decode(), "the exporter answers")
+    for line in "redis_up 1", 'redis_exporter_last_scrape_error{err=""} 0', "redis_slowlog_length [1-9]", "redis_latency_percentiles_usec":
+        assert re.search("^" + line, text, re.M), line
+    with open(site.path("exporter.log")) as log:
+        same([line for line in log if "level=error" in line], [])

@@ -1,0 +1,228 @@
+"""What the trials share: servers, a client with plain Python replies, a write load of all types, and a reader of all contents."""
+
+import functools
+import os
+import random
+import subprocess
+import threading
+import time
+
+from .. import nodes
+from ..resp import Connection, ConnectionLost, Null, encoded
+from ..trials import TOOL, TRIALS, wait
+
+
+class Error(str):
+    """An error reply."""
+
+
+def plain(reply):
+    """Strings as bytes, statuses as str, numbers as int, nulls as None, aggregates as lists."""
+    if isinstance(reply, tuple):
+        return [plain(item) for item in reply[1]]
+    if isinstance(reply, Null):
+        return None
+    kind, rest = reply[:1], reply[1:]
+    return int(rest) if kind == b":" else Error(rest.decode()) if kind == b"-" else rest.decode() if kind == b"+" else rest
+
+
+class Client:
+    """Pushes that arrive before a reply are kept in `pushes`."""
+
+    def __init__(self, port, resp=2):
+        self.connection, self.port, self.pushes = Connection("127.0.0.1", port, resp), port, []
+
+    def __call__(self, *words):
+        """Takes the words, or one line."""
+        return self.many([words[0].split() if len(words) == 1 else words])[0]
+
+    def many(self, commands):
+        self.connection.send(b"".join(encoded(*words) for words in commands))
+        return [self.reply() for _ in commands]
+
+    def reply(self):
+        while (reply := self.connection.reply())[0] == ">":
+            self.pushes.append(plain(reply))
+        return plain(reply)
+
+    def info(self, section):
+        return dict(line.split(":", 1) for line in self("INFO", section).decode().splitlines() if ":" in line)
+
+
+@functools.cache
+def binaries():
+    """The references that this machine has, by name."""
+    found = {"redis7": "redis-server", "redis8": nodes.newer_server("redis"), "valkey9": nodes.newer_server("valkey")}
+    for name in [name for name in found if not found[name]]:
+        print("skipped: the trials with %s: micromamba could not install it" % name)
+        del found[name]
+    return found
+
+
+def with_references(*names):
+    """Like `trial`, once for each reference. The function gets its name, too."""
+    def register(function):
+        for name in names:
+            if name in binaries():
+                title = "%s.%s_%s" % (function.__module__.rsplit(".", 1)[1], function.__name__, name)
+                TRIALS[title] = functools.partial(function, reference=name)
+        return function
+    return register
+
+
+class Site:
+    def __init__(self, directory, cleanup):
+        self.dir, self.cleanup = directory, cleanup
+
+    def skein(self, count, *directives):
+        """Takes each directive as a line of a configuration file."""
+        lines = [line.split(" ", 1) for line in ("enable-debug-command yes", *directives)]
+        cluster = nodes.Skein(count, *[word for name, value in lines for word in ("--" + name, value)], parent=self.dir)
+        self.cleanup.callback(cluster.stop, keep_files=True)
+        return cluster
+
+    def redis(self, reference, *options):
+        server = nodes.Redis("--hz", "10", "--repl-diskless-sync-delay", "0", "--repl-backlog-size", "64mb", *options,
+                             parent=self.dir, binary=binaries()[reference])
+        self.cleanup.callback(server.stop)
+        return server
+
+    def client(self, port, resp=2):
+        client = Client(port, resp)
+        self.cleanup.callback(client.connection.close)
+        return client
+
+    def path(self, name):
+        return os.path.join(self.dir, name)
+
+    def tool(self, *arguments):
+        """Starts `skein` in the background."""
+        return Background(self, [TOOL, *map(str, arguments)])
+
+
+class Background:
+    def __init__(self, site, command):
+        self.log = site.path("tool-%d.log" % time.monotonic_ns())
+        with open(self.log, "w") as file:
+            self.process = nodes.spawn(site.cleanup, *command, stdin=subprocess.DEVNULL, stdout=file, stderr=file)
+
+    def output(self):
+        with open(self.log, errors="replace") as file:
+            return file.read()
+
+    def wait_for(self, text):
+        wait(lambda: text in self.output() or self.process.poll() is not None, "skein says %r" % text, seconds=90)
+        assert text in self.output(), self.output()
+
+    def kill(self):
+        self.process.kill()
+        self.process.wait()
+
+
+def random_write(chance, tag="", fields_expire=False):
+    """Some commands of any type. Many are not idempotent, and many keys expire within the trial."""
+    number, member = chance.randrange(60), chance.randrange(300)
+    key = lambda kind: "%s%s:%d" % (tag, kind, number)
+    life = chance.choice([20, 200, 2000, 600000])
+    choices = [
+        [["INCR", key("n")]], [["INCRBYFLOAT", key("f"), "0.5"]], [["APPEND", key("a"), "x"]],
+        [["SET", key("s"), member, "PX", life]], [["PERSIST", key("s")]], [["PEXPIRE", key("n"), life]],
+        [["MSET", key("s"), "m", key("m"), "v" * member]], [["RENAME", key("m"), key("renamed")]], [["DEL", key("a")]],
+        [["RPUSH", key("l"), member, "e"]], [["LPOP", key("l")]], [["RPOPLPUSH", key("l"), key("other")]],
+        [["HINCRBY", key("h"), member, 3]], [["HDEL", key("h"), member]], [["SADD", key("t"), member, "x%d" % member]],
+        [["SPOP", key("t")]], [["ZINCRBY", key("z"), "1.25", member]], [["ZPOPMIN", key("z")]], [["PFADD", key("p"), member]],
+        [["SETBIT", key("b"), member, 1]], [["XADD", key("x"), "MAXLEN", "~", 150, "*", "f", member]],
+        [["XGROUP", "CREATE", key("x"), "g", "0", "MKSTREAM"], ["XREADGROUP", "GROUP", "g", "c", "COUNT", 2, "STREAMS", key("x"), ">"]],
+        [["XAUTOCLAIM", key("x"), "g", "d", 0, 0, "COUNT", 1]],
+        [["MULTI"], ["DECR", key("n")], ["RPUSH", key("l"), "t"], ["EXEC"]],
+        [["EVAL", "redis.call('incr', KEYS[1]) redis.call('sadd', KEYS[2], 'e')", 2, key("n"), key("t")]],
+    ]
+    if fields_expire:
+        choices.append([["HSET", key("h"), member, 1], ["HPEXPIRE", key("h"), life, "FIELDS", 1, member]])
+    commands = chance.choice(choices)
+    return commands if tag or chance.random() < 0.9 else [["SELECT", 3], *commands, ["SELECT", 0]]
+
+
+class Load(threading.Thread):
+    """Random writes until `stop`. A lost connection is opened again."""
+
+    def __init__(self, site, port, **options):
+        super().__init__(daemon=True)
+        self.port, self.options, self.count, self.is_stopped = port, options, 0, False
+        site.cleanup.callback(self.stop)
+        self.start()
+
+    def run(self):
+        chance, client = random.Random(self.port), None
+        while not self.is_stopped:
+            try:
+                client = client or Client(self.port)
+                self.count += len(client.many([words for _ in range(20) for words in random_write(chance, **self.options)]))
+            except (OSError, ConnectionLost):
+                client = None
+            time.sleep(0.01)
+
+    def write_more(self, count=1000):
+        target = self.count + count
+        wait(lambda: self.count >= target, "the load has gone on", seconds=60)
+
+    def stop(self):
+        self.is_stopped = True
+        self.join()
+
+
+def contents(*ports, databases=(0, 3)):
+    """All keys of the servers with their values and expiries, read with each type's own commands."""
+    found = {}
+    for port in ports:
+        client = Client(port)
+        fields_expire = not isinstance(client("HPTTL missing FIELDS 1 f"), Error) or "unknown" not in client("HPTTL missing FIELDS 1 f")
+        for database in databases:
+            client("SELECT", database)
+            names = client("KEYS *")
+            for name, kind in zip(names, client.many([["TYPE", name] for name in names])):
+                if kind != "none":
+                    found[database, name] = kind, value_of(client, name, kind, fields_expire), client("PEXPIRETIME", name)
+        client.connection.close()
+    return found
+
+
+def value_of(client, name, kind, fields_expire):
+    if kind == "hash":
+        flat = client("HGETALL", name)
+        fields = flat[::2]
+        times = client("HPEXPIRETIME", name, "FIELDS", len(fields), *fields) if fields_expire and fields else [-1] * len(fields)
+        return sorted(zip(fields, flat[1::2], times))
+    if kind == "stream":
+        groups = [group[1] for group in client("XINFO", "GROUPS", name)]
+        return client("XRANGE", name, "-", "+"), [[entry[:2] for entry in client("XPENDING", name, group, "-", "+", 10000)] for group in groups]
+    if kind == "zset":
+        flat = client("ZRANGE", name, 0, -1, "WITHSCORES")
+        return list(zip(flat[::2], map(float, flat[1::2])))
+    if kind == "set":
+        return sorted(client("SMEMBERS", name))
+    return client("LRANGE", name, 0, -1) if kind == "list" else client("GET", name)
+
+
+def wait_until_equal(ours, theirs, seconds=20):
+    """Waits until two functions return the same contents, which takes until the short expiries have passed."""
+    deadline = time.monotonic() + seconds
+    while (one := ours()) != (other := theirs()):
+        differing = [key for key in {*one, *other} if one.get(key) != other.get(key)]
+        assert time.monotonic() < deadline, "%d keys differ, such as %r: %.300r and %.300r" % (
+            len(differing), differing[0], one.get(differing[0]), other.get(differing[0]))
+        time.sleep(0.3)
+    assert len(one) > 100, "only %d keys were compared" % len(one)
+
+
+def fill(port, count=3000, **options):
+    """Random writes, and values in each of their encodings."""
+    client, chance = Client(port), random.Random(1)
+    for _ in range(count // 100):
+        client.many([words for _ in range(100) for words in random_write(chance, **options)])
+    client.many([
+        ["SET", "compressed", "ab" * 5000], ["SET", b"bin\0\xff", b"\0\r\n"], ["SET", "", ""], ["SET", "number", -70000],
+        ["RPUSH", "long", *range(3000), "x" * 9000], ["SADD", "integers", *range(100)], ["SADD", "many", *range(1000)],
+        ["HSET", "wide", *range(2000)], ["ZADD", "scores", "inf", "a", "-0.5", "b", *range(1000)],
+        ["FUNCTION", "LOAD", "#!lua name=lib\nredis.register_function('seven', function() return 7 end)"]])
+    client.connection.close()
