@@ -57,6 +57,8 @@ extension Groups {
     private static let turnTime = Interval.seconds(600)
 
     private static let retryTime = Interval.seconds(30)
+    /// The same for the first snapshot of a group that was split off.
+    private static let unsavedRetryTime = Interval.seconds(3)
 
     /// Runs at the end of each event loop turn: starts snapshots that are due and continues the
     /// current one.
@@ -86,7 +88,7 @@ extension Groups {
     func hasSnapshotWork(_ group: GroupID, _ context: borrowing NodeContext) -> Bool {
         let older = snapshots.groups[group].durable.dropFirst().first?.id.index ?? 0
         return snapshots.groups[group].isInUse || snapshots.taking?.group == group
-            || isDue(group, context)
+            || isDue(group, context) || splits.unsaved[group] != nil
             || older >= replicas[group].core.log.firstIndex
     }
 
@@ -104,6 +106,8 @@ extension Groups {
         let newest = snapshots.groups[group].newestIndex
         guard replicas[group].state.applied > newest else { return false }
         if replicas[group].loggedBytes >= context.configuration.walMaxSize / 3 { return true }
+        // Its first snapshot has failed. Until it has one, its parent can neither write nor receive any.
+        if splits.unsaved[group] != nil, context.capacity.onDisk == .ample { return true }
         if waitsToCut(group) { return false }
         if context.capacity.onDisk != .ample, wal.oldestHolder == group,
             newest == 0 || wal.firstIndex(of: group) > newest
@@ -290,7 +294,8 @@ extension Groups {
         }
         let group = taking.group
         replicas[group].abandonImage()
-        snapshots.takingFailed(retryAt: context.now.boot + Self.retryTime)
+        let pause = splits.unsaved[group] == nil ? Self.retryTime : Self.unsavedRetryTime
+        snapshots.takingFailed(retryAt: context.now.boot + pause)
         context.log(.warning, "snapshot-failed id=\(id) reason=\"\(reason)\"")
         endTurn(of: group, &peers, context)
     }

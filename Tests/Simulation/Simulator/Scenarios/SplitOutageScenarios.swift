@@ -16,6 +16,10 @@ extension Scenario {
             "the leader dies when it has closed its group for a split: the next one reopens the group",
             options: { weighing(nodes: 3, groups: 2) }, play: splitAbandonedByLeader),
         Scenario(
+            "split-disk-full",
+            "the first snapshot of a new group fails: it is written later, because its parent needs that to catch up",
+            play: splitOnFullDisk),
+        Scenario(
             "split-parent-leaves",
             "a group moves away before the one split off it has a snapshot: a restart loses neither",
             options: { weighing(nodes: 4, groups: 1) }, play: parentLeavesUnsavedChild),
@@ -235,5 +239,20 @@ extension Scenario {
         stage.unblock(from: leader, to: system)
         stage.start(leader)
         try awaitGroup(stage, 3)
+    }
+
+    private static func splitOnFullDisk(_ stage: Stage) throws(ScenarioError) {
+        let leader = try stage.waitForLeader()
+        let node = stage.simulation.nodes[stage.others(than: leader)[0]]
+        try stage.call(1, to: leader, ClientCommand("SET", key("k", in: 7), "v"))
+        stage.simulation.fillDisk(of: node.number, for: .seconds(5), copiesOnWrite: false)
+        node.segmentsLeft = 0
+        try split(stage, 1, at: 4, through: leader)
+        stage.pass(.seconds(5))
+        stage.met(
+            "failed snapshots", times: node.lines.count { $0.contains("snapshot-failed id=g2") })
+        stage.pass(.seconds(10))
+        try stage.expect(
+            node.snapshots.ids.contains { $0.group.raw == 2 }, "the new group has no snapshot")
     }
 }
