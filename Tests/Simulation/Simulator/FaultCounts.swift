@@ -35,6 +35,8 @@ public enum Fault: Int, CaseIterable, Sendable, Comparable {
     case replicated
     /// The operator asked to drain a node; a node was gone for longer than `node-replace-after`.
     case drained, givenUp
+    /// A tracking client was told to drop keys.
+    case invalidated
     /// A group was split in two.
     case groupSplit
     /// A node dropped a replica that others hold now.

@@ -49,6 +49,7 @@ extension Simulation {
         clients[number].state = .ready
         clients[number].session += 1
         clients[number].parser = ReplyParser()
+        if clients[number].cache != nil { clients[number].cache = ClientCache() }
         if !clients[number].isManual { sendPipeline(client: number) }
     }
 
@@ -66,6 +67,7 @@ extension Simulation {
             return
         }
         if clients[number].listens { return listen(client: number) }
+        if clients[number].cache != nil { return useCache(client: number) }
         let length = clients[number].random.integer(1...options.client.pipelineMax)
         var calls: [(workload: Int, call: Call)] = []
         for _ in 0..<length {
@@ -113,11 +115,12 @@ extension Simulation {
     }
 
     func received(_ bytes: [UInt8], client number: Int, connection: Int) {
-        if clients[number].listens {
-            if clients[number].connection == connection, clients[number].state == .ready {
-                heard(bytes, client: number)
+        if clients[number].listens || clients[number].cache != nil {
+            guard clients[number].connection == connection, clients[number].state == .ready else {
+                return
             }
-            return
+            return clients[number].listens
+                ? heard(bytes, client: number) : cacheReceived(bytes, client: number)
         }
         guard clients[number].connection == connection, clients[number].state == .waiting else {
             if clients[number].connection == connection, clients[number].state == .ready {

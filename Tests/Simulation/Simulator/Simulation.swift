@@ -138,6 +138,12 @@ public final class Simulation {
                 clients[clients.count - 1].listens = true
             }
         }
+        if options.workloads.contains(.cached) {
+            for _ in 0..<Self.cachesMax {
+                clients.append(SimulatedClient(number: clients.count, random: random.split()))
+                clients[clients.count - 1].cache = ClientCache()
+            }
+        }
         self.random = random
     }
 

@@ -51,6 +51,8 @@ struct SimulatedClient {
     var listens = false
     /// Its subscription, by number.
     var subscription: Int?
+    /// Set if it caches instead of making calls; see `Simulation+Caches`.
+    var cache: ClientCache?
     /// A scenario controls this client call by call.
     var isManual = false
     /// The replies to a manual client, and whether it has lost its connection.

@@ -475,6 +475,9 @@ extension Configuration {
         configuration.onceMaxSize = options.onceMaxSize
         configuration.onceTimeout = options.onceTimeout
         configuration.maxMemory = options.maxMemory
+        configuration.eviction.policy = options.eviction
+        configuration.eviction.prefixes = [EvictableWorkload.prefix]
+        configuration.trackingMaxStaleness = options.trackingStaleness
         configuration.maxMemoryClients = .bytes(options.clientMemory)
         configuration.autoSplit = options.splitSize > 0
         if configuration.autoSplit {

@@ -38,13 +38,13 @@ extension Scenario {
     /// Waits until no consistency check is due any more.
     private static func awaitQuietLogs(_ stage: Stage) { stage.pass(.seconds(40)) }
 
-    private static func stash(_ frames: StashedFrames, to node: Int, _ stage: Stage) {
+    static func stash(_ frames: StashedFrames, to node: Int, _ stage: Stage) {
         for other in stage.others(than: node) {
             stage.simulation.network.stash(frames, from: other, to: node)
         }
     }
 
-    private static func releaseStashes(_ stage: Stage) {
+    static func releaseStashes(_ stage: Stage) {
         for from in stage.nodes {
             for to in stage.others(than: from) {
                 stage.simulation.network.releaseStash(from: from, to: to, now: stage.simulation.now)

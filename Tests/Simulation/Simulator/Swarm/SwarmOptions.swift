@@ -1,4 +1,5 @@
 public import Bytes
+internal import Configuration
 internal import Engine
 internal import NodeCore
 
@@ -51,6 +52,10 @@ public struct SwarmOptions: Sendable {
 
     /// `maxmemory`: in some runs so small that commands are refused for it. 0: no limit.
     public var maxMemory = 0
+    /// `maxmemory-policy`, limited to the keys of `EvictableWorkload`.
+    var eviction = MaxMemoryPolicy.noEviction
+    /// `tracking-max-staleness`.
+    var trackingStaleness = Interval.seconds(1)
     /// The engine's internal limits, in some runs so small that they are reached often.
     var limits = NodeLimits()
     /// The nodes are upgraded to a simulated next version.
@@ -175,6 +180,16 @@ public struct SwarmOptions: Sendable {
             zones = (0..<nodes + spares).map { _ in later.pick(["a", "b", "c"]) }
         }
         if later.happens(0.5) { workloads.append(.stale) }
+        if later.happens(0.5) {
+            workloads.append(.cached)
+            trackingStaleness = later.pick([.milliseconds(100), .milliseconds(300), .seconds(1)])
+        }
+        if later.happens(0.25), largeChance == 0 {
+            workloads.append(.evictable)
+            // A group's tables take 270 KB from its first key on.
+            maxMemory = groups * 285_000 + later.pick([60_000, 200_000])
+            eviction = later.pick(MaxMemoryPolicy.allCases.filter { $0 != .noEviction })
+        }
     }
 
     func zone(of node: Int) -> String { node <= zones.count ? zones[node - 1] : "" }
@@ -262,7 +277,8 @@ public struct SwarmOptions: Sendable {
         ask(.frameDuplicated, if: isCluster && network.frames.duplicate > 0)
         ask(.frameReordered, if: isCluster && network.frames.reorder > 0)
         ask(.readFailed, if: disk.readFailure > 0)
-        ask(.memoryRefused, if: maxMemory > 0)
+        ask(.memoryRefused, if: maxMemory > 0 && eviction == .noEviction)
+        ask(.invalidated, if: workloads.contains(.cached))
         ask(.healedCore, if: nodes > 2)
         ask(.replicaDropped, if: replicationFactor < nodes)
         ask(.groupSplit, if: splitSize > 0)
@@ -346,7 +362,7 @@ public struct SwarmOptions: Sendable {
                 ? "" : "priorities=\(priorities.map { "\($0)" }.joined(separator: ",")) ")
             + (mixesVersions ? "upgrade " : "")
             + placeSummary
-            + (maxMemory > 0 ? "maxmemory=\(maxMemory) " : "")
+            + (maxMemory > 0 ? "maxmemory=\(maxMemory) \(eviction.rawValue) " : "")
             + (clientMemory > 0 ? "clientmemory=\(clientMemory) " : "")
             + (limits == NodeLimits() ? "" : "limits=\(limits.summary) ")
             + "request=\(requestTimeout.milliseconds)ms election=\(electionTimeout.milliseconds)ms pipeline=\(client.pipelineMax) "
@@ -360,7 +376,7 @@ public struct SwarmOptions: Sendable {
 /// The workloads that a run may mix.
 public enum WorkloadKind: CaseIterable, Sendable {
     case register, expiry, list, counter, multiKey, churn, once, names, queue, messages, fields,
-        watch, transfers, stale
+        watch, transfers, stale, cached, evictable
 
     /// The workloads that a seed draws first; newer ones are drawn later.
     static let drawnFirst: [WorkloadKind] = [
@@ -385,6 +401,8 @@ public enum WorkloadKind: CaseIterable, Sendable {
         case .fields: RegisterWorkload(keys: 4, expiring: true, inHashes: true)
         case .transfers: TransferWorkload(pairs: 3, usesMulti: !options.workloads.contains(.watch))
         case .stale: StaleReadWorkload(keys: 3)
+        case .cached: CacheWorkload(keys: 3)
+        case .evictable: EvictableWorkload(spansGroups: options.spansGroups)
         case .watch: WatchWorkload(keys: 2, spansGroups: options.spansGroups)
         }
     }
