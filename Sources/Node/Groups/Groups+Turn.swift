@@ -217,7 +217,7 @@ extension Groups {
 
     // MARK: Memory
 
-    /// Has keys evicted while they take more than `maxmemory` allows. Returns whether that can be expected to make room.
+    /// Has keys evicted while they take more than `maxmemory` allows. Returns whether that can be expected to free memory.
     ///
     /// - Parameter usedBytes: the size of this node's keys, without garbage.
     public mutating func relieveMemory(

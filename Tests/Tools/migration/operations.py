@@ -120,7 +120,7 @@ def prometheus_exporter(site):
     with open(site.path("exporter.log"), "w") as log:
         nodes.spawn(site.cleanup, "prometheus-redis-exporter", "-redis.addr", "redis://127.0.0.1:%d" % skein.base, "-check-keys", "k",
                     "-web.listen-address", "127.0.0.1:%d" % port, stdout=log, stderr=subprocess.STDOUT)
-    text = wait(lambda: urllib.request.urlopen("http://127.0.0.1:%d/metrics" % port).read().decode(), "the exporter answers")
+    text = wait(lambda: urllib.request.urlopen("http://127.0.0.1:%d/metrics" % port).read().decode(), "the exporter replies")
     for line in "redis_up 1", 'redis_exporter_last_scrape_error{err=""} 0', "redis_slowlog_length [1-9]", "redis_latency_percentiles_usec":
         assert re.search("^" + line, text, re.M), line
     with open(site.path("exporter.log")) as log:

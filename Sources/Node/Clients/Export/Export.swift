@@ -14,7 +14,7 @@ internal import Store
 /// Skein's log is no replication stream of Redis, and there is one for each group. So the replica gets values, not commands:
 /// first an RDB file from a scan of all groups, then RESTORE or DEL for each key that has changed since the scan began. Each
 /// key is consistent, and the replica converges, but it sees no transaction atomically. A key that changes again before it
-/// is sent is sent once. A gap in the changes closes the connection, and the replica synchronizes anew.
+/// is sent is sent once. A gap in the changes closes the connection, and the replica resynchronizes.
 final class Export {
     /// What the client has said with REPLCONF.
     struct Options {

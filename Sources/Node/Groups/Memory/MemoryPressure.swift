@@ -23,7 +23,7 @@ struct MemoryPressure {
     /// When the excess began, or a key was last evicted.
     private var progressAt = Instant(nanoseconds: 0)
     private var evicted: UInt64 = 0
-    /// Whether eviction can be expected to make room.
+    /// Whether eviction can be expected to free memory.
     private(set) var mayEvict = false
     /// The keys exceed the limit, and writes must wait for eviction.
     private(set) var holdsWrites = false

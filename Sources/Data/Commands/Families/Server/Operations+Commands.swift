@@ -1,4 +1,4 @@
-/// Commands with which operators inspect and control a node, and those of Redis's replication. The client's node answers
+/// Commands with which operators inspect and control a node, and those of Redis's replication. The client's node executes
 /// them, so this file has only their facts: those of redis-server 7.0, and for COMMANDLOG of Valkey 8.1.
 enum Operations {
     static let commands: [CommandSpec] =
