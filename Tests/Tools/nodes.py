@@ -1,5 +1,7 @@
 """Starts, stops and observes the servers under test: Skein nodes, and redis-server as the reference."""
 
+import collections
+import contextlib
 import os
 import random
 import shutil
@@ -13,24 +15,33 @@ from . import ROOT, SERVER
 from .resp import ConnectionLost, call
 
 
-def free_port():
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        return probe.getsockname()[1]
+# The latest blocks of ports that this process has taken. A socket in the abstract namespace reserves each against other
+# threads and processes, from before a server has bound its ports until after any restart.
+reservations = collections.deque(maxlen=200)
 
 
 def free_base_port(nodes):
-    """The first of `nodes` consecutive free ports whose cluster ports (+ 10000) are free, too. Several tests may look
-    for some at the same time, so each looks elsewhere."""
-    for base in random.SystemRandom().sample(range(21001, 30000, 10), 900):
+    """The first of `nodes` consecutive free ports whose cluster ports (+ 10000) are free, too. All lie below the ports that
+    the kernel gives to outgoing connections."""
+    for base in random.SystemRandom().sample(range(10001, 19900, 20), 495):
         try:
-            for port in [base + i for i in range(nodes)] + [base + 10000 + i for i in range(nodes)]:
-                with socket.socket() as probe:
-                    probe.bind(("127.0.0.1", port))
-            return base
+            with contextlib.ExitStack() as failure:
+                blocks = [failure.enter_context(socket.socket(socket.AF_UNIX)) for _ in range(0, nodes, 20)]
+                for number, block in enumerate(blocks):
+                    block.bind("\0skein-test-ports-%d" % (base + 20 * number))
+                for port in [base + i for i in range(nodes)] + [base + 10000 + i for i in range(nodes)]:
+                    with socket.socket() as probe:
+                        probe.bind(("127.0.0.1", port))
+                failure.pop_all()
         except OSError:
             continue
+        reservations.extend(blocks)
+        return base
     raise SystemExit("no free ports")
+
+
+def free_port():
+    return free_base_port(1)
 
 
 def new_directory(prefix, parent):

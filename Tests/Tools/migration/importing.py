@@ -176,6 +176,7 @@ def lost_backlog(site):
     importer.wait_for("in sync")
     assert "copying everything again" in importer.output()
     theirs.many([["SWAPDB", 0, 3], ["INCR", "after"]])
+    wait(lambda: site.client(skein.base)("GET after") == b"1", "the importer has passed the swap")
     wait_until_equal(lambda: {key: value for key, value in contents(skein.base).items() if key[1] != b"skein:import"},
                      lambda: contents(source.port))
     run(TOOL, "import", url, "-p", skein.base, "--abort")

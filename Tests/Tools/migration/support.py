@@ -194,11 +194,13 @@ def value_of(client, name, kind, fields_expire):
         times = client("HPEXPIRETIME", name, "FIELDS", len(fields), *fields) if fields_expire and fields else [-1] * len(fields)
         return sorted(zip(fields, flat[1::2], times))
     if kind == "stream":
-        groups = [group[1] for group in client("XINFO", "GROUPS", name)]
+        if isinstance(groups := client("XINFO", "GROUPS", name), Error):
+            return groups  # The key has changed since TYPE. The caller sees a difference, and reads again.
+        groups = [group[1] for group in groups]
         return client("XRANGE", name, "-", "+"), [[entry[:2] for entry in client("XPENDING", name, group, "-", "+", 10000)] for group in groups]
     if kind == "zset":
         flat = client("ZRANGE", name, 0, -1, "WITHSCORES")
-        return list(zip(flat[::2], map(float, flat[1::2])))
+        return flat if isinstance(flat, Error) else list(zip(flat[::2], map(float, flat[1::2])))
     if kind == "set":
         return sorted(client("SMEMBERS", name))
     return client("LRANGE", name, 0, -1) if kind == "list" else client("GET", name)
