@@ -16,9 +16,6 @@ extension LiveTests {
                 if count == 100 { try cluster.run("kill", 1) }
                 #expect(try await client.get("n", as: Int.self) == count)
             }
-            // On a leader, the first read after a write leaves no lasting proof of freshness (docs/consistency.md).
-            try await Task.sleep(for: .milliseconds(300))
-            #expect(try await client.get("n", as: Int.self) == 200)
             // The client's node must survive: on a new connection it would need a leader to catch up.
             let port = try #require(await client.command("CONFIG", "GET", "port")["port"]?.string)
             try cluster.run("kill", cluster.nodes[2].hasSuffix(":" + port) ? 2 : 3)

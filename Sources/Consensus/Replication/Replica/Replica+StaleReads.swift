@@ -62,7 +62,8 @@ extension Replica {
     /// - Parameter renewal: if the state is older than this, a follower renews its proof in the background.
     public mutating func isFresh(after moment: Instant, renewal: Instant, _ now: Moment) -> Bool {
         if canReadByLease(now: now.now, liveness: now.liveness) {
-            readIndex.freshness.prove(at: now.now, index: state.applied)
+            // Unlike a read index, the lease also covers the writes that were acknowledged earlier in this turn.
+            readIndex.freshness.prove(at: now.now + Interval(nanoseconds: 1), index: state.applied)
         }
         guard let proven = readIndex.freshness.moment(applied: state.applied) else { return false }
         if proven < renewal, !isLeader { readIndex.freshness.want(now: now.now) }

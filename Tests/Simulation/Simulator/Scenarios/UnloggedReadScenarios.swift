@@ -221,5 +221,13 @@ extension Scenario {
         try stage.expect(try stage.call(2, get).isError, "a bounded read is served in a partition")
         stage.met("stale reads", times: Int(try stage.info("stale_reads", of: follower)))
         stage.rejoin(follower)
+
+        try stage.call(6, to: leader, ClientCommand("SKEIN.CONSISTENCY", "EVENTUAL"))
+        try stage.call(6, increment)
+        try expect(6, 4, "a leader's client misses its own write")
+        stage.isolate(leader)
+        stage.pass(.seconds(1))
+        try expect(6, 4, "a leader that has served a client's write needs a majority to repeat it")
+        stage.rejoin(leader)
     }
 }
