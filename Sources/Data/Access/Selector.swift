@@ -119,6 +119,10 @@ public struct Selector: Sendable {
         case .everyGroup(.range):
             return readsAll(from: request[1].copied, upTo: request[2].copied)
                 ? nil : Denial(.key, request[1].copied)
+        // Filtering would not do: how far a cursor has moved tells whether a key begins with the prefix.
+        case .node(.changes):
+            let prefix = request[1].copied
+            return readsAll(from: prefix, upTo: prefix) ? nil : Denial(.key, prefix)
         case .node(.snapshot), .node(.sync):
             return readsAllKeys ? nil : Denial(.key, Array("*".utf8))
         case .keyed where spec.crossGroup == .sort:

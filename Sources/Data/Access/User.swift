@@ -120,18 +120,21 @@ public final class User: Sendable {
         return rules.isEnabled && (isKnown || rules.needsNoPassword)
     }
 
-    /// Why the user may not run the command; nil if it may. For SKEIN.ONCE, that is the command inside.
+    /// Why the user may not run the command; nil if it may. For SKEIN.ONCE and SKEIN.ASK, that is the command inside.
     public func denial(of request: Request, _ spec: CommandSpec) -> Denial? {
         guard !isUnrestricted, !spec.flags.contains(.noAuth) else { return nil }
         switch spec.scope {
         // They touch no data themselves, and a client library uses them without being asked to.
         case .node(.openSession), .node(.sessionHelp): return nil
-        case .node(.once):
-            let inner = request.dropFirst(CommandTable.onceCommandStart)
-            guard case .found(let carried) = CommandTable.resolve(inner), carried.id != spec.id
+        default: break
+        }
+        if let start = spec.carriedCommandStart {
+            let inner = request.dropFirst(start)
+            // A carried command cannot carry another: that is refused when it is executed.
+            guard case .found(let carried) = CommandTable.resolve(inner),
+                carried.carriedCommandStart == nil
             else { return nil }
             return denial(of: inner, carried)
-        default: break
         }
         var furthest: Denial?
         for selector in rules.selectors {
@@ -161,8 +164,11 @@ public final class User: Sendable {
 extension User {
     /// Whether some selector lets the user read a key, and so know its name.
     public func mayRead(_ key: Span<UInt8>) -> Bool {
-        for selector in rules.selectors where selector.permits(key: key, reads: true, writes: false)
-        { return true }
+        for selector in rules.selectors {
+            if selector.hasAllKeys || selector.permits(key: key, reads: true, writes: false) {
+                return true
+            }
+        }
         return false
     }
 }

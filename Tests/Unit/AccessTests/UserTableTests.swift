@@ -51,6 +51,17 @@ import Testing
         #expect((table[name]?.denial(of: words("skein.range " + range)) == nil) == isPermitted)
     }
 
+    @Test(arguments: [
+        ("~* +get", true), ("allkeys +@all", true), ("%R~a* +@all", true),
+        ("%W~* ~b* +@all", false),
+    ])
+    func `a user knows the names of the keys that it may read`(rules: String, mayRead: Bool) throws
+    {
+        var table = UserTable()
+        try table.set(name, words(rules))
+        #expect(table[name]?.mayRead(name.span) == mayRead)
+    }
+
     @Test func `a script whose user was deleted may do nothing`() throws {
         var table = UserTable()
         try table.set(name, words("+get ~*"))
