@@ -70,6 +70,7 @@ let packages: [(url: String, from: Version)] = [
     ("https://github.com/apple/swift-nio-ssl", "2.30.0"),
     ("https://github.com/vapor/jwt-kit", "5.1.0"),
     ("https://github.com/apple/swift-metrics", "2.7.0"),
+    ("https://github.com/apple/swift-distributed-tracing", "1.3.0"),
     ("https://github.com/swift-server/swift-service-lifecycle", "2.8.0"),
     ("https://github.com/hummingbird-project/hummingbird", "2.20.0"),
 ]
@@ -77,6 +78,7 @@ let packages: [(url: String, from: Version)] = [
 let deque = Target.Dependency.product(name: "DequeModule", package: "swift-collections")
 let heap = Target.Dependency.product(name: "HeapModule", package: "swift-collections")
 let logging = Target.Dependency.product(name: "Logging", package: "swift-log")
+let tracing = Target.Dependency.product(name: "Tracing", package: "swift-distributed-tracing")
 let arguments = Target.Dependency.product(name: "ArgumentParser", package: "swift-argument-parser")
 // One of its dependencies has a module of the same name as one of ours.
 let hummingbird = Target.Dependency.product(
@@ -114,9 +116,14 @@ let targets: [Target] = [
             .define("SKEIN_COMMIT", to: environment["SKEIN_COMMIT"] ?? "unknown")
         ]),
 
+    // The console's files, as bytes in the gateway.
+    .target(
+        name: "CConsole", path: "Sources/Programs/console", exclude: ["web"], cSettings: cSettings),
+
     pure("Sources/Base/Bytes", ["CSkein"]),
     pure("Sources/Base/Cryptography", ["Bytes", "COpenSSL"]),
     pure("Sources/Base/RESP", ["Bytes", "CSkein"]),
+    library("Sources/Base/JSONValue", []),
     pure("Sources/Base/Cluster", ["Bytes"]),
     pure("Sources/Base/Configuration", ["Bytes"]),
 
@@ -161,9 +168,10 @@ let targets: [Target] = [
         "Sources/Host/Server",
         engine + [
             "UV", "Access", "Commands", "Cluster", "Cryptography", "CSkein", "CCommit",
-            "CScripting", logging,
+            "CScripting", "JSONValue", logging,
         ]),
 
+    library("Sources/Client/Administration", ["JSONValue"]),
     library(
         "Sources/Client/Skein",
         [
@@ -173,7 +181,7 @@ let targets: [Target] = [
             .product(name: "NIOSSL", package: "swift-nio-ssl"),
             .product(name: "Metrics", package: "swift-metrics"),
             .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
-            logging,
+            tracing, logging,
         ]),
 
     program("skein-server", at: "Sources/Programs/skein-server", ["Server"]),
@@ -182,12 +190,15 @@ let targets: [Target] = [
         "skein-admin", at: "Sources/Programs/skein",
         [
             "Server", "Recovery", "Engine", "NodeCore", "UV", "Commands", "Store", "Cluster",
-            "Configuration", "Cryptography", "RESP", "Bytes", arguments,
+            "Configuration", "Cryptography", "RESP", "Bytes", "Administration", "JSONValue",
+            arguments,
         ]),
     .executableTarget(
         name: "skein-gateway",
         dependencies: [
-            "Skein", hummingbird, .product(name: "HummingbirdTLS", package: "hummingbird"),
+            "Skein", "Administration", "JSONValue", "CConsole", tracing,
+            .product(name: "NIOHTTP1", package: "swift-nio"), hummingbird,
+            .product(name: "HummingbirdTLS", package: "hummingbird"),
             .product(name: "JWTKit", package: "jwt-kit"), arguments,
         ],
         path: "Sources/Programs/skein-gateway",
@@ -216,7 +227,7 @@ let targets: [Target] = [
     tests("Unit/MembershipTests", ["Membership"]),
     tests("Unit/RoutingTests", ["Routing"]),
     tests("Unit/ClientsTests", ["Clients"]),
-    tests("Unit/EngineTests", ["Engine", "Simulator"]),
+    tests("Unit/EngineTests", ["Engine", "Simulator", "Administration"]),
     tests("Unit/UVTests", ["UV"]),
     tests("Unit/ServerTests", ["Server"]),
 
@@ -246,7 +257,7 @@ let isDependency =
 var kept = Set(targets.map(\.name))
 switch isDependency ? "Skein" : environment["SKEIN_ONLY"] ?? "" {
 case "": break
-case "Store": kept.subtract(["Skein", "skein-gateway", "ClientTests"])
+case "Store": kept.subtract(["Skein", "skein-gateway", "CConsole", "ClientTests"])
 case let list: kept = Set(list.split(separator: ",").map(String.init))
 }
 

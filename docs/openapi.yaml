@@ -3,14 +3,17 @@ info:
   title: Skein over HTTP
   version: '1'
   description: >-
-    The keys of a Skein cluster, served by skein-gateway. Keys and values are text, or base64 with `encoding=base64`.
-    Each failure has a JSON body with the reason.
+    The keys and the administration of a Skein cluster, served by skein-gateway. Keys and values are text, or base64 with `encoding=base64`.
+    Each failure has a JSON body with the reason, and each response an `X-Request-Id`.
 servers:
   - url: http://127.0.0.1:8081
 tags:
   - { name: keys, description: One key at a time }
   - { name: bulk, description: Many keys at a time }
   - { name: state, description: The gateway and its node }
+  - { name: watch, description: Changes of keys as they happen }
+  - { name: admin, description: 'The cluster, with the permissions of the commands behind each request' }
+  - { name: console, description: What else the console uses }
 security:
   - {}
   - basic: []
@@ -417,6 +420,453 @@ paths:
               schema: { $ref: '#/components/schemas/Status' }
         '403': { $ref: '#/components/responses/Forbidden' }
         '503': { $ref: '#/components/responses/Unavailable' }
+  /api/watch:
+    get:
+      operationId: watch
+      tags: [watch]
+      summary: Streams the changes of the keys with a prefix
+      description: >-
+        Server-sent events: `ready`, `change`, `flush`, `gap` and `error`. docs/watching.md describes them.
+      parameters:
+        - { name: prefix, in: query, description: Up to 1024 bytes, schema: { type: string, default: '' } }
+        - { name: after, in: query, description: The id of the last event that was handled, schema: { type: string } }
+        - { name: Last-Event-ID, in: header, description: The same; it takes precedence, schema: { type: string } }
+        - { name: timeout, in: query, description: Seconds after which the stream ends, schema: { type: integer, minimum: 0, maximum: 86400 } }
+      responses:
+        '200':
+          description: The events
+          content:
+            text/event-stream: {}
+        '400': { $ref: '#/components/responses/Malformed' }
+        '401': { $ref: '#/components/responses/Unauthorized' }
+        '403': { $ref: '#/components/responses/Forbidden' }
+        '503': { $ref: '#/components/responses/Unavailable' }
+  /api/admin/status:
+    get:
+      operationId: status
+      tags: [admin]
+      summary: Tells whether the data is safe, like `skein status -o json`
+      description: >-
+        It needs no majority. A node that the gateway's node cannot reach counts as down.
+      responses:
+        '200':
+          description: The report
+          content:
+            application/json:
+              schema: { $ref: '#/components/schemas/ClusterStatus' }
+        '400': { $ref: '#/components/responses/Malformed' }
+        '401': { $ref: '#/components/responses/Unauthorized' }
+        '403': { $ref: '#/components/responses/Forbidden' }
+        '503': { $ref: '#/components/responses/Unavailable' }
+  /api/admin/nodes:
+    get:
+      operationId: nodes
+      tags: [admin]
+      summary: Lists the nodes
+      responses:
+        '200':
+          description: The report
+          content:
+            application/json:
+              schema: { $ref: '#/components/schemas/Nodes' }
+        '400': { $ref: '#/components/responses/Malformed' }
+        '401': { $ref: '#/components/responses/Unauthorized' }
+        '403': { $ref: '#/components/responses/Forbidden' }
+        '503': { $ref: '#/components/responses/Unavailable' }
+    post:
+      operationId: addNode
+      tags: [admin]
+      summary: Adds a node that waits with `join yes`
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: { $ref: '#/components/schemas/NewNode' }
+            example: { address: '127.0.0.1:1' }
+      responses:
+        '202': { $ref: '#/components/responses/Begun' }
+        '400': { $ref: '#/components/responses/Malformed' }
+        '401': { $ref: '#/components/responses/Unauthorized' }
+        '403': { $ref: '#/components/responses/Forbidden' }
+        '409': { $ref: '#/components/responses/Refused' }
+        '413': { $ref: '#/components/responses/TooLarge' }
+        '503': { $ref: '#/components/responses/Unavailable' }
+  /api/admin/nodes/{node}:
+    delete:
+      operationId: removeNode
+      tags: [admin]
+      summary: Removes a node for good, dead or alive
+      parameters:
+        - { $ref: '#/components/parameters/Node' }
+      responses:
+        '202': { $ref: '#/components/responses/Begun' }
+        '400': { $ref: '#/components/responses/Malformed' }
+        '401': { $ref: '#/components/responses/Unauthorized' }
+        '403': { $ref: '#/components/responses/Forbidden' }
+        '404': { $ref: '#/components/responses/NotFound' }
+        '409': { $ref: '#/components/responses/Refused' }
+        '503': { $ref: '#/components/responses/Unavailable' }
+  /api/admin/nodes/{node}/drain:
+    post:
+      operationId: drain
+      tags: [admin]
+      summary: Moves all groups off a node
+      parameters:
+        - { $ref: '#/components/parameters/Node' }
+      responses:
+        '202': { $ref: '#/components/responses/Begun' }
+        '400': { $ref: '#/components/responses/Malformed' }
+        '401': { $ref: '#/components/responses/Unauthorized' }
+        '403': { $ref: '#/components/responses/Forbidden' }
+        '404': { $ref: '#/components/responses/NotFound' }
+        '409': { $ref: '#/components/responses/Refused' }
+        '503': { $ref: '#/components/responses/Unavailable' }
+    delete:
+      operationId: undrain
+      tags: [admin]
+      summary: Lets a drained node hold groups again
+      parameters:
+        - { $ref: '#/components/parameters/Node' }
+      responses:
+        '202': { $ref: '#/components/responses/Begun' }
+        '400': { $ref: '#/components/responses/Malformed' }
+        '401': { $ref: '#/components/responses/Unauthorized' }
+        '403': { $ref: '#/components/responses/Forbidden' }
+        '404': { $ref: '#/components/responses/NotFound' }
+        '409': { $ref: '#/components/responses/Refused' }
+        '503': { $ref: '#/components/responses/Unavailable' }
+  /api/admin/groups:
+    get:
+      operationId: groups
+      tags: [admin]
+      summary: Lists the groups with keys
+      responses:
+        '200':
+          description: The report
+          content:
+            application/json:
+              schema: { $ref: '#/components/schemas/Groups' }
+        '400': { $ref: '#/components/responses/Malformed' }
+        '401': { $ref: '#/components/responses/Unauthorized' }
+        '403': { $ref: '#/components/responses/Forbidden' }
+        '503': { $ref: '#/components/responses/Unavailable' }
+  /api/admin/groups/{group}/split:
+    post:
+      operationId: split
+      tags: [admin]
+      summary: Gives the upper slots of a group to a new one
+      parameters:
+        - { $ref: '#/components/parameters/Group' }
+      requestBody:
+        required: false
+        content:
+          application/json:
+            schema: { $ref: '#/components/schemas/Split' }
+            example: { at: 8192 }
+      responses:
+        '202': { $ref: '#/components/responses/Begun' }
+        '400': { $ref: '#/components/responses/Malformed' }
+        '401': { $ref: '#/components/responses/Unauthorized' }
+        '403': { $ref: '#/components/responses/Forbidden' }
+        '404': { $ref: '#/components/responses/NotFound' }
+        '409': { $ref: '#/components/responses/Refused' }
+        '413': { $ref: '#/components/responses/TooLarge' }
+        '503': { $ref: '#/components/responses/Unavailable' }
+  /api/admin/groups/{group}/transfer:
+    post:
+      operationId: transfer
+      tags: [admin]
+      summary: Lets a node lead a group
+      parameters:
+        - { $ref: '#/components/parameters/Group' }
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: { $ref: '#/components/schemas/Transfer' }
+            example: { node: n1 }
+      responses:
+        '202': { $ref: '#/components/responses/Begun' }
+        '400': { $ref: '#/components/responses/Malformed' }
+        '401': { $ref: '#/components/responses/Unauthorized' }
+        '403': { $ref: '#/components/responses/Forbidden' }
+        '404': { $ref: '#/components/responses/NotFound' }
+        '409': { $ref: '#/components/responses/Refused' }
+        '413': { $ref: '#/components/responses/TooLarge' }
+        '503': { $ref: '#/components/responses/Unavailable' }
+  /api/admin/balance:
+    get:
+      operationId: balance
+      tags: [admin]
+      summary: Lists the moves in progress and those that will follow
+      responses:
+        '200':
+          description: The report
+          content:
+            application/json:
+              schema: { $ref: '#/components/schemas/Balance' }
+        '400': { $ref: '#/components/responses/Malformed' }
+        '401': { $ref: '#/components/responses/Unauthorized' }
+        '403': { $ref: '#/components/responses/Forbidden' }
+        '503': { $ref: '#/components/responses/Unavailable' }
+  /api/admin/settings:
+    get:
+      operationId: settings
+      tags: [admin]
+      summary: Shows directives, with the value on each node
+      parameters:
+        - { name: pattern, in: query, description: A glob pattern, schema: { type: string, default: '*' } }
+      responses:
+        '200':
+          description: The report
+          content:
+            application/json:
+              schema: { $ref: '#/components/schemas/Settings' }
+        '400': { $ref: '#/components/responses/Malformed' }
+        '401': { $ref: '#/components/responses/Unauthorized' }
+        '403': { $ref: '#/components/responses/Forbidden' }
+        '409': { $ref: '#/components/responses/Refused' }
+        '503': { $ref: '#/components/responses/Unavailable' }
+    patch:
+      operationId: changeSettings
+      tags: [admin]
+      summary: Changes directives on all nodes, or on one
+      description: >-
+        An invalid value changes nothing. Directives that are not cluster-wide last until a node restarts.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: { $ref: '#/components/schemas/SettingsChange' }
+            example: { settings: { slowlog-max-len: '200' } }
+      responses:
+        '200':
+          description: Done
+          content:
+            application/json:
+              schema: { $ref: '#/components/schemas/SettingsResult' }
+        '400': { $ref: '#/components/responses/Malformed' }
+        '401': { $ref: '#/components/responses/Unauthorized' }
+        '403': { $ref: '#/components/responses/Forbidden' }
+        '404': { $ref: '#/components/responses/NotFound' }
+        '409': { $ref: '#/components/responses/Refused' }
+        '413': { $ref: '#/components/responses/TooLarge' }
+        '503': { $ref: '#/components/responses/Unavailable' }
+  /api/admin/slowlog:
+    get:
+      operationId: slowCommands
+      tags: [admin]
+      summary: Lists the latest slow commands of all nodes
+      parameters:
+        - { name: count, in: query, schema: { type: integer, minimum: 1, maximum: 128, default: 20 } }
+      responses:
+        '200':
+          description: The report
+          content:
+            application/json:
+              schema: { $ref: '#/components/schemas/SlowCommands' }
+        '400': { $ref: '#/components/responses/Malformed' }
+        '401': { $ref: '#/components/responses/Unauthorized' }
+        '403': { $ref: '#/components/responses/Forbidden' }
+        '503': { $ref: '#/components/responses/Unavailable' }
+  /api/admin/metrics:
+    get:
+      operationId: load
+      tags: [admin]
+      summary: Shows the load in each of the last seconds
+      parameters:
+        - { name: seconds, in: query, schema: { type: integer, minimum: 1, maximum: 300, default: 60 } }
+      responses:
+        '200':
+          description: The report
+          content:
+            application/json:
+              schema: { $ref: '#/components/schemas/Load' }
+        '400': { $ref: '#/components/responses/Malformed' }
+        '401': { $ref: '#/components/responses/Unauthorized' }
+        '403': { $ref: '#/components/responses/Forbidden' }
+        '503': { $ref: '#/components/responses/Unavailable' }
+  /api/admin/hot-keys:
+    get:
+      operationId: hotKeys
+      tags: [admin]
+      summary: Lists the most used keys that the caller may read
+      description: >-
+        Nodes sample keys for a minute after each request, so the first report is empty.
+      responses:
+        '200':
+          description: The report
+          content:
+            application/json:
+              schema: { $ref: '#/components/schemas/HotKeys' }
+        '400': { $ref: '#/components/responses/Malformed' }
+        '401': { $ref: '#/components/responses/Unauthorized' }
+        '403': { $ref: '#/components/responses/Forbidden' }
+        '503': { $ref: '#/components/responses/Unavailable' }
+  /api/admin/largest-keys:
+    get:
+      operationId: largestKeys
+      tags: [admin]
+      summary: Lists the largest keys of one page of database 0
+      parameters:
+        - { name: cursor, in: query, description: From the page before, schema: { type: string, pattern: '^[0-9]+$', default: '0' } }
+      responses:
+        '200':
+          description: The report
+          content:
+            application/json:
+              schema: { $ref: '#/components/schemas/LargestKeys' }
+        '400': { $ref: '#/components/responses/Malformed' }
+        '401': { $ref: '#/components/responses/Unauthorized' }
+        '403': { $ref: '#/components/responses/Forbidden' }
+        '409': { $ref: '#/components/responses/Refused' }
+        '503': { $ref: '#/components/responses/Unavailable' }
+  /api/admin/backups:
+    get:
+      operationId: backups
+      tags: [admin]
+      summary: Lists the backups in the node's `backup-dir`
+      responses:
+        '200':
+          description: The report
+          content:
+            application/json:
+              schema: { $ref: '#/components/schemas/Backups' }
+        '400': { $ref: '#/components/responses/Malformed' }
+        '401': { $ref: '#/components/responses/Unauthorized' }
+        '403': { $ref: '#/components/responses/Forbidden' }
+        '409': { $ref: '#/components/responses/Refused' }
+        '502': { $ref: '#/components/responses/ToolFailed' }
+        '503': { $ref: '#/components/responses/Unavailable' }
+    post:
+      operationId: backUp
+      tags: [admin]
+      summary: Takes a backup into that directory
+      requestBody:
+        required: false
+        content:
+          application/json:
+            schema: { $ref: '#/components/schemas/NewBackup' }
+            example: { keep: 7 }
+      responses:
+        '202': { $ref: '#/components/responses/Begun' }
+        '400': { $ref: '#/components/responses/Malformed' }
+        '401': { $ref: '#/components/responses/Unauthorized' }
+        '403': { $ref: '#/components/responses/Forbidden' }
+        '409': { $ref: '#/components/responses/Refused' }
+        '413': { $ref: '#/components/responses/TooLarge' }
+        '503': { $ref: '#/components/responses/Unavailable' }
+  /api/admin/operations:
+    get:
+      operationId: operations
+      tags: [admin]
+      summary: Lists the changes that the caller has begun at this gateway, newest first
+      responses:
+        '200':
+          description: The report
+          content:
+            application/json:
+              schema: { $ref: '#/components/schemas/Operations' }
+        '400': { $ref: '#/components/responses/Malformed' }
+        '401': { $ref: '#/components/responses/Unauthorized' }
+        '403': { $ref: '#/components/responses/Forbidden' }
+        '503': { $ref: '#/components/responses/Unavailable' }
+  /api/admin/operations/{id}:
+    get:
+      operationId: operation
+      tags: [admin]
+      summary: Shows the progress of one change
+      parameters:
+        - { name: id, in: path, required: true, schema: { type: string, pattern: '^[0-9a-f]{16}$' } }
+      responses:
+        '200':
+          description: The report
+          content:
+            application/json:
+              schema: { $ref: '#/components/schemas/Operation' }
+        '400': { $ref: '#/components/responses/Malformed' }
+        '401': { $ref: '#/components/responses/Unauthorized' }
+        '403': { $ref: '#/components/responses/Forbidden' }
+        '404': { $ref: '#/components/responses/NotFound' }
+        '503': { $ref: '#/components/responses/Unavailable' }
+  /api/session:
+    get:
+      operationId: session
+      tags: [console]
+      summary: Tells who the caller is
+      responses:
+        '200':
+          description: The report
+          content:
+            application/json:
+              schema: { $ref: '#/components/schemas/Session' }
+        '400': { $ref: '#/components/responses/Malformed' }
+        '401': { $ref: '#/components/responses/Unauthorized' }
+        '403': { $ref: '#/components/responses/Forbidden' }
+        '503': { $ref: '#/components/responses/Unavailable' }
+    post:
+      operationId: logIn
+      tags: [console]
+      summary: Returns a token that stands for a login at this gateway, for 12 hours
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: { $ref: '#/components/schemas/Login' }
+            example: { user: default, password: secret }
+      responses:
+        '200':
+          description: Done
+          content:
+            application/json:
+              schema: { $ref: '#/components/schemas/Session' }
+        '400': { $ref: '#/components/responses/Malformed' }
+        '401': { $ref: '#/components/responses/Unauthorized' }
+        '403': { $ref: '#/components/responses/Forbidden' }
+        '413': { $ref: '#/components/responses/TooLarge' }
+        '503': { $ref: '#/components/responses/Unavailable' }
+    delete:
+      operationId: logOut
+      tags: [console]
+      summary: Ends the token in `Authorization`
+      responses:
+        '200':
+          description: Done
+          content:
+            application/json:
+              schema: { $ref: '#/components/schemas/Success' }
+        '400': { $ref: '#/components/responses/Malformed' }
+        '401': { $ref: '#/components/responses/Unauthorized' }
+        '403': { $ref: '#/components/responses/Forbidden' }
+        '503': { $ref: '#/components/responses/Unavailable' }
+  /api/commands:
+    post:
+      operationId: commands
+      tags: [console]
+      summary: Runs commands in a pipeline, on a connection of their own
+      description: >-
+        Nothing is retried. The replies may take 8 MB together, and each 6 seconds.
+      parameters:
+        - { $ref: '#/components/parameters/Encoding' }
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: { $ref: '#/components/schemas/Commands' }
+            example: { commands: [[SET, a, b], [GET, a]] }
+      responses:
+        '200':
+          description: Done
+          content:
+            application/json:
+              schema: { $ref: '#/components/schemas/Replies' }
+        '400': { $ref: '#/components/responses/Malformed' }
+        '401': { $ref: '#/components/responses/Unauthorized' }
+        '403': { $ref: '#/components/responses/Forbidden' }
+        '413': { $ref: '#/components/responses/TooLarge' }
+        '422': { $ref: '#/components/responses/Streaming' }
+        '503': { $ref: '#/components/responses/Unavailable' }
+        '504': { $ref: '#/components/responses/Unknown' }
 components:
   securitySchemes:
     basic:
@@ -426,8 +876,22 @@ components:
     bearer:
       type: http
       scheme: bearer
-      description: A JSON Web Token, if the nodes accept them, or the password of the default user
+      description: A JSON Web Token, if the nodes accept them, a token from `POST /api/session`, or the password of the default user
   parameters:
+    Node:
+      name: node
+      in: path
+      required: true
+      description: Its name, number or id
+      schema: { type: string, minLength: 1 }
+      example: n1
+    Group:
+      name: group
+      in: path
+      required: true
+      description: Its number; 0 is the system group
+      schema: { type: integer, minimum: 0, maximum: 4294967295 }
+      example: 1
     Consistency:
       name: consistency
       in: query
@@ -488,6 +952,37 @@ components:
         application/json:
           schema: { $ref: '#/components/schemas/Error' }
           example: { error: requests of web pages are refused }
+    Begun:
+      description: The cluster has accepted the change, and carries it out by itself
+      headers:
+        Location: { description: Where its progress is, schema: { type: string } }
+      content:
+        application/json:
+          schema: { $ref: '#/components/schemas/Operation' }
+    NotFound:
+      description: There is no such node, group or operation
+      content:
+        application/json:
+          schema: { $ref: '#/components/schemas/Error' }
+          example: { error: there is no node n9 }
+    Refused:
+      description: The cluster refuses it; nothing was changed
+      content:
+        application/json:
+          schema: { $ref: '#/components/schemas/Error' }
+          example: { error: a backup is running }
+    Streaming:
+      description: A command blocks, or does not have exactly one reply
+      content:
+        application/json:
+          schema: { $ref: '#/components/schemas/Error' }
+          example: { error: 'MONITOR needs a connection that lasts: use redis-cli' }
+    ToolFailed:
+      description: The program `skein` has failed
+      content:
+        application/json:
+          schema: { $ref: '#/components/schemas/Error' }
+          example: { error: cannot read the directory }
     NoSuchKey:
       description: There is no such key
       content:
@@ -667,3 +1162,293 @@ components:
               commit_index: { type: integer }
               applied_index: { type: integer }
               lag: { type: integer }
+    Missing: { type: array, items: { type: string }, description: The nodes that did not reply }
+    ClusterStatus:
+      type: object
+      required: [verdict, summary, safe_to_stop_a_node, advice, nodes, group_count, groups_needing_attention, groups]
+      properties:
+        verdict: { enum: [healthy, degraded, unavailable] }
+        summary: { type: string }
+        safe_to_stop_a_node: { type: boolean }
+        advice: { type: string }
+        nodes: { type: array, items: { $ref: '#/components/schemas/NodeStatus' } }
+        group_count: { type: integer }
+        groups_needing_attention: { type: array, items: { $ref: '#/components/schemas/GroupStatus' } }
+        groups: { type: array, items: { $ref: '#/components/schemas/GroupStatus' } }
+    NodeStatus:
+      type: object
+      required: [name, number, address, state, host_label, zone, flags, relayed_to, old_settings, file_differs, replicas,
+        leads, http_port]
+      properties:
+        name: { type: string }
+        number: { type: integer }
+        address: { type: string }
+        state: { type: string, description: 'up, loading, stopping, disk-low, disk-full, outside, unreachable or down' }
+        host_label: { type: string }
+        zone: { type: string }
+        flags: { type: array, items: { type: string } }
+        relayed_to: { type: array, items: { type: string } }
+        old_settings: { type: boolean }
+        file_differs: { type: array, items: { type: string } }
+        replicas: { type: integer }
+        leads: { type: [integer, 'null'] }
+        http_port: { type: [integer, 'null'] }
+    GroupStatus:
+      type: object
+      required: [number, slots, verdict, leader, in_sync, wanted, problems, notice, new, bytes, rate, replicas]
+      properties:
+        number: { type: integer }
+        slots: { type: string, description: 'first-last; empty for the system group' }
+        verdict: { enum: [healthy, degraded, unavailable] }
+        leader: { type: [string, 'null'] }
+        in_sync: { type: integer }
+        wanted: { type: integer }
+        problems: { type: array, items: { type: string } }
+        notice: { type: [string, 'null'] }
+        new: { type: boolean }
+        bytes: { type: integer }
+        rate: { type: integer, description: 'Accesses per second' }
+        replicas: { type: array, items: { $ref: '#/components/schemas/Replica' } }
+    Replica:
+      type: object
+      required: [node, role, lag, problem]
+      properties:
+        node: { type: string }
+        role: { enum: [leader, follower, arriving, leaving] }
+        lag: { type: [integer, 'null'], description: 'Log entries' }
+        problem: { type: [string, 'null'] }
+    Nodes:
+      type: object
+      required: [nodes, lags_known]
+      properties:
+        nodes: { type: array, items: { $ref: '#/components/schemas/Node' } }
+        lags_known: { type: boolean }
+    Node:
+      type: object
+      required: [name, number, id, host, port, cluster_port, state, witness, link, votes, groups, leads, lag, obstacle]
+      properties:
+        name: { type: string }
+        number: { type: integer }
+        id: { type: string }
+        host: { type: string }
+        port: { type: integer }
+        cluster_port: { type: integer }
+        state: { type: string }
+        witness: { type: boolean }
+        link: { enum: [myself, up, down] }
+        votes: { type: integer }
+        groups: { type: integer }
+        leads: { type: array, items: { type: integer } }
+        lag: { type: [integer, 'null'] }
+        obstacle: { type: [string, 'null'] }
+    NewNode:
+      type: object
+      required: [address]
+      additionalProperties: false
+      properties:
+        address: { type: string, description: 'HOST:PORT for clients' }
+        cluster_port: { type: integer, minimum: 1, maximum: 65535, description: 10000 higher by default }
+    Groups:
+      type: object
+      required: [groups]
+      properties:
+        groups: { type: array, items: { $ref: '#/components/schemas/Group' } }
+    Group:
+      type: object
+      required: [number, first_slot, last_slot, state, health, leader, nodes, down, bytes, rate]
+      properties:
+        number: { type: integer }
+        first_slot: { type: integer }
+        last_slot: { type: integer }
+        state: { enum: [settled, moving, splitting, new] }
+        health: { type: string }
+        leader: { type: [string, 'null'] }
+        nodes: { type: array, items: { type: string } }
+        down: { type: array, items: { type: string } }
+        bytes: { type: integer }
+        rate: { type: integer }
+    Split:
+      type: object
+      additionalProperties: false
+      properties:
+        at: { type: integer, description: 'The first slot of the new group, a multiple of 128; the middle by default' }
+    Transfer:
+      type: object
+      required: [node]
+      additionalProperties: false
+      properties:
+        node: { type: string }
+    Balance:
+      type: object
+      required: [health, steps]
+      properties:
+        health: { enum: [healthy, degraded, unavailable] }
+        steps: { type: array, items: { $ref: '#/components/schemas/Step' } }
+    Step:
+      type: object
+      required: [group, what, from, to, bytes, rate, reason, keys, remedy]
+      properties:
+        group: { type: integer }
+        what: { enum: [replica, leader, split, notice] }
+        from: { type: array, items: { type: string } }
+        to: { type: array, items: { type: string } }
+        bytes: { type: integer }
+        rate: { type: integer }
+        reason: { type: string }
+        keys: { type: [string, 'null'] }
+        remedy: { type: [string, 'null'] }
+    Settings:
+      type: object
+      required: [settings, missing]
+      properties:
+        settings: { type: array, items: { $ref: '#/components/schemas/Setting' } }
+        missing: { $ref: '#/components/schemas/Missing' }
+    Setting:
+      type: object
+      required: [name, scope, value, values]
+      properties:
+        name: { type: string }
+        scope: { enum: [cluster, node, restart] }
+        value: { type: [string, 'null'], description: 'Null if the nodes differ. Passwords are hidden' }
+        values: { type: object, additionalProperties: { type: [string, 'null'] } }
+    SettingsChange:
+      type: object
+      required: [settings]
+      additionalProperties: false
+      properties:
+        settings: { type: object, minProperties: 1, additionalProperties: { type: string } }
+        node: { type: string, description: 'Only this one' }
+    SettingsResult:
+      type: object
+      required: [cluster, results]
+      properties:
+        cluster: { type: boolean, description: 'Whether a cluster-wide directive was set' }
+        results: { type: array, items: { type: object, properties: { node: { type: string }, error: { type: [string, 'null'] } } } }
+    SlowCommands:
+      type: object
+      required: [commands, missing]
+      properties:
+        commands: { type: array, items: { $ref: '#/components/schemas/SlowCommand' } }
+        missing: { $ref: '#/components/schemas/Missing' }
+    SlowCommand:
+      type: object
+      required: [node, id, time, microseconds, command, client, client_name, request_id, phases]
+      properties:
+        node: { type: string }
+        id: { type: integer }
+        time: { type: integer, description: 'Seconds since 1970' }
+        microseconds: { type: integer }
+        command: { type: array, items: { type: string } }
+        client: { type: string }
+        client_name: { type: string }
+        request_id: { type: [string, 'null'] }
+        phases: { type: object, additionalProperties: { type: integer }, description: 'Microseconds in queue, sync, replication and apply' }
+    Load:
+      type: object
+      required: [samples, nodes, missing]
+      properties:
+        samples: { type: array, items: { $ref: '#/components/schemas/Sample' } }
+        nodes: { type: array, items: { $ref: '#/components/schemas/Sample' } }
+        missing: { $ref: '#/components/schemas/Missing' }
+    Sample:
+      type: object
+      description: One second of the cluster, or the latest of one node. Counts are per second, and sizes in bytes
+      required: [commands, writes, cross_group, cpu_usec, clients, memory, dataset, capacity, disk_free, disk_total, p50,
+        p99, p999]
+      properties:
+        time: { type: integer, description: 'Seconds since 1970' }
+        name: { type: string }
+        commands: { type: integer, description: 'Commands with keys' }
+        writes: { type: integer }
+        cross_group: { type: integer }
+        cpu_usec: { type: integer }
+        clients: { type: integer }
+        memory: { type: integer, description: 'Resident' }
+        dataset: { type: integer }
+        capacity: { type: integer, description: 'What keys may take' }
+        disk_free: { type: integer }
+        disk_total: { type: integer }
+        p50: { type: [integer, 'null'], description: 'Microseconds, rounded up by at most a quarter' }
+        p99: { type: [integer, 'null'] }
+        p999: { type: [integer, 'null'] }
+        heat: { type: array, items: { type: array, items: { type: integer } }, description: 'Pairs of a block of 128 slots, and its accesses' }
+    HotKeys:
+      type: object
+      required: [keys, cross_group, missing]
+      properties:
+        keys: { type: array, items: { $ref: '#/components/schemas/RankedKey' } }
+        cross_group: { type: array, items: { $ref: '#/components/schemas/RankedKey' } }
+        missing: { $ref: '#/components/schemas/Missing' }
+    LargestKeys:
+      type: object
+      required: [keys, examined, cursor]
+      properties:
+        keys: { type: array, items: { $ref: '#/components/schemas/RankedKey' } }
+        examined: { type: integer }
+        cursor: { type: [string, 'null'], description: 'Null after the last page' }
+    RankedKey:
+      type: object
+      required: [key]
+      properties:
+        key: { type: string }
+        encoding: { const: base64, description: Present if the key is not text }
+        rate: { type: integer, description: 'Uses per second' }
+        type: { type: string }
+        bytes: { type: integer }
+    Backups:
+      type: object
+      required: [backups]
+      properties:
+        backups: { type: array, items: { $ref: '#/components/schemas/Backup' } }
+    Backup:
+      type: object
+      required: [path, time, keys, bytes]
+      properties:
+        path: { type: string }
+        time: { type: integer, description: 'Seconds since 1970' }
+        keys: { type: integer }
+        bytes: { type: integer }
+    NewBackup:
+      type: object
+      additionalProperties: false
+      properties:
+        keep: { type: integer, minimum: 1, maximum: 1000000, description: Remove all but so many backups afterwards }
+    Operations:
+      type: object
+      required: [operations]
+      properties:
+        operations: { type: array, items: { $ref: '#/components/schemas/Operation' } }
+    Operation:
+      type: object
+      required: [id, title, begun, state, done, total, message, warning]
+      properties:
+        id: { type: string }
+        title: { type: string }
+        begun: { type: integer, description: 'Seconds since 1970' }
+        state: { enum: [running, done, failed] }
+        done: { type: integer }
+        total: { type: integer }
+        message: { type: string, description: 'What it waits for, its result, or why it failed' }
+        warning: { type: [string, 'null'] }
+    Login:
+      type: object
+      required: [password]
+      properties:
+        user: { type: [string, 'null'] }
+        password: { type: string }
+    Session:
+      type: object
+      required: [user]
+      properties:
+        user: { type: string }
+        token: { type: string }
+    Commands:
+      type: object
+      required: [commands]
+      properties:
+        commands: { type: array, minItems: 1, maxItems: 1000, items: { type: array, minItems: 1, items: { type: string } } }
+    Replies:
+      type: object
+      required: [replies]
+      properties:
+        replies: { type: array, description: 'Strings, numbers, booleans, nulls and arrays; or an object with error, double, integer (beyond 2^53) or map' }

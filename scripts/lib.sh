@@ -122,7 +122,7 @@ exec_tool() { exec env PYTHONPATH="$root" PYTHONSAFEPATH=1 "$python" -m Tests.To
 names_tool() {
     case "${1:-}" in
         coverage | mutate | torture | upgrade) return 0 ;;
-        applications | clients | deployment | differential | hostile | migration | security) ;;
+        applications | clients | console | deployment | differential | hostile | migration | security) ;;
         *) return 1 ;;
     esac
     for word in "$@"; do
@@ -164,6 +164,20 @@ prepare_clients() {
     need_redis_cli
     install_redis_py
     python=$root/.build/clients/bin/python
+}
+
+prepare_console() {
+    [ -n "${SKEIN_SERVER:-}" ] || { build_release skein-server skein && build_gateway; } >&2
+    need_redis_cli
+    need_redis_server
+    need chromium chromium chromedriver chromium-driver /usr/share/fonts/opentype/inter fonts-inter
+    need_schemathesis
+    list=$root/Tests/Tools/console/requirements.txt place=$root/.build/console
+    python=$place/bin/python
+    if cmp -s "$list" "$place/installed.txt"; then return 0; fi
+    python3 -m venv --clear "$place"
+    "$place/bin/pip" install --quiet --no-compile --disable-pip-version-check --requirement "$list"
+    cp "$list" "$place/installed.txt"
 }
 
 prepare_coverage() {
@@ -331,7 +345,7 @@ is_built=
 build() {
     [ -z "$is_built" ] || return 0
     is_built=1
-    case "$parts" in *" build "* | *" deployment "* | *" http "* | *" library "* | *" security "*)
+    case "$parts" in *" build "* | *" console "* | *" deployment "* | *" http "* | *" library "* | *" security "*)
         beside clients build-clients $fast $clients build --build-tests $clients_flags ;;
     esac
     part build $fast $store build $store_flags

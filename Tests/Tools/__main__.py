@@ -10,6 +10,7 @@ import sys
 SUBCOMMANDS = {
     "applications": ("applications.main:main", "Celery, RQ, Django and other applications on a cluster"),
     "bench": ("bench.throughput:main", "throughput and latency, compared with redis-server"),
+    "bench --console": ("console.cost:main", "what an open console costs a node"),
     "bench --eviction": ("bench.eviction:main", "the hit rate under a Zipf load, compared with redis-server"),
     "bench --failover": ("bench.failover:main", "how long a client waits when the leader is lost"),
     "bench --groups-table": ("bench.tables:groups_table", "sixteen groups against one"),
@@ -30,6 +31,8 @@ SUBCOMMANDS = {
     "check": ("check:main", "imports, sizes of types, forbidden words and misplaced files"),
     "clients redis-py": ("clients.redis_py:main", "the examples of docs/clients.md, also while nodes are killed"),
     "clients cluster": ("clients.redis_cluster:main", "the same for clients of Redis Cluster"),
+    "console": ("console.main:main", "the console in Chromium, the admin API, watches, traces and the command line"),
+    "console --pictures": ("console.pictures:main", "screenshots of the console"),
     "coverage": ("coverage:main", "line coverage by target"),
     "deployment lint": ("deployment.lint:main", "the files for systemd, Docker, Kubernetes and Helm"),
     "deployment render": ("deployment.lint:rewrite", "renders conf/kubernetes/skein.yaml from the chart, then lints"),

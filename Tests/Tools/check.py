@@ -84,6 +84,13 @@ def check_source(path, text, target):
             problem("%s:%d: libraries do not print" % (path, number))
 
 
+def check_throws(path, text):
+    """Each public function of the client library that throws must say what."""
+    for comment, signature in re.findall(r"((?:^ *(?:///|@).*\n)*)^ *public (?:mutating )?((?:func|init)[^{]*)\{", text, re.M):
+        if re.search(r"\bthrows\b", signature[signature.rfind(")"):]) and "- Throws:" not in comment:
+            problem("%s: does not say what it throws: %s" % (path, signature.split("(")[0]))
+
+
 def check_identifiers(path, text):
     # The names of tests are sentences in backticks.
     code = re.sub(r"`[^`\n]*`", "", COMMENT_OR_STRING.sub("", text))
@@ -148,6 +155,8 @@ def main():
             problem("%s: %d lines; split it" % (path, text.count("\n")))
         if path.endswith(".swift"):
             check_identifiers(path, text)
+        if path.startswith(targets["Skein"].folder + "/") and path.endswith(".swift"):
+            check_throws(path, text)
         if path == "README.md" or path.startswith("docs/") and path.endswith(".md"):
             check_links(path, text)
         if path.endswith("/Placeholder.swift"):

@@ -67,4 +67,18 @@ public struct LatencyHistogram: Sendable {
         }
         return 0
     }
+
+    /// What was recorded since this was `earlier`, in four buckets per doubling: each one's upper end in microseconds, and
+    /// its count. Empty buckets are left out.
+    public func buckets(since earlier: LatencyHistogram) -> [(microseconds: Int, count: Int)] {
+        var found: [(microseconds: Int, count: Int)] = []
+        for index in buckets.indices {
+            let before = earlier.buckets.isEmpty ? 0 : earlier.buckets[index]
+            guard buckets[index] > before else { continue }
+            let end = Int(Self.upperEnd(of: index | 3) / 1000) + 1
+            if found.last?.microseconds != end { found.append((end, 0)) }
+            found[found.count - 1].count += Int(buckets[index] - before)
+        }
+        return found
+    }
 }

@@ -103,6 +103,10 @@ public struct Configuration: Sendable, Equatable {
     /// `tracking-max-staleness`: they must do so, too, if this node has not heard from some group for this long.
     public var trackingMaxStaleness = Interval.milliseconds(1000)
 
+    /// `watch-history-time` and `watch-history-size`: how long, and up to how many bytes, a group keeps changes for watchers.
+    public var watchHistoryTime = Interval.seconds(60)
+    public var watchHistoryBytes = 16 << 20
+
     // The log.
 
     /// `dir`: the data directory.
@@ -172,6 +176,7 @@ public struct Configuration: Sendable, Equatable {
     public var loglevel = LogLevel.notice
     /// `logfile`: empty for standard output.
     public var logfile = ""
+    public var logFormat = LogFormat.legacy
 
     /// The names of the given directives that have no effect; see `warnings`.
     var ignoredDirectives: [String] = []
@@ -251,6 +256,9 @@ public enum EndpointType: String, CaseIterable, Sendable {
     /// Only the port: they use the host that they are connected to.
     case unknown = "unknown-endpoint"
 }
+
+/// The lines of the diagnostic log: as Redis writes them, or one JSON object each.
+public enum LogFormat: String, CaseIterable, Sendable { case legacy, json }
 
 /// How much the diagnostic log contains.
 public enum LogLevel: String, CaseIterable, Sendable {

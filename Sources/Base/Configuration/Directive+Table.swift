@@ -193,6 +193,8 @@ extension Directive {
         .integer("tracking-table-max-keys", \.trackingTableMaxKeys, 0...Int(Int32.max), .atRunTime),
         .milliseconds(
             "tracking-max-staleness", \.trackingMaxStaleness, 100...3_600_000, .atRunTime),
+        .milliseconds("watch-history-time", \.watchHistoryTime, 2000...86_400_000, .clusterWide),
+        .bytes("watch-history-size", \.watchHistoryBytes, 64 << 10...256 << 20, .clusterWide),
     ]
 
     private static let log: [Directive] = [
@@ -234,6 +236,7 @@ extension Directive {
         .choice("enable-debug-command", \.enableDebugCommand, .atStart),
         .choice("loglevel", \.loglevel, .atRunTime),
         .text("logfile", \.logfile, .atStart),
+        .choice("log-format", \.logFormat, .atStart),
         .integer(
             "slowlog-log-slower-than", \.commandLog.slowMicroseconds, -1...1 << 40, .atRunTime),
         .integer("slowlog-max-len", \.commandLog.slowCount, 0...1 << 20, .atRunTime),

@@ -88,6 +88,12 @@ public struct GatewayDirectives: Equatable, Sendable {
     public var algorithm = Algorithm.none
     /// The other `http-jwt-` directives.
     public var keyFile = "", keySetFile = "", issuer = "", audience = "", userClaim = "sub"
+    /// `backup-dir`: where the admin API writes backups; empty if it may not.
+    public var backupDirectory = ""
+    /// `otlp-endpoint`: the URL of a collector of traces; empty for no tracing.
+    public var traceEndpoint = ""
+    /// `otlp-sample-percent`: the share of the requests without a `traceparent` that are traced.
+    public var tracePercent = 100
 }
 
 extension Configuration {
@@ -216,6 +222,23 @@ extension Directive {
     ]
 
     static let gateway: [Directive] = [
+        .text("backup-dir", \.gateway.backupDirectory, .atStart),
+        Directive(
+            name: "otlp-endpoint", change: .atStart, takesWords: false,
+            read: { $0.gateway.traceEndpoint },
+            write: { (configuration, words) throws(ValueError) in
+                let url = words[0]
+                guard
+                    url.isEmpty
+                        || ["http://", "https://"].contains(where: {
+                            url.hasPrefix($0) && url != $0
+                        })
+                else {
+                    throw ValueError("argument must be a URL that begins with http:// or https://")
+                }
+                configuration.gateway.traceEndpoint = url
+            }),
+        .integer("otlp-sample-percent", \.gateway.tracePercent, 0...100, .atStart),
         .flag("http-tls", \.gateway.usesTLS, .atStart),
         list("http-allowed-hosts", \.gateway.hosts),
         .choice("http-jwt-algorithm", \.gateway.algorithm, .atStart),

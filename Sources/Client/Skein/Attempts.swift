@@ -6,6 +6,7 @@ struct Attempts {
     /// Nil for commands that are never executed once.
     let sessions: OnceSessions?
     let deadline: ContinuousClock.Instant
+    var trace: CommandTrace?
 
     /// - Returns: the jobs, each with an outcome, and the number of attempts after the first.
     func run(_ jobs: [Job]) async -> (jobs: [Job], retries: Int) {
@@ -68,11 +69,14 @@ struct Attempts {
         var bytes = ByteBuffer()
         var count = 0
         let open = jobs.indices.filter { jobs[$0].outcome == nil && !jobs[$0].needsSession }
+        let report = connection.isRESP3 ? trace?.expectReport(from: connection.node) : nil
         for at in open {
-            jobs[at].encode(into: &bytes)
+            jobs[at].encode(
+                into: &bytes, tag: trace?.tag(token: at == open[0] ? report?.token : nil))
             count += jobs[at].replyCount
         }
-        let delivery = await connection.send(Request(bytes: bytes, replyCount: count))
+        let delivery = await connection.send(
+            Request(bytes: bytes, replyCount: count, trace: report))
         var replies = delivery.replies[...]
         for at in open {
             jobs[at].take(replies.prefix(jobs[at].replyCount), failure: delivery.failure)
@@ -82,7 +86,7 @@ struct Attempts {
     }
 
     /// Waits before the next attempt. False if that would come too late.
-    private func pause(_ attempt: Int) async -> Bool {
+    func pause(_ attempt: Int) async -> Bool {
         // Many clients fail together; the random part spreads them.
         let longest = min(1000.0, 5.0 * Double(1 << min(attempt, 10)))
         let pause = Duration.milliseconds(Double.random(in: longest / 2...longest))

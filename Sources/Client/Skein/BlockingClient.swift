@@ -10,6 +10,8 @@ public struct BlockingClient: Sendable {
     init(_ client: SkeinClient) { self.client = client }
 
     /// See `SkeinClient.get`.
+    ///
+    /// - Throws: `SkeinError`.
     public func get<Value: CommandResult>(
         _ key: some CommandArgument, as type: Value.Type = String.self
     ) throws -> Value? {
@@ -17,6 +19,8 @@ public struct BlockingClient: Sendable {
     }
 
     /// See `SkeinClient.set`.
+    ///
+    /// - Throws: `SkeinError`.
     @discardableResult
     public func set(
         _ key: some CommandArgument, to value: some CommandArgument, expiry: Duration? = nil,
@@ -26,18 +30,24 @@ public struct BlockingClient: Sendable {
     }
 
     /// See `SkeinClient.delete`.
+    ///
+    /// - Throws: `SkeinError`.
     @discardableResult
     public func delete(_ keys: any CommandArgument...) throws -> Int {
         try wait { try await $0.delete(keys) }
     }
 
     /// See `SkeinClient.increment`.
+    ///
+    /// - Throws: `SkeinError`.
     @discardableResult
     public func increment(_ key: some CommandArgument, by amount: Int = 1) throws -> Int {
         try wait { try await $0.increment(key, by: amount) }
     }
 
     /// See `SkeinClient.command`.
+    ///
+    /// - Throws: `SkeinError`.
     @discardableResult
     public func command(_ name: String, _ arguments: any CommandArgument...) throws -> Reply {
         let command = Command(name, arguments)
@@ -45,11 +55,15 @@ public struct BlockingClient: Sendable {
     }
 
     /// See `SkeinClient.pipeline`.
+    ///
+    /// - Throws: `SkeinError`.
     public func pipeline(_ commands: [Command]) throws -> [Result<Reply, SkeinError>] {
         try wait { try await $0.pipeline(commands) }
     }
 
     /// See `SkeinClient.transaction`.
+    ///
+    /// - Throws: `SkeinError`.
     public func transaction(_ commands: [Command]) throws -> [Reply] {
         try wait { try await $0.transaction(commands) }
     }

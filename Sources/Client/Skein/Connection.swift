@@ -1,9 +1,14 @@
+internal import NIOConcurrencyHelpers
 internal import NIOCore
 
 /// Commands that are sent together, and have one reply each.
 struct Request: Sendable {
     var bytes: ByteBuffer
     var replyCount: Int
+    /// How long the node may block before it replies.
+    var blockingTime = TimeAmount.zero
+    /// Gets the node's report on the command that was tagged with this token.
+    var trace: (token: Int64, handler: @Sendable ([Reply]) -> Void)?
 }
 
 /// What came back for a request.
@@ -19,6 +24,7 @@ final class Connection: Sendable {
     let node: NodeAddress
     private let channel: any Channel
     private let handler: NIOLoopBound<ReplyHandler>
+    private let version = NIOLockedValueBox(2)
 
     init(_ node: NodeAddress, _ channel: any Channel, _ handler: NIOLoopBound<ReplyHandler>) {
         self.node = node
@@ -27,6 +33,27 @@ final class Connection: Sendable {
     }
 
     var isOpen: Bool { channel.isActive }
+
+    /// Whether HELLO has succeeded.
+    var isRESP3: Bool {
+        get { version.withLockedValue { $0 == 3 } }
+        set { version.withLockedValue { $0 = newValue ? 3 : 2 } }
+    }
+
+    /// Calls `body` on the event loop with each push.
+    func onPush(_ body: @escaping @Sendable ([Reply]) -> Void) {
+        channel.eventLoop.execute { [handler] in handler.value.onPush = body }
+    }
+
+    /// Ends the connection once it has received this many bytes more.
+    func limitInput(to bytes: Int) {
+        channel.eventLoop.execute { [handler] in handler.value.inputLeft = bytes }
+    }
+
+    /// Like `send`, but it waits even if the task is cancelled.
+    func sendUninterrupted(_ request: Request) async -> Delivery {
+        await Task { await send(request) }.value
+    }
 
     /// Sends a request, and waits until all replies are there or the connection ends.
     func send(_ request: Request) async -> Delivery {
@@ -63,7 +90,8 @@ final class ReplyHandler: ChannelInboundHandler {
         let replyCount: Int
         /// Nil if the task that waited was cancelled; the replies are then dropped.
         var promise: EventLoopPromise<Delivery>?
-        let sentAt: NIODeadline
+        /// From when on the node owes the replies.
+        let dueAt: NIODeadline
     }
 
     /// A node that lets a command wait for longer is given up.
@@ -83,6 +111,11 @@ final class ReplyHandler: ChannelInboundHandler {
     /// Set when the connection has ended.
     private var failure: String?
 
+    private var traces: [Int64: @Sendable ([Reply]) -> Void] = [:]
+    private static let tracesMax = 4096
+    var onPush: (@Sendable ([Reply]) -> Void)?
+    var inputLeft = Int.max
+
     init(timeout: TimeAmount) { self.timeout = timeout }
 
     func handlerAdded(context: ChannelHandlerContext) {
@@ -92,7 +125,15 @@ final class ReplyHandler: ChannelInboundHandler {
 
     func send(_ request: Request, _ promise: EventLoopPromise<Delivery>) {
         if let failure { return promise.succeed(Delivery(replies: [], failure: failure)) }
-        waiting.append(Waiting(replyCount: request.replyCount, promise: promise, sentAt: .now()))
+        waiting.append(
+            Waiting(
+                replyCount: request.replyCount, promise: promise,
+                dueAt: .now() + request.blockingTime))
+        if let (token, handler) = request.trace {
+            // A command that fails early has no report.
+            if traces.count >= Self.tracesMax { traces.removeAll() }
+            traces[token] = handler
+        }
         output.writeImmutableBuffer(request.bytes)
         guard !isFlushing else { return }
         // What other tasks send in the meantime goes into the same system call.
@@ -126,9 +167,15 @@ final class ReplyHandler: ChannelInboundHandler {
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
         progressAt = .now()
         var arrived = unwrapInboundIn(data)
+        inputLeft -= arrived.readableBytes
+        guard inputLeft >= 0 else { return end(context, "the replies are too large") }
         if input.readableBytes == 0 { input = arrived } else { input.writeBuffer(&arrived) }
         do {
             while let reply = try parser.next(&input) {
+                if parser.isPush {
+                    take(push: reply.array ?? [])
+                    continue
+                }
                 guard let oldest = waiting.first else {
                     return end(context, "a reply to no command")
                 }
@@ -141,6 +188,14 @@ final class ReplyHandler: ChannelInboundHandler {
             }
         } catch {
             end(context, "the server sent \(error.what)")
+        }
+    }
+
+    private func take(push: [Reply]) {
+        if push.count > 2, push[0].string == "skein.trace", let token = push[1].integer {
+            traces.removeValue(forKey: token)?(Array(push[2...]))
+        } else {
+            onPush?(push)
         }
     }
 
@@ -181,7 +236,7 @@ final class ReplyHandler: ChannelInboundHandler {
             // A large value may take long on its way to the node, and nothing tells how it gets on.
             let timeout = handler.writes > 0 ? handler.timeout * 10 : handler.timeout
             if let oldest = handler.waiting.first,
-                max(oldest.sentAt, handler.progressAt) + timeout < .now()
+                max(oldest.dueAt, handler.progressAt) + timeout < .now()
             {
                 handler.end(context, "no reply for \(handler.timeout.nanoseconds / 1_000_000) ms")
             } else {

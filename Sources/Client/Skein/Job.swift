@@ -51,16 +51,19 @@ struct Job {
         needsSession = false
     }
 
-    mutating func encode(into output: inout ByteBuffer) {
+    /// - Parameter tag: a command without a reply that goes right before the one that matters.
+    mutating func encode(into output: inout ByteBuffer, tag: Command? = nil) {
         copies += 1
         shouldChangeNode = false
         let prefix = number.map { ["SKEIN.ONCE", $0.session, "\($0.sequence)"] } ?? []
         switch work {
         case .command(let command):
+            tag?.encode(into: &output)
             Command.encode(prefix, command.words, into: &output)
         case .transaction(let commands):
             Command("MULTI").encode(into: &output)
             for command in commands { command.encode(into: &output) }
+            tag?.encode(into: &output)
             Command.encode(prefix, Command("EXEC").words, into: &output)
         }
     }

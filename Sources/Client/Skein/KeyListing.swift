@@ -13,6 +13,7 @@ extension SkeinClient {
     ///   - limit: how many keys the server looks at, at most 10000. A page can be empty although others follow.
     ///   - valueBytes: shortens the page until its values take about this many bytes at most, or it has only one key. This
     ///     costs another round trip.
+    /// - Throws: `SkeinError`; `unexpectedValue` for a cursor that is not a page's.
     public func listPage(
         prefix: some CommandArgument, cursor: String = "0", limit: Int = 1000,
         valueBytes: Int? = nil
@@ -32,6 +33,8 @@ extension SkeinClient {
     }
 
     /// The lengths of the keys' strings, in bytes; 0 for a key that is missing, holds another type, or cannot be read now.
+    ///
+    /// - Throws: `SkeinError` if no node can be reached.
     public func valueLengths(of keys: [[UInt8]]) async throws -> [Int] {
         try await pipeline(keys.map { Command("STRLEN", $0) }).map {
             Int((try? $0.get().integer) ?? 0)
@@ -39,6 +42,8 @@ extension SkeinClient {
     }
 
     /// Like `listPage`, but without the values, and perhaps with keys that hold other types.
+    ///
+    /// - Throws: like `listPage`.
     public func keyPage(
         prefix: some CommandArgument, cursor: String = "0", limit: Int = 1000
     ) async throws -> (keys: [[UInt8]], cursor: String?) {
@@ -197,7 +202,7 @@ public struct KeyListing: AsyncSequence, Sendable {
             self.prefix = prefix
         }
 
-        /// Throws `SkeinError`.
+        /// - Throws: `SkeinError`.
         public mutating func next() async throws -> Element? {
             while fetched.isEmpty {
                 guard let cursor else { return nil }

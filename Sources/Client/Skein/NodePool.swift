@@ -35,6 +35,9 @@ final class NodePool: Sendable {
         /// With stale reads, the one connection in use, and whether there was one before.
         var pinned: Connection?
         var hasConnected = false
+        /// The connections that one task has to itself, and those that wait for the next such task.
+        var exclusive: [ObjectIdentifier: Connection] = [:]
+        var spare: [Connection] = []
     }
 
     private let state: NIOLockedValueBox<State>
@@ -175,6 +178,56 @@ final class NodePool: Sendable {
         return best
     }
 
+    // MARK: Exclusive connections
+
+    private static let spareMax = 16
+
+    /// A connection that no other task uses until `giveBack`.
+    func borrow() async throws(SkeinError) -> Connection {
+        var reason = "there is no node"
+        for _ in 0..<state.withLockedValue({ $0.nodes.count }) {
+            let (address, spare): (NodeAddress?, Connection?) = state.withLockedValue { state in
+                guard !state.isClosed, let at = Self.best(state.nodes, .now()) else {
+                    return (nil, nil)
+                }
+                state.spare.removeAll { !$0.isOpen }
+                return (state.nodes[at].address, state.spare.popLast())
+            }
+            guard let address else { throw .closed }
+            do {
+                let connection = if let spare { spare } else { try await connect(address) }
+                let (isWanted, mustAsk) = state.withLockedValue { state in
+                    state.exclusive[ObjectIdentifier(connection)] = connection
+                    defer { state.askedAt = state.askedAt ?? .now() }
+                    return (!state.isClosed, state.askedAt == nil)
+                }
+                // A client that only blocks or subscribes must know other nodes, too.
+                if mustAsk, configuration.discoversNodes { await askForLeaders(over: connection) }
+                if isWanted { return connection }
+                await giveBack(connection, isReusable: false)
+            } catch SkeinError.refused(let refusal) where refusal.isAboutCredentials {
+                throw .refused(refusal)
+            } catch {
+                reason = "\(address): \(error)"
+                avoid(address)
+            }
+        }
+        throw state.withLockedValue(\.isClosed) ? .closed : .notExecuted(reason)
+    }
+
+    /// - Parameter isReusable: nothing is in flight, and no command has changed the connection.
+    func giveBack(_ connection: Connection, isReusable: Bool) async {
+        let isKept = state.withLockedValue { state in
+            state.exclusive[ObjectIdentifier(connection)] = nil
+            guard isReusable, !state.isClosed, state.spare.count < Self.spareMax else {
+                return false
+            }
+            state.spare.append(connection)
+            return true
+        }
+        if !isKept { await connection.close() }
+    }
+
     // MARK: Connecting
 
     private func open(_ address: NodeAddress, _ slot: Int) async throws -> Connection {
@@ -281,7 +334,15 @@ final class NodePool: Sendable {
         }
         words += ["SETNAME", configuration.name]
         let reply = try await connection.ask(words)
-        guard case .error(let error) = reply else { return }
+        guard case .error(let error) = reply else {
+            connection.isRESP3 = true
+            guard configuration.database != 0,
+                case .error(let error) = try await connection.ask([
+                    "SELECT", "\(configuration.database)",
+                ])
+            else { return }
+            throw SkeinError.refused(error)
+        }
         // Without a password the few commands still work that need none, and the others say NOAUTH themselves.
         if configuration.credentials == nil, error.code == "NOAUTH" { return }
         throw SkeinError.refused(error)
@@ -324,7 +385,7 @@ final class NodePool: Sendable {
             state.isClosed = true
             return state.nodes.flatMap(\.connections).compactMap { slot in
                 if case .open(let connection) = slot { connection } else { nil }
-            }
+            } + state.spare + state.exclusive.values
         }
         for connection in connections { await connection.close() }
     }
@@ -332,7 +393,7 @@ final class NodePool: Sendable {
 
 extension Connection {
     /// Sends one command of the client's own.
-    fileprivate func ask(_ words: [String]) async throws -> Reply {
+    func ask(_ words: [String]) async throws -> Reply {
         var bytes = ByteBuffer()
         Command(words: words.map { Array($0.utf8) }).encode(into: &bytes)
         let delivery = await send(Request(bytes: bytes, replyCount: 1))

@@ -15,6 +15,8 @@ struct ReplyParser {
 
     private var open: [Open] = []
     private static let depthMax = 128
+    /// Whether the reply that `next` has returned last is a push, which belongs to no command.
+    private(set) var isPush = false
 
     /// Returns the next reply; nil if its rest has not arrived.
     mutating func next(_ input: inout ByteBuffer) throws(Malformed) -> Reply? {
@@ -43,6 +45,7 @@ struct ReplyParser {
         while true {
             guard let line = Self.line(input) else { return nil }
             guard let kind = line.first else { throw Malformed(what: "an empty line") }
+            if open.isEmpty { isPush = kind == UInt8(ascii: ">") }
             let rest = line.dropFirst()
             let length = line.count + 2
             switch kind {

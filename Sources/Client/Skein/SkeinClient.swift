@@ -17,7 +17,8 @@ public import ServiceLifecycle
 ///     let greeting = try await client.get("greeting")
 ///     await client.close()
 ///
-/// All methods throw `SkeinError`, which tells whether a command was executed.
+/// All methods throw `SkeinError`, which tells whether a command was executed. If a tracer is bootstrapped
+/// (swift-distributed-tracing), each call has a span, with the node's phases as its children.
 public final class SkeinClient: Service, Sendable {
     public struct Configuration: Sendable {
         /// How long a command is tried. After that no further attempt begins.
@@ -36,6 +37,8 @@ public final class SkeinClient: Service, Sendable {
         /// Whether reads may miss recent writes of other clients. If they may, the client stays with the first of its nodes
         /// that it reaches instead of seeking the leader, and uses one connection to it.
         public var consistency = Consistency.linearizable
+        /// From 0 to 15.
+        public var database = 0
         /// The name that CLIENT LIST shows.
         public var name = "skein-swift"
         public var credentials: Credentials?
@@ -102,10 +105,18 @@ public final class SkeinClient: Service, Sendable {
         }
     }
 
+    /// Names the commands that the current task sends. It appears in their entries of the slow log, and in their spans. It is
+    /// ignored unless it has 1 to 128 printable ASCII characters without spaces.
+    ///
+    ///     try await SkeinClient.$requestID.withValue(id) { try await client.get("a") }
+    @TaskLocal public static var requestID: String?
+
     let configuration: Configuration
     let pool: NodePool
     let sessions: OnceSessions
     let facts = CommandFacts()
+    /// The digests of the scripts that the cluster has, by their source.
+    let scriptDigests = NIOLockedValueBox<[String: String]>([:])
     let logger: Logger
     private let shutdown = NIOLockedValueBox<[CheckedContinuation<Void, Never>]?>([])
     private let retries = Counter(label: "skein_client_retries_total")
@@ -148,6 +159,8 @@ public final class SkeinClient: Service, Sendable {
     }
 
     /// Waits for a graceful shutdown, then closes the client: for `ServiceGroup`. The client also works without.
+    ///
+    /// - Throws: nothing; `Service` demands the signature.
     public func run() async throws {
         await withTaskCancellationOrGracefulShutdownHandler {
             await withCheckedContinuation { continuation in
@@ -181,9 +194,11 @@ public final class SkeinClient: Service, Sendable {
 
     func execute(_ jobs: [Job]) async -> [Job] {
         let begun = ContinuousClock.now
+        let trace = CommandTrace(of: jobs)
         let attempts = Attempts(
-            pool: pool, sessions: sessions, deadline: begun + configuration.timeout)
+            pool: pool, sessions: sessions, deadline: begun + configuration.timeout, trace: trace)
         let done = await attempts.run(jobs)
+        trace?.end(done.jobs, retries: done.retries)
         duration.recordNanoseconds((ContinuousClock.now - begun).nanoseconds)
         if done.retries > 0 { retries.increment(by: done.retries) }
         let failed = done.jobs.count { if case .failure = $0.outcome { true } else { false } }

@@ -13,12 +13,15 @@ public enum SkeinError: Error, Sendable, Equatable, CustomStringConvertible {
     case invalidNode(String)
     /// The stored string is no value of the type that was asked for.
     case unexpectedValue(String)
+    /// The lock with this name was lost while `withLock` ran its body.
+    case lockLost(String)
 
     public var description: String {
         switch self {
         case .refused(let error): "refused: \(error.message)"
         case .notExecuted(let reason): "not executed: \(reason)"
         case .unknownOutcome(let reason): "executed once or not at all: \(reason)"
+        case .lockLost(let name): "the lock \(name) was lost"
         case .closed: "the client is shut down"
         case .invalidNode(let address): "not an address of the form host:port: \(address)"
         case .unexpectedValue(let what): "unexpected value: \(what)"

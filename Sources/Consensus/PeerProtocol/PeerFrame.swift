@@ -88,6 +88,9 @@ public enum PeerFrameKind: UInt8, Sendable {
     case heldEntries = 32
     /// To a leader: `varint group | varint applied index | varint bytes` that the sender wants evicted.
     case excessMemory = 33
+    /// A command about the receiver itself, and a piece of its reply; see `Inquiries`.
+    case inquiry = 34
+    case inquiryReply = 35
 }
 
 /// Sizes of the peer protocol.

@@ -64,6 +64,8 @@ public struct CommandContext: ~Copyable {
     public var history: WriteHistory?
     /// Which keys have changed lately; nil unless some node follows this replica's changes.
     public var journal: ChangeJournal?
+    /// The recent changes that watchers read. Part of the replicated state.
+    public var retained = RetainedChanges()
     /// Identifies the client of the logged command in the journal; 0 unless it tracks keys with NOLOOP.
     public var writer: UInt64 = 0
     /// The log entry that is being applied, or was applied last.
@@ -124,7 +126,7 @@ public struct CommandContext: ~Copyable {
     public mutating func peek(_ key: Span<UInt8>) -> KeyHandle? {
         switch mode {
         case .apply:
-            if events != nil || journal != nil { noteLookup(key) }
+            if events != nil || journal != nil || retained.isOn { noteLookup(key) }
             return keyspace.findRemovingDead(key, in: database)
         case .read:
             guard let handle = keyspace.locate(key, in: database), isAlive(handle) else {

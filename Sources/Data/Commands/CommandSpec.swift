@@ -80,7 +80,8 @@ public struct CommandSpec: Sendable {
     /// Whether the command may use keys that it does not name: FLUSHALL, or SORT with patterns. Scripts do not count.
     public func mayUseAnyKey(_ request: Request) -> Bool {
         switch scope {
-        case .everyGroup(.watch), .everyGroup(.replicas), .everyGroup(.scripts), .node, .container:
+        case .everyGroup(.watch), .everyGroup(.replicas), .everyGroup(.scripts), .everyGroup(.feed),
+            .node, .container:
             return false
         case .everyGroup: return true
         case .keyed:
@@ -240,4 +241,15 @@ public struct CommandTips: OptionSet, Sendable {
         "response_policy:agg_sum", "response_policy:agg_min", "response_policy:agg_logical_and",
         "response_policy:special",
     ]
+}
+
+extension CommandSpec {
+    /// For SKEIN.ONCE and SKEIN.ASK, the position of the command that they carry.
+    public var carriedCommandStart: Int? {
+        switch scope {
+        case .node(.once): CommandTable.onceCommandStart
+        case .node(.ask): 2
+        default: nil
+        }
+    }
 }

@@ -74,12 +74,35 @@ public final class KeyspaceEvents {
 }
 
 // Handlers note each event where Redis does. WATCH relies on that: a command that changes a key's value or expiry
-// must call `note` or `noteChange`. While nobody listens that costs three comparisons.
+// must call `note` or `noteChange`. While nobody listens that costs four comparisons.
 extension CommandContext {
     @inline(__always)
     mutating func note(_ kind: KeyspaceEvents.Kind, _ name: StaticString, _ key: Span<UInt8>) {
-        if let events { events.add(kind, name, key, in: database) }
+        announce(kind, name, key, in: database)
         noteChange(of: key, in: database)
+    }
+
+    /// Passes an event to the subscribers of keyspace notifications, and to watchers.
+    @inline(__always)
+    mutating func announce(
+        _ kind: KeyspaceEvents.Kind, _ name: StaticString, _ key: Span<UInt8>, in database: Int
+    ) {
+        if let events { events.add(kind, name, key, in: database) }
+        if retained.isOn, kind != .new { retain(name, key, in: database) }
+    }
+
+    /// Records a change for watchers, with the key's new value if that is a short string.
+    @inline(never)
+    public mutating func retain(_ name: StaticString, _ key: Span<UInt8>, in database: Int) {
+        guard !keyspace.isSpeculating, retained.covers(key, in: database) else { return }
+        var value: [UInt8]?
+        if let handle = keyspace.locate(key, in: database), !keyspace.isDead(handle),
+            keyspace.kind(of: handle) == .string,
+            keyspace.string(handle).count <= RetainedChanges.valueBytesMax
+        {
+            value = keyspace.withBytes(of: handle) { $0.copied }
+        }
+        retained.add(name, key, in: database, value: value, now: keyspace.logTime)
     }
 
     @inline(__always)
@@ -95,14 +118,16 @@ extension CommandContext {
         if !keyspace.isSpeculating { journal?.add(key, in: database, by: writer, entry: entry) }
     }
 
-    /// For changes that may concern any key of a database.
-    func journalChangeOfAll() {
-        if !keyspace.isSpeculating { journal?.truncate(upTo: entry) }
+    /// For changes that may concern any key of a database, or of all databases for nil.
+    mutating func noteChangeOfAll(_ name: StaticString, in database: Int?) {
+        guard !keyspace.isSpeculating else { return }
+        journal?.truncate(upTo: entry)
+        if retained.isOn { retained.addChangeOfAll(name, in: database, now: keyspace.logTime) }
     }
 
     /// Call this before a logged command looks a key up, which removes it if it is dead.
     @inline(never)
-    func noteLookup(_ key: Span<UInt8>) {
+    mutating func noteLookup(_ key: Span<UInt8>) {
         let handle = keyspace.locate(key, in: database)
         if let handle, !keyspace.isDead(handle) { return }
         if handle != nil {
@@ -120,7 +145,7 @@ extension CommandContext {
             !mustBeVolatile || keyspace.expiry(of: handle) != nil
         else { return }
         keyspace.evict(handle)
-        events?.add(.evicted, "evicted", key, in: database)
+        announce(.evicted, "evicted", key, in: database)
         history?.note(key)
         noteChange(of: key, in: database)
     }
@@ -128,7 +153,7 @@ extension CommandContext {
     /// Call this before a key is set that may be missing.
     @inline(__always)
     mutating func noteIfNew(_ key: Span<UInt8>) {
-        if events != nil { noteMissing(key) }
+        if events != nil || retained.isOn { noteMissing(key) }
     }
 
     @inline(never)
@@ -142,16 +167,16 @@ extension CommandContext {
 
     /// Call this before a dead key is removed.
     @inline(never)
-    func noteIfDead(_ key: Span<UInt8>) {
+    mutating func noteIfDead(_ key: Span<UInt8>) {
         guard let handle = keyspace.locate(key, in: database), keyspace.isDead(handle) else {
             return
         }
         guard let expiry = keyspace.expiry(of: handle), expiry <= keyspace.logTime else {
-            events?.add(.hash, "hexpired", key, in: database)
-            events?.add(.generic, "del", key, in: database)
+            announce(.hash, "hexpired", key, in: database)
+            announce(.generic, "del", key, in: database)
             return
         }
-        events?.add(.expired, "expired", key, in: database)
+        announce(.expired, "expired", key, in: database)
     }
 
     mutating func remove(_ handle: KeyHandle, _ key: Span<UInt8>) {

@@ -35,6 +35,7 @@ public enum MonitorLine {
         {
             start += CommandTable.onceCommandStart
         }
+        if request.count > start + 2, request.matches(start, "skein.ask") { start += 2 }
         let rest = start + 1..<request.count
         if request.matches(start, "auth") { return Set(rest) }
         var secrets: Set<Int> = []

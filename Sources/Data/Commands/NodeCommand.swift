@@ -17,7 +17,9 @@ public enum NodeCommand: Sendable {
     case nodes, meet, forget, transfer
     case groups, split, drain, balance
     case health
-    case status
+    case status, scopes, metrics, hotKeys, largestKeys
+    /// SKEIN.ASK, SKEIN.TAG and SKEIN.CHANGES.
+    case ask, tag, changes
     case snapshot(SnapshotRequest)
     case snapshotHelp
     case subscribe(TopicKind), unsubscribe(TopicKind)
@@ -75,7 +77,7 @@ public enum NodeCommand: Sendable {
     public var needsCurrentUsers: Bool {
         switch self {
         case .snapshot, .meet, .forget, .transfer, .split, .drain, .config(.set), .config(.rewrite),
-            .sync, .migrate, .failover:
+            .sync, .migrate, .failover, .changes, .largestKeys, .hotKeys:
             true
         default: false
         }

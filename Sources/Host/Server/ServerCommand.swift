@@ -131,7 +131,9 @@ public enum ServerCommand {
             throw NodeStartError(
                 "cannot create the timer for scripts: \(String(cString: strerror(timerError)))")
         }
-        let sink = try LogSink(path: configuration.logfile, level: .init(configuration.loglevel))
+        let sink = try LogSink(
+            path: configuration.logfile, level: .init(configuration.loglevel),
+            isJSON: configuration.logFormat == .json)
         defer { sink.flush(within: ServerLimits.logPartingTime) }
         skein_report_crashes(configuration.logfile)
         let log = Logger(sink)

@@ -115,7 +115,10 @@ extension Clients {
         } _: { item, bytes in
             let call = CommandLog.Call(
                 of: item.session, since: item.queuedAt, repliedAt: now, replyBytes: replyBytes,
-                isLogged: queue == .writes)
+                isLogged: queue == .writes,
+                tag: sessions.index(of: item.session).flatMap {
+                    sessions[$0].info.tags[item.ticket]
+                })
             context.diagnostics.commandLog.add(call) { words in
                 var reader = ByteReader(bytes)
                 guard let command = try? LoggedCommand(from: &reader),
@@ -142,7 +145,7 @@ extension Clients {
         else { return }
         let call = CommandLog.Call(
             of: item.session, since: item.queuedAt, repliedAt: now, replyBytes: replyBytes,
-            isLogged: !Self.isRead(item.command))
+            isLogged: !Self.isRead(item.command), tag: sessions[index].info.tags[item.ticket])
         let executing = sessions[index].pipeline.executing
         context.diagnostics.commandLog.add(call) {
             if abbreviated.isEmpty {

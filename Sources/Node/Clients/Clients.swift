@@ -1,9 +1,10 @@
+internal import Access
 public import Bytes
 public import Configuration
 public import NodeCore
 public import PeerProtocol
 public import Peers
-internal import RESP
+public import RESP
 public import Raft
 public import Routing
 
@@ -16,6 +17,7 @@ public struct Clients: ~Copyable {
     public internal(set) var sessions = SessionTable()
     var dispatcher: Dispatcher
     var begunScans = BegunScans()
+    public var inquiries = Inquiries()
     /// The master as of the last `announceMaster`.
     var announcedMaster: SentinelView.Place?
     /// When the node last resumed after a long stall: the process or the machine may have been suspended.
@@ -183,6 +185,23 @@ public struct Clients: ~Copyable {
         return lines
     }
 
+    /// Call about once a second.
+    public mutating func secondPassed(_ context: inout NodeContext) {
+        dispatcher.hotKeys.decay(now: context.now.boot)
+        inquiries.expire(now: context.now.boot)
+        context.diagnostics.commandLog.forgetIdleTracers(now: context.now.boot)
+    }
+
+    /// SKEIN.HOTKEYS. Keys are sampled for a minute after each call.
+    public mutating func writeHotKeys(
+        for user: [UInt8], to reply: inout ReplyWriter, _ context: borrowing NodeContext
+    ) {
+        dispatcher.hotKeys.write(for: context.access.users[user], now: context.now.boot, to: &reply)
+    }
+
+    /// The name of the session's user.
+    public func userName(_ index: Int) -> [UInt8] { sessions[index].login.name }
+
     /// Logs the commands that have turned out slow by `end`.
     public func settleCommandLog(at end: Instant, _ context: inout NodeContext) {
         context.diagnostics.commandLog.settle(at: end, now: context.now) { session in
@@ -192,11 +211,14 @@ public struct Clients: ~Copyable {
     }
 
     /// Offers a command with copied arguments to the command log.
-    func offerToCommandLog(
+    mutating func offerToCommandLog(
         _ index: Int, _ arguments: [[UInt8]], _ command: Int, since: Instant, replyBytes: Int,
         isLogged: Bool = false, _ context: inout NodeContext
     ) {
         let (session, now) = (sessions[index].id, context.now.boot)
+        let ticket = sessions[index].pipeline.nextTicket
+        let tag = sessions[index].info.tags[sessions[index].pipeline.order.next]
+        sessions[index].info.tags.endCommand(nextTicket: ticket)
         guard
             context.diagnostics.commandLog.wants(
                 command, waited: now - since, replyBytes: replyBytes, of: session)
@@ -205,7 +227,7 @@ public struct Clients: ~Copyable {
         context.diagnostics.commandLog.add(
             CommandLog.Call(
                 of: session, since: since, repliedAt: now, replyBytes: replyBytes,
-                isLogged: isLogged), packed.request)
+                isLogged: isLogged, tag: tag), packed.request)
     }
 
     mutating func endPause() {
@@ -236,6 +258,7 @@ public struct Clients: ~Copyable {
         dismissClients(context)
         invariant(dispatcher.waiting.leaseReaders.isEmpty, "a lease read after the end of the turn")
         dispatcher.bus.releaseMessages(&context)
+        pushTraces(&context)
         deliverPushes(&context)
         boundClientMemory(&context)
         for at in sessions.flushing.indices {
@@ -257,6 +280,21 @@ public struct Clients: ~Copyable {
             dispatcher.gate.audit.lines = []
         }
         dispatcher.bus.flush(&peers)
+    }
+
+    /// Sends the phases of traced commands: `skein.trace`, the token, and microseconds in queue, sync, replication and apply.
+    private mutating func pushTraces(_ context: inout NodeContext) {
+        let now = context.now.boot
+        context.diagnostics.commandLog.takeTraces(at: now) { session, token, phases in
+            var text = "*6\r\n$11\r\nskein.trace\r\n:\(token)\r\n"
+            for time in [phases.queue, phases.sync, phases.replication, phases.apply] {
+                text += ":\(max(0, time.nanoseconds) / 1000)\r\n"
+            }
+            guard let index = sessions.index(of: session), sessions[index].resp == .three else {
+                return
+            }
+            dispatcher.bus.pushes.push(to: [session]) { $0.append(text) }
+        }
     }
 
     private static func move(_ source: inout [SessionID], to target: inout [SessionID]) {

@@ -96,6 +96,16 @@ extension Engine {
         case .published, .listening:
             guard let peer = try peers.sender(over: index, &context) else { return }
             try clients.receive(frame.kind, frame.body, from: peer, &peers, context)
+        case .inquiry:
+            guard let peer = try peers.sender(over: index, &context) else { return }
+            let question = try Inquiries.question(in: frame.body)
+            let reply = replyAboutSelf(question.request, user: question.user, question.version)
+            Inquiries.reply(reply, to: question, of: peer, &peers)
+        case .inquiryReply:
+            guard let peer = try peers.sender(over: index, &context) else { return }
+            if let session = try clients.inquiries.receive(frame.body, from: peer) {
+                clients.wake(session)
+            }
         case .loads:
             guard try peers.sender(over: index, &context) != nil else { return }
             var (reader, reports) = (ByteReader(frame.body), [LoadReport]())

@@ -3,6 +3,7 @@ public import Bytes
 internal import Clients
 internal import Cluster
 public import Configuration
+internal import Coordination
 internal import Groups
 internal import Membership
 public import NodeCore
@@ -163,6 +164,19 @@ public struct Engine: ~Copyable {
         clients.boundSilentOutput(&context)
         clients.closeIdle(context)
         clients.watchLogins(&context)
+        clients.secondPassed(&context)
+        let limit = context.configuration.maxMemory
+        context.diagnostics.sample(
+            groups.replicas, crossGroup: router.coordinated.coordinator?.counts.commands ?? 0,
+            gauges: [
+                ("clients", clients.sessions.count), ("memory", facts.residentBytes),
+                ("dataset", groups.keyBytes()),
+                (
+                    "capacity",
+                    limit > 0 ? limit : MemoryLimits.capacity(ofProcess: facts.memoryBytes)
+                ),
+                ("disk_free", facts.diskFreeBytes), ("disk_total", facts.diskTotalBytes),
+            ], now: now.boot)
     }
 
     /// Gives the engine the host's secrets, at the start and whenever they change.

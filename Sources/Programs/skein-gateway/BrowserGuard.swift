@@ -3,7 +3,7 @@ import Hummingbird
 
 /// Keeps web pages away that the user of this machine has open: a browser would send their requests to 127.0.0.1, too.
 ///
-/// Browsers say in `Origin` where a changing request comes from. A page can also give its own host name this machine's
+/// Browsers say in `Origin` where a changing request comes from. Only the console passes. A page can also give its own host name this machine's
 /// address; then `Host` has that name.
 struct BrowserGuard: RouterMiddleware {
     /// The gateway listens for this machine only.
@@ -16,7 +16,7 @@ struct BrowserGuard: RouterMiddleware {
         _ request: Request, context: RequestInfo,
         next: (Request, RequestInfo) async throws -> Response
     ) async throws -> Response {
-        if request.headers[.origin] != nil {
+        if let origin = request.headers[.origin], !Self.isConsole(request, from: origin) {
             throw Failure(.forbidden, "requests of web pages are refused")
         }
         if let authority = request.head.authority,
@@ -27,6 +27,18 @@ struct BrowserGuard: RouterMiddleware {
                 "this gateway does not serve \(authority): name it in http-allowed-hosts")
         }
         return try await next(request, context)
+    }
+
+    /// Another site can neither have this origin, nor add the header without a preflight request, which is refused. The scheme
+    /// is not compared, because a proxy may end TLS.
+    private static func isConsole(_ request: Request, from origin: String) -> Bool {
+        // A browser fetches modules with an origin, but they are public.
+        guard request.headers[.console] != nil || request.uri.path.hasPrefix("/console/"),
+            let authority = request.head.authority?.lowercased()
+        else {
+            return false
+        }
+        return ["http://", "https://"].contains { $0 + authority == origin.lowercased() }
     }
 
     private func serves(_ host: String, path: String) async throws -> Bool {

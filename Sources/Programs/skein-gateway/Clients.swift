@@ -14,6 +14,10 @@ final class Clients: Service, Sendable {
         let cluster: SkeinClient
         /// Only to the gateway's own node: for its state.
         let node: SkeinClient
+        /// Nil for callers without credentials.
+        let credentials: SkeinClient.Credentials?
+
+        var user: String { credentials?.user ?? "default" }
 
         func close() async {
             await cluster.close()
@@ -29,6 +33,7 @@ final class Clients: Service, Sendable {
     private let logger: Logger
     /// By credentials that a node has accepted, the last used at the end.
     private let known = NIOLockedValueBox<[(user: String, password: String, pair: Pair)]>([])
+    let logins = ConsoleLogins()
     private static let knownMax = 100
     /// A longer body is read only after the node has confirmed the caller's login.
     private static let uncheckedBodyBytes = 16 << 10
@@ -43,19 +48,21 @@ final class Clients: Service, Sendable {
 
     private static func pair(
         _ node: String, _ settings: SkeinClient.Configuration,
-        _ credentials: SkeinClient.Credentials?, _ logger: Logger
+        _ credentials: SkeinClient.Credentials?, isOwnNodeOnly: Bool = false, _ logger: Logger
     ) throws -> Pair {
         var configuration = settings
         configuration.name = "skein-gateway"
         configuration.credentials = credentials
         // HTTP authenticates each request, so a changed password must not live on in a shared connection.
         configuration.isLoginStrict = true
+        if isOwnNodeOnly { configuration.discoversNodes = false }
         let cluster = try SkeinClient(nodes: [node], configuration: configuration, logger: logger)
         configuration.discoversNodes = false
         configuration.timeout = .seconds(2)
         return Pair(
             cluster: cluster,
-            node: try SkeinClient(nodes: [node], configuration: configuration, logger: logger))
+            node: try SkeinClient(nodes: [node], configuration: configuration, logger: logger),
+            credentials: credentials)
     }
 
     /// Call it before reading the request's body: it throws if the caller is not logged in.
@@ -68,18 +75,28 @@ final class Clients: Service, Sendable {
         return client
     }
 
-    /// The clients with the credentials of a request: `Basic`, or `Bearer` with a JWT or the password of the default user.
+    /// The clients with the credentials of a request: `Basic`, or `Bearer` with a JWT, the token of a console's login, or
+    /// the password of the default user.
     func pair(for request: Request) async throws -> Pair {
         guard let header = request.headers[.authorization] else { return anonymous }
         guard var (user, password) = Self.credentials(in: header) else {
             throw Failure(.badRequest, "the Authorization header is neither Basic nor Bearer")
         }
-        if let tokens, header.lowercased().hasPrefix("bearer"), Tokens.isToken(password) {
+        if password.hasPrefix(ConsoleLogins.prefix), header.lowercased().hasPrefix("bearer") {
+            (user, password) = try logins.credentials(of: password)
+        } else if let tokens, header.lowercased().hasPrefix("bearer"), Tokens.isToken(password) {
             (user, password) = (try await tokens.user(of: password), tokens.nodePassword)
         }
+        return try await pair(user: user, password: password)
+    }
+
+    func pair(user: String, password: String) async throws -> Pair {
         if let pair = remember(user, password, nil) { return pair }
         // Wrong passwords must not push the right ones out.
-        let new = try Self.pair(node, settings, .init(user: user, password: password), logger)
+        let new = try Self.pair(
+            node, settings, .init(user: user, password: password),
+            // Other nodes have other passwords for their gateways.
+            isOwnNodeOnly: password == tokens?.nodePassword, logger)
         do { try await new.cluster.checkLogin() } catch {
             await new.close()
             throw error

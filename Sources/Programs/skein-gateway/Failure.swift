@@ -1,5 +1,7 @@
+import Administration
 import HTTPTypes
 import Hummingbird
+import JSONValue
 import NIOCore
 import Skein
 
@@ -15,6 +17,10 @@ struct Failure: Error, HTTPResponseError {
     }
 
     func response(from request: Request, context: some RequestContext) throws -> Response {
+        // A browser logs every failed request as an error, and has its own dialog for 401.
+        guard request.headers[.console] == nil else {
+            return .json(document: ["error": .string(message), "status": .integer(status.code)])
+        }
         var response = Response.json(["error": message], status: status)
         response.headers.append(contentsOf: headers)
         return response
@@ -26,8 +32,30 @@ extension Failure {
         switch error {
         case let failure as Failure: self = failure
         case let error as SkeinError: self.init(error)
+        case let error as AdminError: self.init(error)
+        case let error as HTTPError:
+            self.init(error.status, error.body ?? error.status.reasonPhrase)
+        case is NIOTooManyBytesError: self.init(.contentTooLarge, "the body is too large")
         default: self.init(.badGateway, "\(error)")
         }
+    }
+
+    init(_ error: AdminError) {
+        switch error.kind {
+        case .invalid: self.init(.badRequest, error.description)
+        case .notFound: self.init(.notFound, error.description)
+        case .refused: self.init(.conflict, error.description)
+        case .forbidden: self.init(.forbidden, error.description)
+        case .unauthenticated: self.init(unauthorized: error.description)
+        case .unavailable:
+            self.init(.serviceUnavailable, error.description)
+            headers[.retryAfter] = "1"
+        }
+    }
+
+    init(unauthorized message: String) {
+        self.init(.unauthorized, message)
+        headers[.wwwAuthenticate] = "Basic realm=\"skein\""
     }
 
     /// What a failed command means for the caller.
@@ -35,9 +63,7 @@ extension Failure {
         switch error {
         case .refused(let error):
             switch error.code {
-            case "NOAUTH", "WRONGPASS":
-                self.init(.unauthorized, error.message)
-                headers[.wwwAuthenticate] = "Basic realm=\"skein\""
+            case "NOAUTH", "WRONGPASS": self.init(unauthorized: error.message)
             case "NOPERM": self.init(.forbidden, error.message)
             case "WRONGTYPE": self.init(.conflict, error.message)
             case "OOM", "MISCONF": self.init(.insufficientStorage, error.message)
@@ -51,7 +77,8 @@ extension Failure {
         case .closed:
             self.init(.serviceUnavailable, "the gateway is shutting down")
             headers[.retryAfter] = "1"
-        case .unexpectedValue(let what), .invalidNode(let what): self.init(.badGateway, what)
+        case .unexpectedValue(let what), .invalidNode(let what), .lockLost(let what):
+            self.init(.badGateway, what)
         }
     }
 }
@@ -59,25 +86,5 @@ extension Failure {
 extension HTTPResponse.Status {
     fileprivate static var insufficientStorage: Self {
         .init(code: 507, reasonPhrase: "Insufficient Storage")
-    }
-}
-
-/// Gives every failure the same form.
-struct ErrorReplies: RouterMiddleware {
-    func handle(
-        _ request: Request, context: RequestInfo,
-        next: (Request, RequestInfo) async throws -> Response
-    ) async throws -> Response {
-        do {
-            return try await next(request, context)
-        } catch let error as SkeinError {
-            return try Failure(error).response(from: request, context: context)
-        } catch let error as HTTPError {
-            let message = error.body ?? error.status.reasonPhrase
-            return try Failure(error.status, message).response(from: request, context: context)
-        } catch is NIOTooManyBytesError {
-            return try Failure(.contentTooLarge, "the body is too large")
-                .response(from: request, context: context)
-        }
     }
 }

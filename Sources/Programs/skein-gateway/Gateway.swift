@@ -7,12 +7,13 @@ import Logging
 import NIOCore
 import ServiceLifecycle
 import Skein
+import Tracing
 
 /// Serves HTTP for a node, as its client. Nothing that happens here can stop the node.
 @main struct Gateway: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "skein-gateway",
-        abstract: "Serves the keys of a Skein cluster over HTTP.",
+        abstract: "Serves the keys, the admin API and the console of a Skein cluster over HTTP.",
         discussion: "Runs until SIGTERM. docs/http.md describes the requests.")
 
     @Option(help: "Address of the node that this gateway belongs to, HOST:PORT.")
@@ -73,11 +74,27 @@ import Skein
     )
     var unprotected = false
 
+    @Option(help: "Collector of traces, for OTLP over HTTP, such as http://127.0.0.1:4318.")
+    var otlpEndpoint: String?
+
+    @Option(help: "The percentage of requests that are traced, unless their traceparent decides.")
+    var otlpSamplePercent = 100
+
+    @Option(help: "The node's name, for traces.")
+    var nodeName: String?
+
+    @OptionGroup(title: "Backups") var backups: BackupOptions
+
+    @OptionGroup(title: "Log") var log: LogOptions
+
     @OptionGroup(title: "JSON Web Tokens") var tokens: TokenOptions
 
     func validate() throws {
         if https || nodeTls, cert == nil || key == nil {
             throw ValidationError("--https and --node-tls need --cert and --key")
+        }
+        guard (0...100).contains(otlpSamplePercent) else {
+            throw ValidationError("--otlp-sample-percent must be from 0 to 100")
         }
         for port in port where !(1...65535).contains(port) {
             throw ValidationError("\(port) is no port")
@@ -91,8 +108,16 @@ import Skein
     }
 
     func run() async throws {
-        var logger = Logger(label: "skein-gateway")
-        logger.logLevel = .notice
+        let requestLog = Logger(label: "skein-gateway") { _ in GatewayLog(log) }
+        // What libraries have to say below that level is about single requests, and `RequestLog` says it better.
+        var logger = requestLog
+        logger.logLevel = max(logger.logLevel, .notice)
+        let exporter = try otlpEndpoint.map {
+            try SpanExporter(endpoint: $0, node: nodeName, logger)
+        }
+        if let exporter {
+            InstrumentationSystem.bootstrap(OTLPTracer(exporter, percent: otlpSamplePercent))
+        }
         let certificate =
             https || nodeTls ? try Certificate(chain: cert ?? "", key: key ?? "", logger) : nil
         var settings = SkeinClient.Configuration()
@@ -101,7 +126,7 @@ import Skein
         let clients = try Clients(node: node, settings, Tokens(tokens, logger), logger: logger)
         let door = NodeDoor(node: clients.anonymous.node, isUnprotected: unprotected)
         let router = Router(context: RequestInfo.self, options: .autoGenerateHeadEndpoints)
-        router.add(middleware: ErrorReplies())
+        router.add(middleware: RequestLog(logger: requestLog))
         router.add(
             middleware: BrowserGuard(
                 isLocal: bind.allSatisfy { ["127.0.0.1", "localhost", "::1"].contains($0) },
@@ -109,8 +134,15 @@ import Skein
         router.add(middleware: AddressGuard(addresses: bind))
         router.add(middleware: ProtectedMode(door: door))
         Routes(clients: clients, bodyBytesMax: maxBody).add(to: router)
+        WatchRoute(clients: clients, watchersMax: max(1, maxConnections / 2)).add(to: router)
+        ConsoleRoutes(clients: clients).add(to: router)
+        let tool = BackupTool(
+            backups, node: node, certificate: nodeTls ? (cert ?? "", key ?? "") : nil)
+        AdminRoutes(clients: clients, backups: tool, operations: Operations(requestLog)).add(
+            to: router)
         router.add(middleware: OtherMethods(router))
         var services: [any Service] = [clients]
+        if let exporter { services.insert(exporter, at: 0) }
         for (host, port) in AddressGuard.sockets(for: bind)
             .flatMap({ host in port.map { (host, $0) } })
         {

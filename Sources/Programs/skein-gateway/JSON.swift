@@ -1,6 +1,7 @@
 import Foundation
 import HTTPTypes
 import Hummingbird
+import JSONValue
 import NIOCore
 
 extension JSONEncoder {
@@ -17,10 +18,18 @@ extension Response {
         guard let data = try? JSONEncoder.compact.encode(value) else {
             return Response(status: .internalServerError)
         }
+        return json(bytes: ByteBuffer(bytes: data), status: status)
+    }
+
+    static func json(document: JSON, status: HTTPResponse.Status = .ok) -> Response {
+        json(bytes: ByteBuffer(string: document.text), status: status)
+    }
+
+    static func json(bytes: ByteBuffer, status: HTTPResponse.Status = .ok) -> Response {
         var headers: HTTPFields = [.contentType: "application/json"]
-        headers[.contentLength] = String(data.count)
+        headers[.contentLength] = String(bytes.readableBytes)
         return Response(
-            status: status, headers: headers, body: .init(byteBuffer: ByteBuffer(bytes: data)))
+            status: status, headers: headers, body: .init(byteBuffer: bytes))
     }
 }
 
@@ -96,6 +105,17 @@ struct Query {
     func bytes(_ name: String) -> [UInt8]? { fields.first { $0.name == name }?.value }
 
     subscript(name: String) -> String? { bytes(name).map { String(decoding: $0, as: UTF8.self) } }
+
+    /// Nil if the query does not have it.
+    func integer(_ name: String, in range: ClosedRange<Int>) throws -> Int? {
+        guard let text = self[name] else { return nil }
+        guard let number = Int(text), range.contains(number) else {
+            throw Failure(
+                .badRequest,
+                "\"\(name)\" must be a number from \(range.lowerBound) to \(range.upperBound)")
+        }
+        return number
+    }
 }
 
 enum PercentEncoding {

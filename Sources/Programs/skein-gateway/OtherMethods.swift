@@ -20,7 +20,8 @@ struct OtherMethods: RouterMiddleware {
         let path = Self.parts(request.uri.path)
         var known: [String] = []
         for (route, method) in methods
-        where route == path
+        where route.count == path.count
+            && zip(route, path).allSatisfy({ $0 == $1 || $0.hasPrefix("{") })
             || route.last == "**" && path.count >= route.count
                 && path.starts(with: route.dropLast())
         {

@@ -127,10 +127,7 @@ struct Routes: Sendable {
     private func list(_ request: Request) async throws -> Response {
         let query = try Query(request)
         let encoding = try Encoding(query)
-        let limit = Int(query["limit"] ?? "100")
-        guard let limit, (1...1000).contains(limit) else {
-            throw Failure(.badRequest, "\"limit\" must be a number from 1 to 1000")
-        }
+        let limit = try query.integer("limit", in: 1...1000) ?? 100
         let cursor = query["cursor"] ?? "0"
         guard KeyPage.isCursor(cursor) else {
             throw Failure(.badRequest, "\"cursor\" is not from an earlier answer")

@@ -1,12 +1,13 @@
 import ArgumentParser
+import JSONValue
 import Recovery
 import Server
 
 /// `skein backup DIR`, `skein backup verify DIR`
 struct Backup: ParsableCommand {
     static let configuration = CommandConfiguration(
-        abstract: "Takes a backup of a running cluster, or checks one.",
-        subcommands: [Take.self, Verify.self], defaultSubcommand: Take.self)
+        abstract: "Takes a backup of a running cluster, lists backups, or checks one.",
+        subcommands: [Take.self, List.self, Verify.self], defaultSubcommand: Take.self)
 
     /// `skein backup [take] DIR`
     struct Take: ParsableCommand {
@@ -23,7 +24,7 @@ struct Backup: ParsableCommand {
                 Exits with 0 when the backup is on the disk and was read back, else with 1.
                 """)
 
-        @OptionGroup var member: Node.Member
+        @OptionGroup var member: Member
 
         @OptionGroup var encryption: Encryption
 
@@ -54,19 +55,20 @@ struct Backup: ParsableCommand {
                 let folder = try BackupFolder(directory)
                 let writer = try folder.begin(keys: keys)
                 let (path, manifest) = try Self.take(through: member, into: writer, of: folder)
-                print(
+                say(
                     "\(path): \(manifest.keys) keys, \(FileSize(manifest.fileBytes)), of \(manifest.source)"
                 )
-                guard let keep else { return }
-                for old in try folder.prune(keeping: keep, newest: path) { print("removed \(old)") }
+                let removed = try keep.map { try folder.prune(keeping: $0, newest: path) } ?? []
+                for old in removed { say("removed \(old)") }
+                Output.result(
+                    .object(describe(path, manifest).fields + [("removed", JSON(removed))]))
             } catch {
-                complain("skein: no backup: \(error)")
-                throw ExitCode(1)
+                throw Output.failure("no backup: \(error)")
             }
         }
 
         static func take(
-            through member: Node.Member, into writer: BackupWriter, of folder: BackupFolder
+            through member: Member, into writer: BackupWriter, of folder: BackupFolder
         ) throws
             -> (path: String, BackupManifest)
         {
@@ -78,6 +80,46 @@ struct Backup: ParsableCommand {
             } catch {
                 folder.discard(writer)
                 throw error
+            }
+        }
+    }
+
+    private static func describe(_ path: String, _ manifest: BackupManifest) -> JSON {
+        [
+            "path": .string(path), "time": .integer(Int(manifest.began)),
+            "keys": .integer(manifest.keys),
+            "bytes": .integer(manifest.fileBytes),
+        ]
+    }
+
+    /// `skein backup list DIR`
+    struct List: ParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Lists the backups in DIR, newest first, by their manifests alone.")
+
+        @OptionGroup var output: Output
+
+        @Argument(help: "A directory of backups.")
+        var directory: String
+
+        func run() throws {
+            var backups: [JSON] = []
+            do throws(BackupProblem) {
+                for path in try BackupFolder.backups(in: directory) {
+                    do throws(BackupProblem) {
+                        backups.append(describe(path, try BackupCheck.readManifest(path)))
+                    } catch { complain("skein: \(path): \(error)") }
+                }
+            } catch { throw Output.failure("\(error)") }
+            Output.result(["backups": .array(backups)]) {
+                table(
+                    ["BACKUP", "KEYS", "SIZE"],
+                    backups.map {
+                        [
+                            $0["path"].plain, $0["keys"].plain,
+                            "\(FileSize($0["bytes"].integer ?? 0))",
+                        ]
+                    })
             }
         }
     }
@@ -97,6 +139,8 @@ struct Backup: ParsableCommand {
         @Flag(help: "Of several backups in DIR, check the newest only.")
         var newest = false
 
+        @OptionGroup var output: Output
+
         @OptionGroup var encryption: Encryption
 
         @Argument(help: "A backup, or a directory of backups.")
@@ -106,31 +150,34 @@ struct Backup: ParsableCommand {
             yieldToOthers()
             let backups: [String]
             do throws(BackupProblem) { backups = try BackupFolder.backups(in: directory) } catch {
-                complain("skein: \(error)")
-                throw ExitCode(2)
+                throw Output.failure("\(error)", code: 2)
             }
             guard !backups.isEmpty else {
-                complain("skein: there is no backup in \(directory)")
-                throw ExitCode(2)
+                throw Output.failure("there is no backup in \(directory)", code: 2)
             }
-            var code: Int32 = 0
-            for backup in newest ? Array(backups.prefix(1)) : backups {
-                code = max(code, check(backup, try encryption.keys))
-            }
-            if code != 0 { throw ExitCode(code) }
+            let keys = try encryption.keys
+            let results = (newest ? Array(backups.prefix(1)) : backups).map { check($0, keys) }
+            Output.result(["backups": .array(results.map(\.report))])
+            throw ExitCode(results.map(\.code).max() ?? 0)
         }
 
-        private func check(_ path: String, _ keys: KeyFile?) -> Int32 {
-            let check = BackupCheck(path, keys: keys)
-            for problem in check.problems { print("\(path): \(problem)") }
+        private func check(_ path: String, _ keys: KeyFile?) -> (code: Int32, report: JSON) {
+            let check = withProgress("checking") { BackupCheck(path, keys: keys, progress: $0) }
+            for problem in check.problems { say("\(path): \(problem)") }
             if let manifest = check.manifest, check.problems.isEmpty {
-                print("\(path): whole, \(manifest.keys) keys, \(FileSize(manifest.fileBytes))")
+                say("\(path): whole, \(manifest.keys) keys, \(FileSize(manifest.fileBytes))")
             }
             let codes = check.problems.map { problem -> Int32 in
                 if case .damaged = problem { 1 } else { 2 }
             }
             // Report damage rather than failures to read, because damage is certain.
-            return codes.min() ?? 0
+            return (
+                codes.min() ?? 0,
+                [
+                    "path": .string(path), "keys": JSON(check.manifest?.keys),
+                    "problems": JSON(check.problems.map(\.description)),
+                ]
+            )
         }
     }
 }
@@ -166,6 +213,8 @@ struct Restore: ParsableCommand {
             "Divide the keys among this many groups, from 1 to \(BackupDivision.groupsMax)."))
     var groups: Int?
 
+    @OptionGroup var output: Output
+
     @Argument(help: "A backup, or a directory of backups, of which the newest is taken.")
     var directory: String
 
@@ -180,32 +229,50 @@ struct Restore: ParsableCommand {
             guard let backup = try BackupFolder.backups(in: directory).first else {
                 throw ConnectionError("there is no backup in \(directory)")
             }
-            print("restoring \(backup)")
+            say("restoring \(backup)")
+            let keys = try KeyFile(named: encryptionKeyFile)
             tell(
-                try DirectoryRestoration(
-                    backup, configuration: config, backupKeys: KeyFile(named: encryptionKeyFile),
-                    groups: groups))
+                try withProgress("restoring") { progress in
+                    // It reads the backup twice: to check it, and to copy it.
+                    try DirectoryRestoration(
+                        backup, configuration: config, backupKeys: keys, groups: groups
+                    ) {
+                        progress($0, 2 * $1)
+                    }
+                })
         } catch let problem as BackupProblem {
-            complain("skein: nothing is restored: \(problem)")
-            if case .damaged = problem { throw ExitCode(1) }
-            throw ExitCode(2)
+            let code: Int32 = if case .damaged = problem { 1 } else { 2 }
+            throw Output.failure("nothing is restored: \(problem)", code: code)
         } catch {
-            complain("skein: nothing is restored: \(error)")
-            throw ExitCode(2)
+            throw Output.failure("nothing is restored: \(error)", code: 2)
         }
     }
 
     private func tell(_ done: DirectoryRestoration) {
-        print("\(done.path): \(done.manifest.keys) keys. Start \(done.nodeName)")
+        say("\(done.path): \(done.manifest.keys) keys. Start \(done.nodeName)")
+        Output.result([
+            "directory": .string(done.path), "keys": .integer(done.manifest.keys),
+            "node": .string(done.nodeName),
+            "others": JSON(done.others.map(\.name)),
+        ])
         guard !done.others.isEmpty else { return }
-        print(
+        say(
             "then start the others on empty directories, and add them (their client ports are guesses):"
         )
         for other in done.others {
             let client = other.port > 10_000 ? other.port - 10_000 : done.port
-            print(
+            say(
                 "  skein node add \(other.host):\(client) --cluster-port \(other.port) --host \(done.host) --port \(done.port)"
             )
         }
     }
+}
+
+/// Shows a progress bar while `body` reads a backup.
+func withProgress<Value>(_ text: String, _ body: (@escaping BackupCheck.Progress) throws -> Value)
+    rethrows -> Value
+{
+    var line = ProgressLine()
+    defer { line.end() }
+    return try body { line.show($0, of: $1, text) }
 }

@@ -1,3 +1,4 @@
+import Administration
 import Glibc
 import Server
 
@@ -54,17 +55,19 @@ struct BackupDownload {
     private let writer: BackupWriter
     private var sources: [Source]
     private var progress = ProgressLine()
+    /// The groups that are copied, of all.
+    private var copied = (count: 0, of: 1)
 
     /// The address of the node that provided the snapshots, or several with commas.
     private(set) var source = ""
 
-    init(through member: Node.Member, into writer: BackupWriter) throws {
+    init(through member: Member, into writer: BackupWriter) throws {
         self.writer = writer
         let nodes = try NodeLine.all(through: try member.connect())
         // Prefer the node that leads the fewest groups, because it is least busy.
         sources =
             nodes.filter { $0.state == "member" && $0.link != "down" && $0.port > 0 }
-            .sorted { $0.leading < $1.leading }
+            .sorted { $0.leads.count < $1.leads.count }
             .map { line in
                 Source(address: "\(line.host):\(line.port)") {
                     // Reach the node that was asked under the address that the operator gave.
@@ -101,7 +104,11 @@ struct BackupDownload {
         try fetch(0, from: holder(of: 0))
         let groups = try writer.dataGroups.map { (id: $0, holder: try holder(of: $0)) }
         let mark = groups.count > 1 ? try markAll(groups) : nil
-        for (group, holder) in groups { try fetch(group, from: holder, at: mark) }
+        copied = (0, groups.count)
+        for (group, holder) in groups {
+            try fetch(group, from: holder, at: mark)
+            copied.count += 1
+        }
         try fetch(0, from: holder(of: 0))
         return writer.dataGroups == groups.map(\.id)
     }
@@ -162,6 +169,7 @@ struct BackupDownload {
             waited = now == written ? waited + 1 : 0
             written = now
             progress.show(
+                copied.count, of: copied.of,
                 "group \(group): \(node.address) writes a snapshot, \(FileSize(written)) so far")
             usleep(200_000)
         }
@@ -186,56 +194,9 @@ struct BackupDownload {
             try writer.write(piece, at: offset, of: snapshot)
             offset += piece.count
             progress.show(
+                100 * copied.count + (group == 0 ? 0 : 100 * offset / size), of: 100 * copied.of,
                 "group \(group): \(FileSize(offset)) of \(FileSize(size)) from \(node.address)")
         }
-    }
-}
-
-/// A size for people: `12.3 MB`, `804 bytes`.
-struct FileSize: CustomStringConvertible {
-    let description: String
-
-    init(_ bytes: Int) {
-        let tenths = (bytes + 50_000) / 100_000
-        description = bytes < 100_000 ? "\(bytes) bytes" : "\(tenths / 10).\(tenths % 10) MB"
-    }
-}
-
-/// A progress line that is updated in place; printed only on a terminal, so not in a cron job's
-/// mail.
-struct ProgressLine {
-    private let isShown = isatty(STDERR_FILENO) == 1
-    private var shownAt = 0
-    private var isOpen = false
-
-    mutating func show(_ text: String) {
-        guard isShown else { return }
-        var now = timespec()
-        clock_gettime(CLOCK_MONOTONIC, &now)
-        let tenths = now.tv_sec * 10 + now.tv_nsec / 100_000_000
-        guard tenths != shownAt else { return }
-        (shownAt, isOpen) = (tenths, true)
-        write("\r\u{1B}[K" + text)
-    }
-
-    /// Shows a bar in front of the text.
-    mutating func show(_ done: Int, of total: Int, _ text: String) {
-        let percent = done * 100 / max(1, total)
-        show(
-            "[\(String(repeating: "#", count: percent / 4))\(String(repeating: ".", count: 25 - percent / 4))] \(percent) % \(text)"
-        )
-    }
-
-    /// Erases the line.
-    mutating func end() {
-        guard isOpen else { return }
-        isOpen = false
-        write("\r\u{1B}[K")
-    }
-
-    private func write(_ text: String) {
-        let bytes = Array(text.utf8)
-        _ = Glibc.write(STDERR_FILENO, bytes, bytes.count)
     }
 }
 

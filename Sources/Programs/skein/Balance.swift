@@ -1,52 +1,47 @@
+import Administration
 import ArgumentParser
+import JSONValue
 
 /// `skein balance`
 struct Balance: ParsableCommand {
     static let configuration = CommandConfiguration(
         abstract: "Shows which replicas and leaders move, and why.",
         discussion: """
-            A cluster balances itself, so there is nothing to start: this lists the moves under way, and those that \
+            A cluster balances itself, so there is nothing to start: this lists the moves in progress, and those that \
             will follow. It changes nothing, with or without --dry-run.
             """)
 
-    @OptionGroup var member: Node.Member
+    @OptionGroup var member: Member
 
     @Flag(help: "For those who expect to need it.")
     var dryRun = false
 
     func run() throws {
-        try member.run { connection in
-            guard case .list(let steps) = try connection.call(["SKEIN.BALANCE"]) else {
-                throw ConnectionError("the server there is not a Skein node")
-            }
-            let groups = try GroupLine.all(through: connection)
-            let health = try connection.call(["SKEIN.HEALTH"]).string
+        let (report, groups) = try member.administer {
+            (try await $0.balance(), try await $0.groups()["groups"].elements)
+        }
+        Output.result(report) {
+            let (health, steps) = (report["health"].plain, report["steps"].elements)
+            var lines: [String] = []
             if health != "healthy" {
-                let unwell = groups.count { !$0.isWell }
-                print(
+                let unwell = groups.count { $0["health"].plain != "ok" }
+                lines.append(
                     "the cluster is \(health), and \(unwell) of \(groups.count) groups need attention: see 'skein status'"
                 )
             }
             guard !steps.isEmpty else {
-                return print(
-                    health == "healthy" ? "every group is where it belongs" : "no move is planned")
+                return lines + [
+                    health == "healthy" ? "every group is where it belongs" : "no move is planned"
+                ]
             }
-            print("GROUP  WHAT     FROM    TO      BYTES        RATE     REASON")
-            let columns = [
-                ("group", 7), ("what", 9), ("from", 8), ("to", 8), ("bytes", 13), ("rate", 9),
-            ]
-            for step in steps.map(ReplyFields.init) {
-                print(columns.map { pad(step[$0.0], $0.1) }.joined() + step["reason"])
-                if step["what"] == "notice" {
-                    print("       keys such as \(step["keys"]): \(step["remedy"])")
+            let columns = ["group", "what", "from", "to", "bytes", "rate", "reason"]
+            return lines
+                + table(
+                    columns.map { $0.uppercased() },
+                    steps.map { step in columns.map { step[$0].plain } })
+                + steps.filter { $0["what"].plain == "notice" }.map {
+                    "group \($0["group"].plain) has keys such as \($0["keys"].plain): \($0["remedy"].plain)"
                 }
-            }
         }
     }
-}
-
-/// Pads a cell of a table.
-func pad(_ text: String, _ width: Int) -> String {
-    let text = text.isEmpty ? "-" : text
-    return text + String(repeating: " ", count: max(1, width - text.count))
 }

@@ -1,6 +1,6 @@
+import Administration
 import ArgumentParser
-import Configuration
-import Engine
+import JSONValue
 
 /// `skein config`
 struct Config: ParsableCommand {
@@ -14,18 +14,18 @@ struct Config: ParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Prints directives, with each node's value if they differ.")
 
-        @OptionGroup var member: Node.Member
+        @OptionGroup var member: Member
 
         @Argument(help: "Names, or patterns such as 'tls-*'.")
         var patterns: [String]
 
         func run() throws {
-            var values = Values()
-            defer { for name in values.names { print(values.line(name)) } }
-            try forEachNode(through: member) { node, connection in
-                try values.add(patterns, of: node, connection)
+            let report = try member.administer { try await $0.settings(matching: patterns) }
+            guard !report["settings"].elements.isEmpty else {
+                throw Output.failure("no directive matches")
             }
-            if values.names.isEmpty { throw ConnectionError("no directive matches") }
+            Output.result(report) { report["settings"].elements.map(line) }
+            try requireAll(report)
         }
     }
 
@@ -36,10 +36,13 @@ struct Config: ParsableCommand {
                 "Cluster-wide directives are durable. The others last until a node restarts, unless --rewrite is given."
         )
 
-        @OptionGroup var member: Node.Member
+        @OptionGroup var member: Member
 
         @Flag(help: "Also update each node's configuration file (CONFIG REWRITE).")
         var rewrite = false
+
+        @Option(help: "Change only this node.")
+        var node: String?
 
         @Argument(help: "Names, each followed by its value.")
         var words: [String]
@@ -51,20 +54,22 @@ struct Config: ParsableCommand {
         }
 
         func run() throws {
-            let pairs = stride(from: 0, to: words.count, by: 2).map { [words[$0], words[$0 + 1]] }
-            let shared = pairs.filter { Directive.named($0[0])?.change == .clusterWide }
-            let own = pairs.filter { !shared.contains($0) }
-            try forEachNode(through: member) { first in
-                // Only now: a new password would keep this command from connecting to the other nodes.
-                guard !shared.isEmpty else { return }
-                try first.call(["CONFIG", "SET"] + shared.joined())
-                print("cluster: ok")
-            } _: { node, connection in
-                guard rewrite || !own.isEmpty else { return }
-                if !own.isEmpty { try connection.call(["CONFIG", "SET"] + own.joined()) }
-                if rewrite { try connection.call(["CONFIG", "REWRITE"]) }
-                print("\(node): ok")
+            let pairs = stride(from: 0, to: words.count, by: 2).map {
+                (name: words[$0], value: words[$0 + 1])
             }
+            let report = try member.administer {
+                try await $0.set(pairs, on: node, rewrite: rewrite)
+            }
+            let results = report["results"].elements
+            Output.result(report) {
+                (report["cluster"].plain == "true" ? ["cluster: ok"] : [])
+                    + results.filter(\.["error"].plain.isEmpty).map { "\($0["node"].plain): ok" }
+            }
+            let failures = results.filter { !$0["error"].plain.isEmpty }
+            for failure in failures {
+                complain("skein: \(failure["node"].plain): \(failure["error"].plain)")
+            }
+            if !failures.isEmpty { throw ExitCode(1) }
         }
     }
 
@@ -74,7 +79,7 @@ struct Config: ParsableCommand {
                 "Prints the directives in which the nodes differ, and those in which a node's file differs from the cluster."
         )
 
-        @OptionGroup var member: Node.Member
+        @OptionGroup var member: Member
 
         /// These name a node, its addresses or its files.
         private static func isIndividual(_ name: String) -> Bool {
@@ -87,75 +92,39 @@ struct Config: ParsableCommand {
         }
 
         func run() throws {
-            var (values, lines) = (Values(), [String]())
-            defer { for line in lines { print(line) } }
-            try forEachNode(through: member) { node, connection in
-                try values.add(["*"], of: node, connection)
-                lines += try NodeStatus(asking: connection).fileDiffers.map {
-                    "\($0): the file of \(node) differs from the cluster"
-                }
+            let (report, files) = try member.administer {
+                (try await $0.settings(matching: ["*"]), try await $0.differingFiles())
             }
-            lines += values.names.filter { values.differ(in: $0) && !Self.isIndividual($0) }.map(
-                values.line)
-            guard lines.isEmpty else { throw ExitCode(1) }
-            print("no differences")
+            let differing = report["settings"].elements.filter {
+                if case .null = $0["value"] { !Self.isIndividual($0["name"].plain) } else { false }
+            }
+            let lines =
+                files.flatMap { node, names in
+                    names.map { "\($0): the file of \(node) differs from the cluster" }
+                }
+                + differing.map(line)
+            Output.result([
+                "settings": .array(differing),
+                "files": .object(files.map { ($0.node, JSON($0.directives)) }),
+                "missing": report["missing"],
+            ]) { lines.isEmpty && report["missing"].elements.isEmpty ? ["no differences"] : lines }
+            try requireAll(report)
+            if !lines.isEmpty { throw ExitCode(1) }
         }
     }
 
-    /// The values of directives on several nodes.
-    private struct Values {
-        private var all: [String: [(node: String, value: String)]] = [:]
-
-        var names: [String] { all.keys.sorted() }
-
-        mutating func add(_ patterns: [String], of node: String, _ connection: NodeConnection)
-            throws
-        {
-            for (name, value) in ReplyFields(try connection.call(["CONFIG", "GET"] + patterns))
-                .fields
-            {
-                all[name, default: []].append((node, value))
-            }
-        }
-
-        func differ(in name: String) -> Bool { Set(all[name]?.map(\.value) ?? []).count > 1 }
-
-        func line(_ name: String) -> String {
-            func shown(_ value: String) -> String {
-                value.isEmpty
-                    ? "\"\"" : ["requirepass", "masterauth"].contains(name) ? "(hidden)" : value
-            }
-            let values = all[name] ?? []
-            guard differ(in: name) else { return "\(name) \(shown(values[0].value))" }
-            return "\(name): "
-                + values.map { "\($0.node)=\(shown($0.value))" }.joined(separator: ", ")
-        }
+    private static func line(_ setting: JSON) -> String {
+        func shown(_ value: JSON) -> String { value.plain.isEmpty ? "\"\"" : value.plain }
+        let name = setting["name"].plain
+        guard case .null = setting["value"] else { return "\(name) \(shown(setting["value"]))" }
+        return "\(name): "
+            + setting["values"].fields.map { "\($0)=\(shown($1))" }.joined(separator: ", ")
     }
 
-    /// Connects to all members, calls `before` with the one that was named, and then `body` with each. A node that fails is
-    /// reported, and does not stop the others.
-    private static func forEachNode(
-        through member: Node.Member, before: (NodeConnection) throws -> Void = { _ in },
-        _ body: (String, NodeConnection) throws -> Void
-    ) throws {
-        try member.run { first in
-            let status = try NodeStatus(asking: first)
-            guard !status.members.isEmpty else { throw ConnectionError(status.reason) }
-            let connections = status.members.map { node in
-                Result {
-                    node.number == status.number
-                        ? first : try member.login.connect(host: node.host, port: node.port)
-                }
-            }
-            try before(first)
-            var hasFailed = false
-            for (node, connection) in zip(status.members, connections) {
-                do { try body(node.name, connection.get()) } catch {
-                    complain("skein: \(node.name): \(error)")
-                    hasFailed = true
-                }
-            }
-            if hasFailed { throw ExitCode(1) }
+    private static func requireAll(_ report: JSON) throws {
+        for node in report["missing"].elements {
+            complain("skein: \(node.plain): the node cannot be asked")
         }
+        if !report["missing"].elements.isEmpty { throw ExitCode(1) }
     }
 }

@@ -1,3 +1,4 @@
+import Administration
 import Bytes
 import Glibc
 import RESP
@@ -14,51 +15,24 @@ struct ConnectionError: Error, CustomStringConvertible {
     }
 }
 
-/// The replies of a node that these commands use.
-enum NodeReply {
-    case text(String)
-    case bytes([UInt8])
-    case integer(Int)
-    case null
-    case list([NodeReply])
-
+extension NodeReply {
     /// Throws an error reply.
     init(_ reply: ParsedReply) throws {
         switch reply {
         case .simple(let text): self = .text(text)
-        case .error(let text):
-            throw ConnectionError(text.hasPrefix("ERR ") ? String(text.dropFirst(4)) : text)
+        case .error(let text): throw ConnectionError(AdminError(reply: text).description)
         case .integer(let number): self = .integer(Int(number))
         case .bulk(let bytes): self = .bytes(bytes)
         case .null: self = .null
         case .array(let items): self = .list(try items.map(NodeReply.init))
         }
     }
-
-    var string: String {
-        switch self {
-        case .text(let text): text
-        case .bytes(let bytes): String(decoding: bytes, as: UTF8.self)
-        case .integer(let number): "\(number)"
-        case .null, .list: ""
-        }
-    }
 }
 
-/// A map in a reply: names, each followed by its value.
-struct ReplyFields {
-    private(set) var fields: [String: String] = [:]
-
-    init(_ reply: NodeReply) {
-        guard case .list(let parts) = reply else { return }
-        for at in stride(from: 0, to: parts.count - 1, by: 2) {
-            fields[parts[at].string] = parts[at + 1].string
-        }
+extension NodeLine {
+    static func all(through node: NodeConnection) throws -> [NodeLine] {
+        try all(in: try node.call(["SKEIN.NODES"]))
     }
-
-    /// Empty if the reply does not have it.
-    subscript(_ name: String) -> String { fields[name] ?? "" }
-    func integer(_ name: String) -> Int { Int(self[name]) ?? 0 }
 }
 
 /// A command with binary arguments.
@@ -74,6 +48,7 @@ final class NodeConnection {
     private let descriptor: Int32
     private var parser = ReplyParser()
     private var hasReceived = false
+    private var chunk = [UInt8](repeating: 0, count: 65536)
 
     private let tls: TLSSession?
 
@@ -98,6 +73,15 @@ final class NodeConnection {
 
     deinit { close(descriptor) }
 
+    func setTimeout(seconds: Int) { Self.setTimeout(of: descriptor, seconds: seconds) }
+
+    private static func setTimeout(of descriptor: Int32, seconds: Int) {
+        var limit = timeval(tv_sec: seconds, tv_usec: 0)
+        let size = socklen_t(MemoryLayout<timeval>.size)
+        setsockopt(descriptor, SOL_SOCKET, SO_RCVTIMEO, &limit, size)
+        setsockopt(descriptor, SOL_SOCKET, SO_SNDTIMEO, &limit, size)
+    }
+
     private static func connect(_ host: String, _ port: Int, seconds: Int) throws -> Int32 {
         var hints = addrinfo()
         hints.ai_socktype = Int32(SOCK_STREAM.rawValue)
@@ -115,10 +99,7 @@ final class NodeConnection {
             guard descriptor >= 0 else { continue }
             var isOn: Int32 = 1
             setsockopt(descriptor, Int32(IPPROTO_TCP), TCP_NODELAY, &isOn, 4)
-            var limit = timeval(tv_sec: seconds, tv_usec: 0)
-            let size = socklen_t(MemoryLayout<timeval>.size)
-            setsockopt(descriptor, SOL_SOCKET, SO_RCVTIMEO, &limit, size)
-            setsockopt(descriptor, SOL_SOCKET, SO_SNDTIMEO, &limit, size)
+            setTimeout(of: descriptor, seconds: seconds)
             if Glibc.connect(descriptor, address.ai_addr, address.ai_addrlen) == 0 {
                 return descriptor
             }
@@ -130,8 +111,11 @@ final class NodeConnection {
 
     /// Sends a command and waits for its reply. Throws an error reply.
     @discardableResult
-    func call(_ words: [String]) throws -> NodeReply {
-        try send([words.map { Array($0.utf8) }])
+    func call(_ words: [String]) throws -> NodeReply { try call(words.map { Array($0.utf8) }) }
+
+    @discardableResult
+    func call(_ words: Words) throws -> NodeReply {
+        try send([words])
         return try NodeReply(try reply())
     }
 
@@ -208,10 +192,9 @@ final class NodeConnection {
 
     /// The next bytes from the socket.
     private func receive() throws -> [UInt8] {
-        var chunk = [UInt8](repeating: 0, count: 65536)
         var count: Int
         repeat {
-            count = recv(descriptor, &chunk, chunk.count, 0)
+            count = recv(descriptor, &chunk, 65536, 0)
         } while count < 0 && errno == EINTR
         guard count > 0 else {
             throw ConnectionError(
@@ -221,8 +204,7 @@ final class NodeConnection {
                     : "the node does not answer")
         }
         hasReceived = true
-        chunk.removeLast(chunk.count - count)
-        return chunk
+        return Array(chunk[..<count])
     }
 }
 

@@ -1,4 +1,5 @@
 import ArgumentParser
+import JSONValue
 import Server
 
 /// `skein recover DIR`, `skein recover DIR... --into NEW` and `skein recover DIR --skip-command GROUP:INDEX:N`
@@ -32,6 +33,8 @@ struct Recover: ParsableCommand {
     var directories: [String]
 
     @OptionGroup var encryption: Encryption
+
+    @OptionGroup var output: Output
 
     @Option(help: "An empty or new directory for the new cluster's node.")
     var into: String?
@@ -71,38 +74,45 @@ struct Recover: ParsableCommand {
                 }
                 ?? DirectoryRecovery(directories[0], nodeName: nodeName, keys: encryption.keys)
         } catch {
-            complain("skein: \(error)")
-            throw ExitCode(2)
+            throw Output.failure("\(error)", code: 2)
         }
-        for line in recovery.lines { print(line) }
+        for line in recovery.lines { say(line) }
+        func report(_ outcome: String, _ detail: String) {
+            Output.result([
+                "outcome": .string(outcome), "detail": .string(detail),
+                "findings": JSON(recovery.lines),
+            ])
+        }
         switch recovery.finding {
         case .unusable(let reason):
-            print("refused: \(reason)")
+            say("refused: \(reason)")
+            report("refused", reason)
             throw ExitCode(1)
         case .needless(let reason):
-            print(reason)
+            report("needless", reason)
+            say(reason)
         case .ready(let name):
             guard force else {
                 let effect =
                     skipCommand == nil
                     ? "becomes the cluster of \(name) alone" : "node skips \(name)"
-                print("nothing was changed; with --force this \(effect)")
-                return
+                say("nothing was changed; with --force this \(effect)")
+                return report("possible", name)
             }
             do { try recovery.carryOut() } catch {
-                complain("skein: \(error)")
-                throw ExitCode(2)
+                throw Output.failure("\(error)", code: 2)
             }
+            report("done", name)
             guard skipCommand == nil else {
-                return print("done: do the same on every other node, then start them")
+                return say("done: do the same on every other node, then start them")
             }
-            print(
+            say(
                 """
                 done: start the node with these lines in its configuration, and without initial-cluster:
                     node-name \(name)
                     join yes
                 """)
-            if let into { print("'dir' must name \(into)") }
+            if let into { say("'dir' must name \(into)") }
         }
     }
 }

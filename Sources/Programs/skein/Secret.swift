@@ -1,5 +1,6 @@
 import ArgumentParser
 import Glibc
+import JSONValue
 import Server
 
 /// `skein secret`
@@ -19,8 +20,13 @@ struct Secret: ParsableCommand {
         @Argument(help: "The file, which must not exist. Without it, the key is printed.")
         var file: String?
 
+        @OptionGroup var output: Output
+
         func run() throws {
-            guard let file else { return print(KeyFile().text, terminator: "") }
+            guard let file else {
+                let text = KeyFile().text
+                return Output.result(["contents": .string(text)]) { [String(text.dropLast())] }
+            }
             guard access(file, F_OK) != 0 else {
                 throw ConnectionError("\(file) exists; 'skein secret add' begins a rotation")
             }
@@ -33,6 +39,8 @@ struct Secret: ParsableCommand {
             abstract: "Adds a new key, which is accepted but not used yet.")
 
         @Argument var file: String
+
+        @OptionGroup var output: Output
 
         func run() throws {
             var keys = try KeyFile(reading: file)
@@ -49,6 +57,8 @@ struct Secret: ParsableCommand {
 
         @Argument var file: String
 
+        @OptionGroup var output: Output
+
         func run() throws {
             var keys = try KeyFile(reading: file)
             keys.promote()
@@ -62,6 +72,8 @@ struct Secret: ParsableCommand {
 
         @Argument var file: String
 
+        @OptionGroup var output: Output
+
         func run() throws {
             var keys = try KeyFile(reading: file)
             keys.retire()
@@ -71,10 +83,11 @@ struct Secret: ParsableCommand {
 
     private static func save(_ keys: KeyFile, to file: String) throws {
         try keys.write(to: file)
-        for (position, key) in keys.keys.enumerated() {
-            print(
-                "\(file): key \(KeyFile.fingerprint(of: key)) is \(position == 0 ? "in use" : "accepted")"
-            )
+        let fingerprints = keys.keys.map { KeyFile.fingerprint(of: $0) }
+        Output.result(["file": .string(file), "fingerprints": JSON(fingerprints)]) {
+            fingerprints.enumerated().map {
+                "\(file): key \($1) is \($0 == 0 ? "in use" : "accepted")"
+            }
         }
     }
 }

@@ -1,18 +1,46 @@
+import Administration
 import ArgumentParser
-import Glibc
+import JSONValue
 import Server
 
-/// `skein`: administers nodes and their data directories.
+/// `skein`: uses and administers a cluster, and the data directories of its nodes.
 @main
 struct Skein: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "skein", abstract: "Administers Skein nodes and their data directories.",
+        commandName: "skein", abstract: "Uses and administers a Skein cluster.",
+        discussion: """
+            Exits with 0 on success, with 1 on failure, and with 64 for wrong arguments. Subcommands that have further \
+            codes explain them. With -o json, each prints its result, or an object with "error", to standard output.
+            """,
+        version: "skein \(buildVersion)",
         subcommands: [
-            Status.self, Node.self, Group.self, Balance.self, Backup.self, Restore.self, Check.self,
-            Import.self, Export.self, Recover.self, Config.self, Secret.self,
+            Status.self, Top.self, Get.self, Put.self, Delete.self, List.self, Watch.self,
+            Bench.self,
+            Node.self, Group.self, Balance.self, Backup.self, Restore.self, Check.self, Import.self,
+            Export.self, Recover.self, Config.self, Secret.self,
         ])
 
-    static func main() { main(processArguments()) }
+    static func main() {
+        do {
+            // Two such keys would become the same one.
+            guard areProcessArgumentsText() else {
+                throw ValidationError("An argument is not UTF-8.")
+            }
+            var command = try parseAsRoot(processArguments())
+            try command.run()
+        } catch  where error is AdminError || error is ConnectionError || error is FileError {
+            exit(withError: Output.failure("\(error)"))
+        } catch {
+            let words = processArguments()
+            let wantsJSON = zip(words, words.dropFirst()).contains {
+                ["-o", "--output"].contains($0) && $1 == "json"
+            }
+            if wantsJSON, exitCode(for: error) == .validationFailure {
+                print((["error": .string(message(for: error))] as JSON).text)
+            }
+            exit(withError: error)
+        }
+    }
 }
 
 /// `skein check DIR`
@@ -37,35 +65,37 @@ struct Check: ParsableCommand {
 
     @OptionGroup var encryption: Encryption
 
+    @OptionGroup var output: Output
+
     func run() throws {
-        if repair { try runRepair() }
+        let repaired = repair ? try runRepair() : .null
         let check: DirectoryCheck
         do { check = try DirectoryCheck(directory, keys: encryption.keys) } catch {
-            complain("skein: \(error)")
-            throw ExitCode(2)
+            throw Output.failure("\(error)", code: 2)
         }
-        for line in check.lines { print(line) }
-        for problem in check.problems { print("damaged: \(problem)") }
-        print(check.problems.isEmpty ? "sound" : "\(check.problems.count) problems")
+        Output.result([
+            "sound": .bool(check.problems.isEmpty), "findings": JSON(check.lines),
+            "problems": JSON(check.problems.map { "\($0)" }), "repair": repaired,
+        ]) {
+            check.lines + check.problems.map { "damaged: \($0)" }
+                + [check.problems.isEmpty ? "sound" : "\(check.problems.count) problems"]
+        }
         if !check.problems.isEmpty { throw ExitCode(1) }
     }
 
     /// Repairs the directory and prints what was done; the check of the result follows.
-    private func runRepair() throws {
+    private func runRepair() throws -> JSON {
         do {
             let repair = try DirectoryRepair(directory, keys: encryption.keys)
-            for line in repair.lines { print("repair: \(line)") }
-            for loss in repair.losses { print("given up: \(loss)") }
-            for refusal in repair.refusals { print("not repaired: \(refusal)") }
+            for line in repair.lines { say("repair: \(line)") }
+            for loss in repair.losses { say("given up: \(loss)") }
+            for refusal in repair.refusals { say("not repaired: \(refusal)") }
+            return [
+                "done": JSON(repair.lines), "given_up": JSON(repair.losses.map { "\($0)" }),
+                "refused": JSON(repair.refusals.map { "\($0)" }),
+            ]
         } catch {
-            complain("skein: \(error)")
-            throw ExitCode(2)
+            throw Output.failure("\(error)", code: 2)
         }
     }
-}
-
-/// Prints a line to standard error.
-func complain(_ text: String) {
-    let line = Array((text + "\n").utf8)
-    _ = write(STDERR_FILENO, line, line.count)
 }

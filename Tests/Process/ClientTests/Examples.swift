@@ -33,6 +33,35 @@ enum Examples {
         await client.close()
     }
 
+    static func dataTypes(_ nodes: [String]) async throws {
+        let client = try SkeinClient(nodes: nodes)
+        try await client.hash("profile:ada").set(["city": "London"])
+        try await client.sortedSet("scores").increment("ada", by: 10)
+        let jobs = client.list("jobs", of: Int.self)
+        try await jobs.push([1, 2])
+        while let job = try await jobs.pop(waitingUpTo: .milliseconds(100)) {
+            print("job \(job)")
+        }
+        await client.close()
+    }
+
+    static func coordination(_ nodes: [String]) async throws {
+        let client = try SkeinClient(nodes: nodes)
+        let changes = try await client.watch(prefix: "stock:")
+        try await client.withLock("restock") { lock in
+            print("restocking with the token \(lock.token)")
+            try await client.set("stock:tea", to: 5)
+        }
+        try await client.transaction(watching: ["stock:tea"]) { connection in
+            let stock = try await connection.get("stock:tea", as: Int.self) ?? 0
+            return stock > 0 ? [Command("DECR", "stock:tea"), Command("INCR", "sold")] : []
+        }
+        for try await change in changes.prefix(2) {
+            print(change.event, change.name ?? "", change.text ?? "")
+        }
+        await client.close()
+    }
+
     static func manyCommands(_ nodes: [String]) async throws {
         let client = try SkeinClient(nodes: nodes)
         let names = ["ada", "grace", "barbara"]
@@ -69,7 +98,9 @@ enum Examples {
     }
 
     /// Pages without a Swift example would have none that is compiled.
-    static let pages = ["Skein", "Failures", "ManyCommands", "Services"]
+    static let pages = [
+        "Skein", "Failures", "DataTypes", "Coordination", "ManyCommands", "Services",
+    ]
 
     /// Without spaces and line breaks, which the formatter sets differently here.
     static func dense(_ text: some StringProtocol) -> String {
@@ -108,6 +139,8 @@ extension LiveTests {
             try await Examples.readme(cluster.nodes)
             try await Examples.skein(cluster.nodes)
             try await Examples.failures(cluster.nodes)
+            try await Examples.dataTypes(cluster.nodes)
+            try await Examples.coordination(cluster.nodes)
             try await Examples.manyCommands(cluster.nodes)
             let nodes = cluster.nodes
             // It blocks its thread.

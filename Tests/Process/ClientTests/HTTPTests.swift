@@ -69,7 +69,7 @@ struct HTTPTests {
         }
         #expect(get() == #"{"found":false,"value":null}"#)
         func process() throws -> String {
-            try shell("pgrep -f 'skein-gateway .*--port \(port)$'").output
+            try shell("pgrep -f 'skein-gateway .*--port \(port) '").output
         }
         try mustRun("kill -9 \(process())")
         let killed = ContinuousClock.now

@@ -46,7 +46,7 @@ extension ProcessTests {
             let rows = try tool("group list", member).output.split(separator: "\n").map {
                 $0.split(separator: " ")
             }
-            let lost = rows.filter { $0[4].hasPrefix("1,2,") }
+            let lost = rows.filter { $0[4].hasPrefix("n1,n2,") }
             #expect(
                 !lost.isEmpty && lost.allSatisfy { $0[2] == "no-majority" && $0[3] == "-" },
                 "\(rows)")

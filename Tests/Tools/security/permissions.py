@@ -12,9 +12,9 @@ from .support import NOAUTH, Client, fields, same, trial
 NO_KEY = b"-NOPERM this user has no permissions to access one of the keys used as arguments"
 ABORTED = b"-EXECABORT Transaction discarded because of previous errors."
 # Redis's own, and what load balancers, Sentinel clients and connection pools need.
-WITHOUT_LOGIN = {b"auth", b"hello", b"quit", b"reset", b"sentinel", b"skein.ready", b"skein.health", b"skein.strict"}
-# They touch nothing by themselves; SKEIN.ONCE is a path of the matrix.
-WITHOUT_PERMISSION = {b"skein.once", b"skein.session|open", b"skein.session|help"}
+WITHOUT_LOGIN = {b"auth", b"hello", b"quit", b"reset", b"sentinel", b"skein.ready", b"skein.health", b"skein.strict", b"skein.tag"}
+# They touch nothing by themselves; SKEIN.ONCE and SKEIN.ASK need the permission of the command that they carry.
+WITHOUT_PERMISSION = {b"skein.once", b"skein.ask", b"skein.session|open", b"skein.session|help"}
 MINE = [b"mine:%d" % number for number in range(8)]  # in several groups
 CALL = b"return redis.pcall(unpack(ARGV))"
 
@@ -98,6 +98,9 @@ def matrix(site):
             count += refused_everywhere(little, argv, error, b"can't run this command or subcommand")
         if has_keys:
             count += refused_everywhere(elsewhere, argv, NO_KEY, b"can't access at least one of the keys")
+    for argv, name in (("CONFIG", "SET", "timeout", 7), b"config|set"), (("INFO",), b"info"):
+        for client in nothing:
+            same(client("SKEIN.ASK", "ALL", *argv), b"-NOPERM this user has no permissions to run the '%s' command" % name)
     same(state(admin), before)
     assert total > 250, total
     return "%d commands, about %d refusals" % (total, count)

@@ -61,6 +61,28 @@ import Testing
         return runner.context.reply.bytes.copyBytes() + times.utf8
     }
 
+    /// A watcher must hear of a changed key, and the last thing that it hears must have the key's present value.
+    private func checkLastRecord(of key: String, in database: Int, _ runner: Runner, _ what: String)
+    {
+        var last: (hasKey: Bool, value: [UInt8]?)?
+        let name = Array(key.utf8)
+        _ = runner.context.retained.read(name.span, in: database, slots: 0...16383, after: 0) {
+            last = ($0.hasKey, $0.hasValue ? $0.value.copied : nil)
+            return true
+        }
+        guard let last else { return _ = Issue.record("\(what) is not retained for \(key)") }
+        runner.context.database = database
+        defer { runner.context.database = 0 }
+        _ = runner("GET", key)
+        let reply = runner.context.reply.bytes.copyBytes()
+        let isString = reply.first == UInt8(ascii: "$") && reply[1] != UInt8(ascii: "-")
+        let value = isString ? Array(reply.drop { $0 != 10 }.dropFirst().dropLast(2)) : nil
+        #expect(
+            !last.hasKey
+                || last.value == (value?.count ?? 0 > RetainedChanges.valueBytesMax ? nil : value),
+            "\(what) retains another value for \(key)")
+    }
+
     @Test func `every write command reports the keys that it changes`() {
         let source = Runner()
         _ = source("SET", "k", "x")
@@ -84,6 +106,10 @@ import Testing
                     let before = places.map { contents(of: $0.0, in: $0.1, runner) }
                     for (key, database) in places { register(key, in: database, feed) }
                     feed.entry = 2
+                    for database in 0...1 {
+                        runner.context.retained.retain(
+                            Span(), in: database, milliseconds: 1000, bytes: 1 << 20, now: 0)
+                    }
                     let checksum = runner.context.peek(Array("K".utf8).span).map {
                         runner.context.keyspace.checksum($0)
                     }
@@ -96,6 +122,8 @@ import Testing
                         #expect(
                             verdict(on: key, in: database, feed) == .changed,
                             "\(write) on \(kind) and \(other) changed \(key) in silence")
+                        checkLastRecord(
+                            of: key, in: database, runner, "\(write) on \(kind) and \(other)")
                     }
                 }
             }

@@ -1,3 +1,4 @@
+import Administration
 import Cluster
 import Configuration
 import PeerProtocol

@@ -94,7 +94,7 @@ import Testing
             let reply = node.ask("MULTI\r\n\(request)\r\nEXEC\r\n", client)
             #expect(
                 reply.contains("QUEUED\r\n*1\r\n") || reply.contains("\r\n-")
-                    || ["multi", "exec", "discard", "quit", "reset"].contains(words[0]),
+                    || ["multi", "exec", "discard", "quit", "reset", "skein.tag"].contains(words[0]),
                 "\(request): \(reply)")
         }
         #expect(node.ask("PING\r\n", try node.open()) == "+PONG\r\n")

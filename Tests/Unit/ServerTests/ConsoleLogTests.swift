@@ -29,6 +29,19 @@ import UV
         #expect(lines.first?.hasPrefix("\(getpid()):") == true)
     }
 
+    @Test func `a line in JSON has the event's fields`() throws {
+        let directory = TemporaryDirectory()
+        let path = directory.path + "/log"
+        let sink = try LogSink(path: path, level: .info, isJSON: true)
+        Logger(sink).warning("gateway-ended pid=7 error=\"a b\nc\"")
+        Logger(sink).notice("fatal it \"ended\"")
+        #expect(sink.flush())
+        let lines = try TextFile.read(path).split(separator: "\n")
+        #expect(
+            lines[0].hasSuffix(#""event":"gateway-ended","event_pid":"7","error":"a b\u000ac"}"#))
+        #expect(lines[1].hasSuffix(#""event":"fatal","message":"fatal it \"ended\""}"#))
+    }
+
     @Test func `line breaks cannot forge a line`() throws {
         let directory = TemporaryDirectory()
         let path = directory.path + "/log"

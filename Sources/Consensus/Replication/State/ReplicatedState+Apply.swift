@@ -29,6 +29,7 @@ extension ReplicatedState {
         {
             context.journal = nil
         }
+        if context.retained.isOn { context.retained.expire(now: context.keyspace.logTime) }
         guard version == EntryRecord.formatVersion, let kind = EntryKind(rawValue: kind) else {
             failure =
                 "entry \(index) of \(group) has kind \(kind), format \(version): newer than this program"
@@ -90,18 +91,24 @@ extension ReplicatedState {
         advance(to: expiry.time)
         let (time, count) = (min(context.keyspace.logTime, transactions.expiryLimit), expiry.atMost)
         let (events, journal, entry) = (context.events, context.journal, applied)
-        guard events != nil || journal != nil else {
+        guard events != nil || journal != nil || context.retained.isOn else {
             context.keyspace.expire(upTo: time, atMost: count)
             return
         }
+        var watched: [(event: StaticString, key: [UInt8], database: Int)] = []
+        let isWatched = context.retained.isOn
         context.keyspace.expire(upTo: time, atMost: count) {
+            let (kind, event): (KeyspaceEvents.Kind, StaticString) =
+                switch $0 {
+                case .key: (.expired, "expired")
+                case .fields: (.hash, "hexpired")
+                case .emptyHash: (.generic, "del")
+                }
             journal?.add($2, in: $1, by: 0, entry: entry)
-            switch $0 {
-            case .key: events?.add(.expired, "expired", $2, in: $1)
-            case .fields: events?.add(.hash, "hexpired", $2, in: $1)
-            case .emptyHash: events?.add(.generic, "del", $2, in: $1)
-            }
+            events?.add(kind, event, $2, in: $1)
+            if isWatched { watched.append((event, $2.copied, $1)) }
         }
+        for (event, key, database) in watched { context.retain(event, key.span, in: database) }
     }
 
     private mutating func applyFragment(

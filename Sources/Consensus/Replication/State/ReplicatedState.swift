@@ -72,7 +72,7 @@ public struct ReplicatedState: ~Copyable {
     /// The components of the state, in the order of a snapshot.
     enum Part: CaseIterable {
         case map, deduplication, reassembly, sessions, scripts, slots, transactions, affinity,
-            keyspace
+            retained, keyspace
     }
 
     /// Bytes of commands that are logged and not executed yet: large ones in reassembly, and staged writes.
@@ -105,6 +105,11 @@ public struct ReplicatedState: ~Copyable {
             var bytes = ByteBuffer()
             encode(part, into: &bytes)
             hash.feed(bytes.readable)
+        case .retained:
+            guard context.retained.revision > 0 else { break }
+            var bytes = ByteBuffer()
+            encode(part, into: &bytes)
+            hash.feed(bytes.readable)
         case .keyspace:
             hash.feed(context.keyspace.stateHash())
             if context.allocation.count > 0 { hash.feed(context.allocation.count) }
@@ -128,6 +133,7 @@ public struct ReplicatedState: ~Copyable {
             lockQueue.encode(into: &image)
             returned.encode(into: &image)
         case .affinity: affinity.encode(into: &image)
+        case .retained: context.retained.encode(into: &image)
         case .keyspace: break
         }
     }
@@ -158,6 +164,7 @@ public struct ReplicatedState: ~Copyable {
             lockQueue = try LockQueue(decoding: &reader)
             returned = try ReturnedCommands(decoding: &reader)
         case .affinity: affinity = try KeyAffinity(decoding: &reader)
+        case .retained: context.retained = try RetainedChanges(decoding: &reader)
         case .keyspace: break
         }
         return []
@@ -185,7 +192,7 @@ public struct ReplicatedState: ~Copyable {
 
     private func checkInvariants(of part: Part, walksKeys: Bool) {
         switch part {
-        case .map, .affinity: break
+        case .map, .affinity, .retained: break
         case .deduplication: deduplication.checkInvariants()
         case .reassembly: reassembly.checkInvariants()
         case .sessions: sessions.checkInvariants()
@@ -218,6 +225,7 @@ public struct ReplicatedState: ~Copyable {
                 TransactionTable(), LockQueue(), ReturnedCommands()
             )
         case .affinity: affinity = KeyAffinity()
+        case .retained: context.retained = RetainedChanges()
         case .keyspace:
             if context.keyspace.isImaging { context.keyspace.abandonImage() }
             context.keyspace.reset()

@@ -26,7 +26,7 @@ public final class SplitChild {
 extension ReplicatedState {
     /// Gives the upper slots to a new group. Does nothing if they have gone already, because two leaders have proposed it.
     ///
-    /// The new group gets what concerns its keys: client sessions, scripts and the time. Nodes number their commands to it
+    /// The new group gets what concerns its keys: client sessions, scripts, retained changes and the time. Nodes number their commands to it
     /// from the beginning, so it needs no deduplication table, and whatever is on its way to the old group is answered there.
     mutating func applySplit(
         _ payload: Span<UInt8>, _ delivery: inout Delivery
@@ -41,6 +41,7 @@ extension ReplicatedState {
         transactions.isClosed = false
         upper.sessions = sessions
         upper.affinity = affinity
+        upper.context.retained = context.retained
         upper.context.scripts.restore(context.scripts)
         upper.applied = applied
         self.slots = context.keyspace.ranges.first

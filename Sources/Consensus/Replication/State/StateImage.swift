@@ -9,10 +9,10 @@ internal import Store
 ///     u32 length of the head | head | bytes of unfinished large commands | image of the keyspace
 ///     head: u8 version | varint group | cluster map, length first | deduplication table |
 ///           large commands | client sessions | scripts | u16 last slot | transactions | lock queue | returned commands |
-///           key affinity | [term | count, of the `AllocationBudget`, unless that count is 0]
+///           key affinity | retained changes | [term | count, of the `AllocationBudget`, unless that count is 0]
 ///
 /// The head is small enough to be copied at once: its size is limited by
-/// `ReplicationLimits.keptBytesPerOriginMax` per node, by `once-max-size`, and by `stagedBytesMax`.
+/// `ReplicationLimits.keptBytesPerOriginMax` per node, by `once-max-size`, `watch-history-size` and `stagedBytesMax`.
 public struct StateImage: ~Copyable {
     /// Says which parts the head has: trailing ones that are empty are left out.
     enum Version: UInt8 {
@@ -21,6 +21,7 @@ public struct StateImage: ~Copyable {
         case withSlots = 5
         case withTransactions = 6
         case withAffinity = 7
+        case withRetained = 8
 
         func has(_ part: ReplicatedState.Part) -> Bool {
             switch part {
@@ -28,6 +29,7 @@ public struct StateImage: ~Copyable {
             case .slots: rawValue >= Self.withSlots.rawValue
             case .transactions: rawValue >= Self.withTransactions.rawValue
             case .affinity: rawValue >= Self.withAffinity.rawValue
+            case .retained: self == .withRetained
             default: true
             }
         }
@@ -50,7 +52,11 @@ public struct StateImage: ~Copyable {
         parts = state.reassembly.parts
         head.append(littleEndian: UInt32(0))
         let version: Version =
-            if !state.affinity.protected.isEmpty { .withAffinity } else if state.knowsTransactions {
+            if state.context.retained.revision > 0 {
+                .withRetained
+            } else if !state.affinity.protected.isEmpty {
+                .withAffinity
+            } else if state.knowsTransactions {
                 .withTransactions
             } else if state.wasSplit {
                 .withSlots

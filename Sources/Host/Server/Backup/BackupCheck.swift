@@ -6,6 +6,9 @@ internal import Snapshot
 
 /// Reads and verifies a whole backup: for `skein backup verify`, and before a restore.
 public struct BackupCheck {
+    /// Gets the bytes that were read so far, and the size of the backup.
+    public typealias Progress = (Int, Int) -> Void
+
     /// Nil if the manifest cannot be read.
     public private(set) var manifest: BackupManifest?
     public private(set) var problems: [BackupProblem] = []
@@ -16,12 +19,20 @@ public struct BackupCheck {
 
     /// - Parameter keys: ignored if the backup is not encrypted.
     /// - Parameter export: gets the keys as they are read.
-    public init(_ path: String, keys: KeyFile? = nil, exporting export: RDBExport? = nil) {
+    public init(
+        _ path: String, keys: KeyFile? = nil, exporting export: RDBExport? = nil,
+        progress: Progress? = nil
+    ) {
         do throws(BackupProblem) {
             let manifest = try Self.readManifest(path)
             self.manifest = manifest
             let directory = try Self.open(path, keys)
             self.directory = directory
+            var done = 0
+            directory.onSnapshotRead = { bytes in
+                done += bytes
+                progress?(done, manifest.fileBytes)
+            }
             for group in manifest.groups { check(group, in: directory, export) }
             guard let map else { return }
             let missing = Set([0] + map.groups).subtracting(manifest.groups.map(\.id.group.raw))
@@ -42,7 +53,8 @@ public struct BackupCheck {
         } catch { throw .failed("\(error)") }
     }
 
-    private static func readManifest(_ path: String) throws(BackupProblem) -> BackupManifest {
+    /// Reads a backup's manifest, and checks nothing else.
+    public static func readManifest(_ path: String) throws(BackupProblem) -> BackupManifest {
         let text: String
         do throws(FileError) {
             text = try TextFile.read("\(path)/\(BackupManifest.fileName)")

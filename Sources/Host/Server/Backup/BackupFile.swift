@@ -96,6 +96,7 @@ struct BackupFile {
                 throw .damaged("\(id.fileName) is damaged \(reader.truncation)")
             }
             offset += piece.count
+            directory.onSnapshotRead?(piece.count)
             reader.feed(piece.readable)
         }
     }

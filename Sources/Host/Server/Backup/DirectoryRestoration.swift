@@ -32,7 +32,9 @@ public struct DirectoryRestoration {
     ///   - backupKeys: for an encrypted backup; nil for those of the node's `encryption-key-file`.
     ///   - groups: among how many groups to divide the keys (`BackupDivision`); nil keeps the backup's groups.
     public init(
-        _ backup: String, configuration file: String, backupKeys: KeyFile? = nil, groups: Int? = nil
+        _ backup: String, configuration file: String, backupKeys: KeyFile? = nil,
+        groups: Int? = nil,
+        progress: BackupCheck.Progress? = nil
     ) throws {
         let configuration = try ServerCommand.configuration([file]).0
         let members = configuration.members
@@ -43,7 +45,7 @@ public struct DirectoryRestoration {
             )
         }
         let keys = try KeyFile(named: configuration.encryptionKeyFile)
-        let check = BackupCheck(backup, keys: backupKeys ?? keys)
+        let check = BackupCheck(backup, keys: backupKeys ?? keys, progress: progress)
         if let problem = check.problems.first { throw problem }
         guard let manifest = check.manifest, let map = check.map, let source = check.directory
         else {

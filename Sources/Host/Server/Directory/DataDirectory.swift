@@ -60,6 +60,8 @@ public final class DataDirectory: Sendable {
     /// The file LOCK. The kernel releases the lock when the process ends, however it ends.
     private let lock: Int32
     private let unlocked = Monitor<DirectoryKey?>(nil)
+    /// Gets the length of each piece that `BackupFile` reads. Only tools set it, and they use a directory on one thread.
+    nonisolated(unsafe) var onSnapshotRead: ((Int) -> Void)?
 
     /// Opens the directory and creates it if necessary. Writing the lock file also proves that the
     /// directory is writable.

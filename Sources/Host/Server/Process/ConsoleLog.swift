@@ -1,5 +1,6 @@
 public import Bytes
 internal import Glibc
+internal import JSONValue
 public import Logging
 internal import Synchronization
 
@@ -19,9 +20,10 @@ public final class LogSink: Sendable {
     private let minimum: Mutex<Logger.Level>
 
     /// - Parameter path: the file to append to; empty for standard output.
-    public init(path: String, level: Logger.Level) throws {
+    /// - Parameter isJSON: write each line as an object with `time`, `level`, `pid`, `role`, `event` and the event's fields.
+    public init(path: String, level: Logger.Level, isJSON: Bool = false) throws {
         minimum = Mutex(level)
-        let style = LogStyle()
+        let style = LogStyle(isJSON: isJSON)
         self.style = style
         writer = try LogWriter(path.isEmpty ? STDOUT_FILENO : Self.openFile(path), path: path) {
             style.line(
@@ -63,13 +65,47 @@ public final class LogSink: Sendable {
 private final class LogStyle: Sendable {
     let role = Atomic<UInt8>(UInt8(ascii: "X"))
     private let process = getpid()
+    private let isJSON: Bool
+
+    init(isJSON: Bool) { self.isJSON = isJSON }
 
     /// Escapes line breaks in `text`, so that nobody can forge a line.
     func line(_ level: Logger.Level, _ text: String) -> [UInt8] {
+        guard !isJSON else { return Array((object(level, text) + "\n").utf8) }
         let safe = text.contains { $0.isNewline } ? Self.escaped(text) : text
         let role = Unicode.Scalar(role.load(ordering: .relaxed))
         return Array(
             "\(process):\(role) \(Self.timestamp()) \(Self.letter(of: level)) \(safe)\n".utf8)
+    }
+
+    private func object(_ level: Logger.Level, _ text: String) -> String {
+        var time = timespec()
+        clock_gettime(CLOCK_REALTIME, &time)
+        var utc = tm()
+        gmtime_r(&time.tv_sec, &utc)
+        let parts = [utc.tm_mon + 1, utc.tm_mday, utc.tm_hour, utc.tm_min, utc.tm_sec].map {
+            Self.padded(Int($0), 2)
+        }
+        let date =
+            "\(1900 + utc.tm_year)-\(parts[0])-\(parts[1])T\(parts[2]):\(parts[3]):\(parts[4])."
+            + Self.padded(time.tv_nsec / 1_000_000, 3) + "Z"
+        let role =
+            switch role.load(ordering: .relaxed) {
+            case UInt8(ascii: "M"): "leader"
+            case UInt8(ascii: "S"): "follower"
+            default: "none"
+            }
+        var fields: [(String, JSON)] = [
+            ("time", .string(date)),
+            ("level", .string(level == .info ? "verbose" : level.rawValue)),
+            ("pid", .integer(Int(process))), ("role", .string(role)),
+        ]
+        for (name, value) in LogFields.parse(text) {
+            // An event's own field must not replace an earlier one.
+            let isTaken = fields.contains { $0.0 == name }
+            fields.append((isTaken ? "event_\(name)" : name, .string(value)))
+        }
+        return JSON.object(fields).text
     }
 
     private static func escaped(_ text: String) -> String {
@@ -104,6 +140,34 @@ private final class LogStyle: Sendable {
     private static func padded(_ number: Int, _ width: Int) -> String {
         let digits = String(number)
         return String(repeating: "0", count: max(0, width - digits.count)) + digits
+    }
+}
+
+/// Takes a line of the form `event key=value key="a text"` apart.
+enum LogFields {
+    /// `event` and the fields. What does not have that form is kept whole, as `message`.
+    static func parse(_ text: String) -> [(String, String)] {
+        var rest = text.unicodeScalars[...]
+        func take(while isPart: (Unicode.Scalar) -> Bool) -> String {
+            let part = rest.prefix(while: isPart)
+            rest = rest[part.endIndex...]
+            return String(part)
+        }
+        var fields = [("event", take { $0 != " " })]
+        while rest.popFirst() != nil {
+            let name = take { $0 != "=" && $0 != " " }
+            guard rest.popFirst() == "=" else { return [fields[0], ("message", text)] }
+            guard rest.first == "\"" else {
+                fields.append((name, take { $0 != " " }))
+                continue
+            }
+            rest = rest.dropFirst()
+            fields.append((name, take { $0 != "\"" }))
+            guard rest.popFirst() != nil, rest.first ?? " " == " " else {
+                return [fields[0], ("message", text)]
+            }
+        }
+        return fields
     }
 }
 

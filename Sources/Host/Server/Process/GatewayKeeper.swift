@@ -44,7 +44,7 @@ final class GatewayKeeper {
             + addresses.flatMap { ["--bind", $0.host] } + ports.flatMap { ["--port", "\($0)"] }
     }
 
-    /// The gateway's options for the directives about security.
+    /// The gateway's options for the directives that concern it.
     static func arguments(_ configuration: Configuration) -> [String] {
         let (gateway, files) = (configuration.gateway, configuration.tls.files)
         let flags = [
@@ -55,6 +55,16 @@ final class GatewayKeeper {
         var options =
             [("--cert", files.certificate), ("--key", files.key)]
             + gateway.hosts.map { ("--allowed-host", $0) }
+        options += [
+            ("--backup-dir", gateway.backupDirectory),
+            ("--encryption-key-file", configuration.encryptionKeyFile),
+            ("--cacert", files.authorities), ("--otlp-endpoint", gateway.traceEndpoint),
+            ("--otlp-sample-percent", "\(gateway.tracePercent)"),
+            ("--node-name", configuration.nodeName),
+            ("--logfile", configuration.logfile),
+            ("--log-format", configuration.logFormat.rawValue),
+            ("--loglevel", configuration.loglevel.rawValue),
+        ]
         if gateway.algorithm != .none {
             options += [
                 ("--jwt-algorithm", gateway.algorithm.rawValue),

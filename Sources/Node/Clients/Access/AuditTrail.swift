@@ -62,9 +62,10 @@ struct AuditTrail {
         _ request: Request, _ spec: CommandSpec, result: String, of client: Client,
         _ context: borrowing NodeContext
     ) {
-        if spec.id == CommandTable.onceID {
-            let inner = request.dropFirst(CommandTable.onceCommandStart)
-            guard case .found(let carried) = CommandTable.resolve(inner), carried.id != spec.id
+        if let start = spec.carriedCommandStart {
+            let inner = request.dropFirst(start)
+            guard case .found(let carried) = CommandTable.resolve(inner),
+                carried.carriedCommandStart == nil
             else { return }
             return record(inner, carried, result: result, of: client, context)
         }

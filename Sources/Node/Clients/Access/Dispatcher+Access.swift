@@ -49,6 +49,8 @@ extension Dispatcher {
         }
         guard case .done = step else { return step }
         session.login.wasRefused = true
+        // The command may have begun before its permission was withdrawn.
+        session.pipeline.task = nil
         if let denial {
             note(
                 denial, in: session.transaction == nil ? "toplevel" : "multi", of: &session,
@@ -67,7 +69,7 @@ extension Dispatcher {
     /// An operator must still be able to see what is wrong.
     private func refusesAsStale(_ spec: CommandSpec) -> Bool {
         switch spec.scope {
-        case .node(.ping), .node(.info), .node(.status), .node(.nodes): false
+        case .node(.ping), .node(.info), .node(.status), .node(.nodes), .node(.metrics): false
         default: gate.isStale
         }
     }

@@ -57,6 +57,21 @@ extension Clients {
                 index, command.request.arguments, command.spec.id, since: since, replyBytes: bytes,
                 &context)
         }
+        if case .done = step {
+            let ticket = sessions[index].pipeline.nextTicket
+            sessions[index].info.tags.endCommand(nextTicket: ticket)
+        }
+        if dispatcher.hotKeys.isActive, case .started = step, let transaction = command.transaction,
+            let weight = dispatcher.hotKeys.weight(
+                isCrossGroup: sessions[index].pipeline.job != nil)
+        {
+            for position in transaction.commands.indices.prefix(16)
+            where transaction.refusals[position] == nil {
+                transaction.withRequest(at: position) { request, _ in
+                    dispatcher.hotKeys.note(request, weight)
+                }
+            }
+        }
         sessions[index].pipeline.endNodeCommand()
         if sessions[index].pipeline.closesAfterCommand { sessions[index].isClosing = true }
         // CLIENT KILL and QUIT may have closed the session or dropped its input.

@@ -295,6 +295,7 @@ extension CommandDocs {
         skein.session: Manages the sessions of SKEIN.ONCE.
         skein.session|open [WINDOW count]: Opens a session for SKEIN.ONCE.
         skein.strict: Ties the connection's login to its credentials, for gateways.
+        skein.tag id [TRACE token] [NOREPLY]: Gives the next command a request id for the slow log, and can report its phases.
         @server
         acl: Manages the cluster's users.
         acl|cat [category]: Lists the categories of commands, or the commands of one.
@@ -401,17 +402,24 @@ extension CommandDocs {
         cluster|slots: Lists the ranges of slots with their nodes.
         readonly: Lets this node's own replicas serve the connection's reads.
         readwrite: Ends READONLY.
+        skein.ask node command [argument]...: Has another node, or ALL, execute a command about itself.
         skein.balance: Shows the load of nodes and groups, and the planned moves.
+        skein.changes prefix [AFTER cursor] [COUNT count] [BLOCK milliseconds]: Returns the changes of keys with a prefix, in order.
         skein.delifsame key checksum: The last step of MIGRATE: deletes a key that has not changed.
         skein.drain node [ON | OFF]: Moves all replicas away from a node, or stops doing so.
         skein.feed verb [argument]...: Only nodes send this.
         skein.forget node: Removes a node from the cluster.
         skein.groups: Lists the Raft groups.
         skein.health: Returns the cluster's health in one word.
+        skein.hotkeys: Lists the keys that this node's clients use most.
+        skein.largest cursor: Lists the largest keys of one page of a scan.
         skein.meet host port [cluster-port]: Adds a node to the cluster.
+        skein.metrics [seconds]: Returns this node's load over the last minutes.
         skein.nodes: Lists the nodes.
         skein.range first last [LIMIT limit] [REV]: Lists keys in the order of their names.
         skein.ready: Succeeds if clients should use this node.
+        skein.retain prefix milliseconds bytes: Only nodes send this.
+        skein.scopes: Tells for each directive whether it is set for the cluster, for a node, or at a restart.
         skein.snapshot: Gives skein backup access to snapshots.
         skein.snapshot|expect group name: Prepares a snapshot at a mark.
         skein.snapshot|mark name: Marks one moment in all groups.

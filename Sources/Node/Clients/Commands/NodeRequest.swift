@@ -10,6 +10,8 @@ public struct NodeRequest {
 
     init(_ request: Request) { arguments = request.copied }
 
+    public init(arguments: [[UInt8]]) { self.arguments = arguments }
+
     public init(words: [String]) { arguments = words.map { Array($0.utf8) } }
 
     public var count: Int { arguments.count }

@@ -118,10 +118,16 @@ extension Dispatcher {
     ) -> Bool {
         guard input.count > first else { return false }
         var parser = waiting.takeSearchParser(limits: context.respLimits)
+        let isRESP3 = session.resp == .three
         let isFound = session.input.search.finds(
             group, behind: first, in: input, limit: context.limits.sessionBytesPerTurn,
             parser: &parser
         ) { request in
+            if request.matches(0, "skein.tag"), RequestTags.parse(request)?.wantsReply == false,
+                request.count == 3 || isRESP3
+            {
+                return nil
+            }
             guard case .found(let spec) = CommandTable.resolve(request), case .keyed = spec.scope,
                 router.group(of: request, spec, context) == group
             else { return false }

@@ -29,6 +29,7 @@ struct Dispatcher: ~Copyable {
     var gate: Gatekeeper
     var feeds: Feeds
     var pause = ClientPause()
+    var hotKeys = HotKeys()
     /// Sessions that were closed for exceeding a per-client or total memory limit.
     var dropped: [SessionID] = []
     private let addressOnly = AddressOnly()
@@ -107,12 +108,17 @@ struct Dispatcher: ~Copyable {
             switch step {
             case .done, .taken:
                 let rest = input.readable.extracting(session.input.cursor..<input.count)
-                if !monitors.isEmpty || gate.audit.isOn || feeds.tracker.isActive {
+                if !monitors.isEmpty || gate.audit.isOn || feeds.tracker.isActive
+                    || hotKeys.isActive
+                {
                     observe(parser.request(over: rest), of: &session, context)
                 }
                 noteForCommandLog(
                     parser, rest, replyBytes: session.output.count - outputBefore, of: session,
                     &context)
+                if !session.info.tags.isEmpty {
+                    session.info.tags.endCommand(nextTicket: session.pipeline.nextTicket)
+                }
             case .wait, .node, .held, .placeable: break
             }
             switch step {
@@ -160,15 +166,22 @@ struct Dispatcher: ~Copyable {
                 command, waited: .seconds(0), replyBytes: replyBytes, of: session.id)
         else { return }
         context.diagnostics.commandLog.add(
-            CommandLog.Call(of: session.id, since: now, repliedAt: now, replyBytes: replyBytes),
+            CommandLog.Call(
+                of: session.id, since: now, repliedAt: now, replyBytes: replyBytes,
+                tag: session.info.tags[session.pipeline.nextTicket]),
             parser.request(over: input))
     }
 
-    /// Shows a command that was accepted to the monitors, the audit log and the tracker.
+    /// Shows a command that was accepted to the monitors, the audit log, the tracker and the sampler of keys.
     private mutating func observe(
         _ request: Request, of session: inout Session, _ context: borrowing NodeContext
     ) {
-        guard !session.login.wasRefused else { return }
+        guard !session.login.wasRefused, !request.matches(0, "skein.tag") else { return }
+        if hotKeys.isActive, session.transaction == nil,
+            let weight = hotKeys.weight(isCrossGroup: session.pipeline.job != nil)
+        {
+            hotKeys.note(request, weight)
+        }
         if !monitors.isEmpty, session.transaction == nil { show(request, of: &session, context) }
         if feeds.tracker.isActive, session.transaction == nil {
             if case .found(let spec) = CommandTable.resolve(request) {
@@ -227,6 +240,7 @@ struct Dispatcher: ~Copyable {
             if case .done = step { session.transaction?.isSpoiled = true }
             return step
         }
+        if case .node(.tag) = spec.scope { return tag(&session, request, spec, &context) }
         session.info.lastActive = context.now.boot
         session.info.lastCommand = spec.id
         if spec.isWrite || spec.id == Self.execID || spec.id == CommandTable.onceID {
@@ -328,6 +342,32 @@ struct Dispatcher: ~Copyable {
                 &replicas, &context)
         case .container: invariantFailed("\(spec.name) was found without a subcommand")
         }
+    }
+
+    /// SKEIN.TAG. With NOREPLY it does not wait for earlier commands, so that it costs a pipeline nothing.
+    @inline(never)
+    private func tag(
+        _ session: inout Session, _ request: Request, _ spec: CommandSpec,
+        _ context: inout NodeContext
+    ) -> Step {
+        guard let (tag, wantsReply) = RequestTags.parse(request),
+            tag.trace == nil || session.resp == .three
+        else { return replyInPlace(&session, spec, &context) { $0.error(RequestTags.syntaxError) } }
+        // These wait for more than their tickets tell.
+        guard session.pipeline.wait == .nothing || session.pipeline.wait == .replies else {
+            return .wait
+        }
+        if wantsReply {
+            guard case .done = replyInPlace(&session, spec, &context, { $0.ok() }) else {
+                return .wait
+            }
+        }
+        session.info.tags.add(
+            tag, for: session.pipeline.nextTicket, oldest: session.pipeline.order.next)
+        if tag.trace != nil {
+            context.diagnostics.commandLog.trace(session.id, now: context.now.boot)
+        }
+        return .done
     }
 
     /// Holds a command during CLIENT PAUSE, or refuses a write in `import-mode`. Returns nil if it may proceed.

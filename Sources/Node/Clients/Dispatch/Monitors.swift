@@ -32,6 +32,8 @@ extension Dispatcher {
     ) {
         guard case .found(let spec) = CommandTable.resolve(request), !spec.flags.contains(.admin)
         else { return }
+        // It carries administrative commands, and with them passwords.
+        if case .node(.ask) = spec.scope { return }
         var text = ByteBuffer()
         text.append("[\(session.database) \(session.info.address)]")
         MonitorLine.write(request, to: &text)

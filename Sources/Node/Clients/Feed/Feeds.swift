@@ -9,6 +9,7 @@ struct Feeds {
     var follower = ChangeFollower()
     var tracker: Tracker
     var exports: [Export] = []
+    var signals = ChangeSignals()
 
     init(order: SipHash) { tracker = Tracker(order: order) }
 
@@ -17,7 +18,7 @@ struct Feeds {
         _ sessions: inout SessionTable, _ pushes: inout Pushes, _ router: inout Router,
         _ replicas: borrowing LocalReplicas, _ context: inout NodeContext
     ) {
-        if tracker.isActive || exports.contains(where: \.followsChanges) {
+        if tracker.isActive || !signals.isEmpty || exports.contains(where: \.followsChanges) {
             follower.want(now: context.now.boot)
         }
         var changes = ChangeFollower.Changes()
@@ -26,10 +27,12 @@ struct Feeds {
             do throws(DecodeError) {
                 try ChangeJournal.forEach(in: records.span) { key, database, writer in
                     if tracker.isActive { tracker.changed(key, by: writer) }
+                    if !signals.isEmpty { signals.changed(key) }
                     for export in exports { export.changed(key, in: database) }
                 }
             } catch { changes.hasGap = true }
         }
+        signals.endTurn(hasGap: changes.hasGap, &sessions, now: context.now.boot)
         tracker.endTurn(
             hasGap: changes.hasGap, freshAt: follower.freshAt, sessions, &pushes, context)
         exports.removeAll { export in
@@ -47,7 +50,9 @@ struct Feeds {
         }
     }
 
-    var isActive: Bool { follower.isActive || tracker.isActive || !exports.isEmpty }
+    var isActive: Bool {
+        follower.isActive || tracker.isActive || !exports.isEmpty || !signals.isEmpty
+    }
 
     var deadline: Instant {
         exports.reduce(min(follower.deadline, tracker.deadline)) { min($0, $1.deadline) }

@@ -15,7 +15,9 @@ extension Clients {
         _ index: Int, _ command: EveryGroupCommand, _ request: NodeRequest, _ spec: CommandSpec,
         _ router: inout Router, _ replicas: borrowing LocalReplicas, _ context: inout NodeContext
     ) -> NodeCommandStep? {
-        if case .feed = command { return reply(index, "ERR Only nodes send SKEIN.FEED", &context) }
+        if case .feed = command {
+            return reply(index, "ERR Only nodes send \(request.word(0).uppercased())", &context)
+        }
         if case .swapDatabases = command, sessions[index].isInClusterMode {
             return reply(index, Redirects.noSwap, &context)
         }
@@ -417,7 +419,7 @@ extension Clients {
         // Each step has its own timeout, so the task as a whole has none.
         guard let task = sessions[index].pipeline.task,
             let write = task.advance(
-                &sessions[index], &dispatcher.feeds.requests, &hostRequests, &router, context)
+                &sessions[index], &dispatcher.feeds, &hostRequests, &router, context)
         else { return retryLater(index, context) }
         return reply(index, &context, write)
     }
@@ -427,6 +429,25 @@ extension Clients {
     ) -> NodeCommandStep? {
         let database = sessions[index].database
         return run(index, Migration(request, database: database), &router, &context)
+    }
+
+    /// SKEIN.CHANGES
+    public mutating func listChanges(
+        _ index: Int, _ request: NodeRequest, _ router: inout Router, _ context: inout NodeContext
+    ) -> NodeCommandStep? {
+        let (database, now) = (sessions[index].database, context.now.boot)
+        return run(
+            index, ChangeListing(request, database: database, now: now), &router,
+            &context)
+    }
+
+    /// SKEIN.LARGEST
+    public mutating func listLargestKeys(
+        _ index: Int, _ request: NodeRequest, _ router: inout Router, _ context: inout NodeContext
+    ) -> NodeCommandStep? {
+        let task = SizeInspection(
+            cursor: request.integer(1), database: sessions[index].database, user: userName(index))
+        return run(index, task, &router, &context)
     }
 
     /// DEBUG OBJECT, DIGEST-VALUE, DIGEST and POPULATE.

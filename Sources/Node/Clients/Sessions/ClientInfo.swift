@@ -19,4 +19,5 @@ public struct ClientInfo {
     var lastCommand: Int?
     var lastActive: Instant
     var commands: Int64 = 0
+    var tags = RequestTags()
 }

@@ -1,3 +1,4 @@
+internal import Access
 internal import Bytes
 internal import Cluster
 internal import Commands
@@ -183,6 +184,40 @@ struct SlotInspection: ClientTask {
                 writer.map(1)
                 writer.bulk("key-count")
                 writer.integer(row.keys)
+            }
+        }
+    }
+}
+
+/// `SKEIN.LARGEST cursor`: `[next cursor, keys examined, [key, type, bytes] ...]` for one page of about 2000 keys. Cursors are
+/// those of SCAN.
+struct SizeInspection: ClientTask {
+    let cursor: Int64?
+    let database: Int
+    let user: [UInt8]
+
+    func next(after replies: [ParsedReply], _ context: borrowing NodeContext) -> TaskStep {
+        guard let cursor, cursor >= 0 else { return .error("ERR invalid cursor") }
+        guard let parts = replies.first?.elements else {
+            let slot = min(ScanCursor(raw: UInt64(cursor)).slot, HashSlot.count - 1)
+            return .ask([
+                GroupCall(
+                    group: context.cluster.group(of: HashSlot(UInt16(slot))), database: database,
+                    arguments: Feed.request(.largest, "\(cursor)"))
+            ])
+        }
+        let user = context.access.users[user]
+        let keys = parts.dropFirst(2).map(\.elements).filter { row in
+            row[0].bytes.map { key in user?.mayRead(key.span) == true } ?? false
+        }
+        return .reply { writer in
+            writer.array(2 + keys.count)
+            writer.bulk(decimal: parts.first?.number ?? 0)
+            writer.integer(parts.dropFirst().first?.number ?? 0)
+            for row in keys {
+                writer.array(3)
+                for text in row.compactMap(\.bytes) { writer.bulk(text.span) }
+                writer.integer(row[2].number ?? 0)
             }
         }
     }

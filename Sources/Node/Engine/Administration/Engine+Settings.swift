@@ -164,14 +164,9 @@ extension Engine {
     ) -> NodeCommandStep? {
         switch command {
         case .get:
-            let pairs = context.configuration.get((2..<request.count).map { request.text($0) })
-            return reply(index) { writer in
-                writer.map(pairs.count)
-                for pair in pairs {
-                    writer.bulk(pair.name)
-                    writer.bulk(pair.value)
-                }
-            }
+            var writer = ReplyWriter(version: clients.sessions[index].resp)
+            writeConfiguration(matching: (2..<request.count).map { request.text($0) }, to: &writer)
+            return reply(index) { $0.raw(writer.bytes.readable) }
         case .set:
             return setConfiguration(index, request)
         case .resetStatistics:
@@ -187,6 +182,45 @@ extension Engine {
                     ], to: &$0)
             }
         }
+    }
+
+    func writeConfiguration(matching patterns: [String], to writer: inout ReplyWriter) {
+        let pairs = context.configuration.get(patterns)
+        writer.map(pairs.count)
+        for pair in pairs {
+            writer.bulk(pair.name)
+            writer.bulk(pair.value)
+        }
+    }
+
+    /// CONFIG SET on behalf of another node's client, for directives that need neither the system group nor the host.
+    /// Returns the error.
+    mutating func setOwnDirectives(_ words: [String]) -> String? {
+        guard words.count.isMultiple(of: 2) else {
+            return "ERR wrong number of arguments for 'config|set' command"
+        }
+        var changed = context.configuration
+        do throws(ConfigSetError) {
+            try changed.set(words)
+            try checkCapacity(for: changed)
+        } catch { return error.reply }
+        let names = stride(from: 0, to: words.count, by: 2).map { words[$0] }
+        guard names.allSatisfy({ Directive.named($0)?.change != .clusterWide }),
+            changed.tls == context.configuration.tls,
+            changed.peerSecurity == context.configuration.peerSecurity
+        else { return "ERR Send cluster-wide directives, and those of TLS, directly to a node" }
+        adopt(changed)
+        return nil
+    }
+
+    private mutating func adopt(_ changed: Configuration) {
+        requestFactor(of: changed)
+        let hello = membership.hello(peers, context)
+        context.configuration = changed
+        if membership.hello(peers, context) != hello { membership.sendHelloAgain(&peers, context) }
+        // `maxmemory` may have been lowered.
+        context.reconcile(at: Instant(nanoseconds: .min))
+        clients.configurationChanged(&context)
     }
 
     mutating func setConfiguration(_ index: Int, _ request: NodeRequest)
@@ -256,13 +290,7 @@ extension Engine {
         }
         changed = context.configuration
         do { try changed.set(local) } catch { return reply(index, error.reply) }
-        requestFactor(of: changed)
-        let hello = membership.hello(peers, context)
-        context.configuration = changed
-        if membership.hello(peers, context) != hello { membership.sendHelloAgain(&peers, context) }
-        // `maxmemory` may have been lowered.
-        context.reconcile(at: Instant(nanoseconds: .min))
-        clients.configurationChanged(&context)
+        adopt(changed)
         return reply(index) { $0.ok() }
     }
 

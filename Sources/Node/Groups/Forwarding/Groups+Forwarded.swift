@@ -52,7 +52,7 @@ extension Groups {
             receive(try HeldEntriesFrame(from: &reader), of: group, from: peer, &context)
         case .hello, .refused, .welcome, .removalNotice, .published, .listening, .leader, .loads,
             .request, .reply, .readReply,
-            .waiterReply, .fragmentApplied, .forwardRefused, .busy:
+            .waiterReply, .fragmentApplied, .forwardRefused, .busy, .inquiry, .inquiryReply:
             invariantFailed("\(kind) is no frame for a replica")
         }
     }

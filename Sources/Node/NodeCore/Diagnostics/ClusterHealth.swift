@@ -2,24 +2,13 @@ public import Cluster
 public import Raft
 internal import Replication
 
-/// Whether a cluster serves all of its keys, and whether all replicas are up. A worse verdict compares greater.
-public enum HealthVerdict: String, Comparable, Sendable {
+/// Whether a cluster serves all of its keys, and whether all replicas are up: the reply to SKEIN.HEALTH.
+public enum HealthVerdict: String, Sendable {
     case healthy
     /// Every group serves, but some have less redundancy than they should.
     case degraded
     /// Some group does not serve.
     case unavailable
-
-    /// The exit code of `skein status`: 0, 1 or 2.
-    public var code: Int32 {
-        switch self {
-        case .healthy: 0
-        case .degraded: 1
-        case .unavailable: 2
-        }
-    }
-
-    public static func < (left: Self, right: Self) -> Bool { left.code < right.code }
 }
 
 /// The health of the groups as one node sees it now, from heartbeats and without asking anybody. It knows nothing of

@@ -36,6 +36,16 @@ public struct CommandLog: ~Copyable {
         public let phases: Phases
     }
 
+    /// What SKEIN.TAG has said about a command.
+    public struct Tag {
+        /// The request id.
+        public let id: String
+        /// If set, the client is sent the command's phases under this number.
+        public let trace: Int64?
+
+        public init(id: String, trace: Int64?) { (self.id, self.trace) = (id, trace) }
+    }
+
     /// A command with its reply.
     public struct Call {
         let session: SessionID
@@ -43,14 +53,16 @@ public struct CommandLog: ~Copyable {
         let repliedAt: Instant
         let replyBytes: Int
         let isLogged: Bool
+        let tag: Tag?
         fileprivate var requestBytes: Int?
         fileprivate var arguments = 0..<0
 
         /// - Parameter isLogged: whether it went through the Raft log.
         public init(
             of session: SessionID, since: Instant, repliedAt: Instant, replyBytes: Int,
-            isLogged: Bool = false
+            isLogged: Bool = false, tag: Tag? = nil
         ) {
+            self.tag = tag
             (self.session, self.since, self.repliedAt) = (session, since, repliedAt)
             (self.replyBytes, self.isLogged) = (replyBytes, isLogged)
         }
@@ -87,6 +99,9 @@ public struct CommandLog: ~Copyable {
     private var nextIDs = [Int64](repeating: 0, count: Kind.allCases.count)
     private var logs = [Deque<Entry>](repeating: [], count: Kind.allCases.count)
     public var latency = LatencyMonitor()
+    /// The sessions that may have traced commands in flight, and when each has sent the latest.
+    private var tracing: [SessionID: Instant] = [:]
+    private var traced: [Call] = []
 
     /// Newest first.
     public func entries(_ kind: Kind) -> Deque<Entry> { logs[kind.rawValue] }
@@ -117,6 +132,7 @@ public struct CommandLog: ~Copyable {
         -> Bool
     {
         guard replyBytes < replyBytesMin, !isExhaustive else { return true }
+        if !tracing.isEmpty, tracing[session] != nil { return true }
         guard isCostly[command] || waited >= waitMin && candidates.last?.session != session else {
             return false
         }
@@ -129,6 +145,7 @@ public struct CommandLog: ~Copyable {
 
     /// - Parameter abbreviate: appends the arguments as `abbreviate` does.
     public mutating func add(_ call: Call, _ abbreviate: (inout ByteBuffer) -> Void) {
+        if call.tag?.trace != nil { traced.append(call) }
         guard candidates.count < Self.candidatesMax else { return }
         var call = call
         let start = arguments.count
@@ -237,6 +254,21 @@ public struct CommandLog: ~Copyable {
 
     // MARK: The end of a turn
 
+    /// The session has sent a command whose phases it wants.
+    public mutating func trace(_ session: SessionID, now: Instant) { tracing[session] = now }
+
+    /// Calls `body` with the session, the token and the phases of each traced command that has its reply.
+    public mutating func takeTraces(at end: Instant, _ body: (SessionID, Int64, Phases) -> Void) {
+        guard !traced.isEmpty else { return }
+        for call in traced { body(call.session, call.tag?.trace ?? 0, phases(of: call, end: end)) }
+        traced.removeAll(keepingCapacity: true)
+    }
+
+    /// Call now and then.
+    public mutating func forgetIdleTracers(now: Instant) {
+        if !tracing.isEmpty { tracing = tracing.filter { now - $0.value < .seconds(30) } }
+    }
+
     /// Logs the candidates that have reached a threshold by `end`.
     ///
     /// - Parameter client: the address and the name of a session.
@@ -246,10 +278,15 @@ public struct CommandLog: ~Copyable {
         if budget.used > 0, end - budget.since >= .seconds(1) { budget.used = 0 }
         guard !candidates.isEmpty else { return }
         func log(_ call: Call, _ kind: Kind, _ value: Int, keeping count: Int) {
+            var client = client(call.session)
+            // Names have no spaces, and every library shows this field.
+            if let tag = call.tag {
+                client.name += (client.name.isEmpty ? "" : " ") + "request=\(tag.id)"
+            }
             let entry = Entry(
                 id: nextIDs[kind.rawValue], time: now.wall / 1000, value: Int64(value),
                 arguments: words(of: call),
-                client: client(call.session), phases: phases(of: call, end: end))
+                client: client, phases: phases(of: call, end: end))
             nextIDs[kind.rawValue] += 1
             logs[kind.rawValue].prepend(entry)
             logs[kind.rawValue].removeLast(max(0, logs[kind.rawValue].count - count))

@@ -7,6 +7,7 @@ public struct Diagnostics: ~Copyable {
     /// Per-command metrics. `CommandStatistics` describes what is counted.
     public var commands = CommandStatistics()
     public var commandLog = CommandLog()
+    public private(set) var history = MetricsHistory()
     public private(set) var counts = EventCounts()
     public private(set) var turns = TurnTimes()
     public private(set) var rates = Rates()
@@ -59,6 +60,14 @@ public struct Diagnostics: ~Copyable {
     public mutating func update(_ facts: HostFacts, now: Instant) {
         host = facts
         rates.update(counts, calls: commands.calls, now: now)
+    }
+
+    /// Adds a sample to `history`.
+    public mutating func sample(
+        _ replicas: borrowing LocalReplicas, crossGroup: Int, gauges: [(String, Int)], now: Instant
+    ) {
+        history.sample(
+            commands, replicas, host: host, crossGroup: crossGroup, gauges: gauges, now: now)
     }
 
     /// CONFIG RESETSTAT: resets the counters that Redis resets, and Skein's own.

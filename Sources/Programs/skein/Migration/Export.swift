@@ -1,6 +1,7 @@
 import ArgumentParser
 import Commands
 import Glibc
+import JSONValue
 import Recovery
 import Server
 
@@ -30,7 +31,7 @@ struct Export: ParsableCommand {
     @Option(help: "A backup, or a directory of backups, of which the newest is taken.")
     var from: String?
 
-    @OptionGroup var member: Node.Member
+    @OptionGroup var member: Member
 
     @OptionGroup var encryption: Encryption
 
@@ -66,16 +67,19 @@ struct Export: ParsableCommand {
             guard rename(unfinished, file) == 0 else {
                 throw ConnectionError("cannot write \(file): \(String(cString: strerror(errno)))")
             }
-            print("\(file): \(totals.keys) keys")
+            say("\(file): \(totals.keys) keys")
+            Output.result([
+                "file": .string(file), "keys": .integer(totals.keys),
+                "hashes_with_expiring_fields": .integer(totals.timedHashes),
+            ])
             guard totals.timedHashes > 0 else { return }
-            print(
+            say(
                 "\(totals.timedHashes) hashes have fields that expire, so it needs "
                     + (format == .redis
                         ? "Redis 7.4 or later; for Valkey, say --format valkey"
                         : "Valkey 9 or later"))
         } catch {
-            complain("skein: nothing is exported: \(error)")
-            throw ExitCode(1)
+            throw Output.failure("nothing is exported: \(error)")
         }
     }
 
@@ -86,9 +90,10 @@ struct Export: ParsableCommand {
         let export = RDBExport(format) { bytes in
             do { if failure == nil { try output.append(bytes) } } catch { failure = error }
         }
-        if let problem = BackupCheck(backup, keys: keys, exporting: export).problems.first {
-            throw problem
+        let check = withProgress("converting") {
+            BackupCheck(backup, keys: keys, exporting: export, progress: $0)
         }
+        if let problem = check.problems.first { throw problem }
         export.finish()
         if let failure { throw failure }
         if let key = export.totals.oversized.first {

@@ -1,5 +1,6 @@
 import ArgumentParser
 import Glibc
+import JSONValue
 
 /// `skein import dump.rdb`, `skein import redis://HOST`
 struct Import: ParsableCommand {
@@ -24,7 +25,7 @@ struct Import: ParsableCommand {
     )
     var source: String
 
-    @OptionGroup var member: Node.Member
+    @OptionGroup var member: Member
 
     @Flag(help: "Delete the keys that the cluster has already.")
     var flush = false
@@ -82,12 +83,12 @@ struct Import: ParsableCommand {
             let target = try ImportTarget(member)
             if isLive {
                 try LiveImport(self, into: target).run()
+                Output.result(["cut_over": .bool(!live.abort)])
             } else {
                 try importFile(into: target)
             }
         } catch {
-            complain("skein: \(error)")
-            throw ExitCode(1)
+            throw Output.failure("\(error)")
         }
     }
 
@@ -121,13 +122,12 @@ struct Import: ParsableCommand {
         say(
             "imported \(survey.keyCount - loader.expiredCount) keys in \(seconds(since: begun)) s"
                 + (loader.expiredCount > 0 ? "; \(loader.expiredCount) had expired" : ""))
+        Output.result([
+            "keys": .integer(survey.keyCount - loader.expiredCount),
+            "expired": .integer(loader.expiredCount),
+            "milliseconds": .integer(Int(now() - begun)),
+        ])
     }
-}
-
-/// Prints a line at once, also into a pipe.
-func say(_ line: String) {
-    print(line)
-    fflush(nil)
 }
 
 /// Milliseconds of a clock that never jumps, or with `CLOCK_REALTIME` since 1970.

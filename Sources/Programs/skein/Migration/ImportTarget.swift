@@ -1,3 +1,4 @@
+import Administration
 import Cluster
 import Glibc
 import RESP
@@ -63,7 +64,7 @@ final class ImportTarget {
     /// How long the cluster may be unavailable, in milliseconds.
     private static let outageMax: Int64 = 300_000
 
-    private let member: Node.Member
+    private let member: Member
     private let nodes: [NodeLine]
     private var connection: NodeConnection?
     private var nextNode = 0
@@ -71,7 +72,7 @@ final class ImportTarget {
     private var uncertainUntil: Int64 = 0
     private let requestTimeout: Int64
 
-    init(_ member: Node.Member) throws {
+    init(_ member: Member) throws {
         self.member = member
         let first = try member.connect()
         nodes = try NodeLine.all(through: first).filter { $0.state == "member" && $0.port > 0 }

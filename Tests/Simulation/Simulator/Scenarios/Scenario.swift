@@ -30,7 +30,7 @@ public struct Scenario: Sendable {
         + blockingScenarios + messageScenarios + splitScenarios + balanceScenarios
         + moveScenarios + placementScenarios + automaticSplitScenarios + witnessScenarios
         + transactionScenarios + quiescenceScenarios + splitOutageScenarios + affinityScenarios
-        + unloggedReadScenarios + trackingScenarios + evictionScenarios
+        + unloggedReadScenarios + trackingScenarios + changeScenarios + evictionScenarios
 
     /// Runs the scenario. A failed check, or a precondition
     /// that never occurred, is a violation in the report.

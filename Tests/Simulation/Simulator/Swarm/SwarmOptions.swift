@@ -190,6 +190,7 @@ public struct SwarmOptions: Sendable {
             maxMemory = groups * 285_000 + later.pick([60_000, 200_000])
             eviction = later.pick(MaxMemoryPolicy.allCases.filter { $0 != .noEviction })
         }
+        if later.happens(0.5) { workloads.append(.changes) }
     }
 
     func zone(of node: Int) -> String { node <= zones.count ? zones[node - 1] : "" }
@@ -376,7 +377,7 @@ public struct SwarmOptions: Sendable {
 /// The workloads that a run may mix.
 public enum WorkloadKind: CaseIterable, Sendable {
     case register, expiry, list, counter, multiKey, churn, once, names, queue, messages, fields,
-        watch, transfers, stale, cached, evictable
+        watch, transfers, stale, cached, evictable, changes
 
     /// The workloads that a seed draws first; newer ones are drawn later.
     static let drawnFirst: [WorkloadKind] = [
@@ -401,6 +402,7 @@ public enum WorkloadKind: CaseIterable, Sendable {
         case .fields: RegisterWorkload(keys: 4, expiring: true, inHashes: true)
         case .transfers: TransferWorkload(pairs: 3, usesMulti: !options.workloads.contains(.watch))
         case .stale: StaleReadWorkload(keys: 3)
+        case .changes: ChangesWorkload()
         case .cached: CacheWorkload(keys: 3)
         case .evictable: EvictableWorkload(spansGroups: options.spansGroups)
         case .watch: WatchWorkload(keys: 2, spansGroups: options.spansGroups)

@@ -36,7 +36,7 @@ extension Keys {
         guard context.mayStore(bytes, at: request[2], in: database) else { return .done }
         context.keyspace.copy(source, to: request[2], in: database)
         context.events?.add(.new, "new", request[2], in: database)
-        context.events?.add(.generic, "copy_to", request[2], in: database)
+        context.announce(.generic, "copy_to", request[2], in: database)
         context.noteChange(of: request[2], in: database)
         return context.copied(true)
     }
@@ -54,7 +54,7 @@ extension Keys {
         context.keyspace.move(source, to: database)
         context.events?.add(.new, "new", request[1], in: database)
         context.note(.generic, "move_from", request[1])
-        context.events?.add(.generic, "move_to", request[1], in: database)
+        context.announce(.generic, "move_to", request[1], in: database)
         context.noteChange(of: request[1], in: database)
         return context.copied(true)
     }

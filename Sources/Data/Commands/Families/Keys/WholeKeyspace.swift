@@ -118,7 +118,7 @@ enum WholeKeyspace {
     static func flushall(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
         guard isFlush(&context, request) else { return .done }
         context.keyspace.removeAll()
-        context.journalChangeOfAll()
+        context.noteChangeOfAll("flush", in: nil)
         for database in 0..<Keyspace.databaseCount {
             context.changes?.noteFlush(of: database, isSpeculative: context.keyspace.isSpeculating)
         }
@@ -130,7 +130,7 @@ enum WholeKeyspace {
     static func flushdb(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
         guard isFlush(&context, request) else { return .done }
         context.keyspace.removeAll(in: context.database)
-        context.journalChangeOfAll()
+        context.noteChangeOfAll("flush", in: context.database)
         context.changes?.noteFlush(
             of: context.database, isSpeculative: context.keyspace.isSpeculating)
         context.reply.ok()
@@ -153,8 +153,8 @@ enum WholeKeyspace {
             return .done
         }
         context.keyspace.swapDatabases(Int(first), Int(second))
-        context.journalChangeOfAll()
         for database in [first, second] where first != second {
+            context.noteChangeOfAll(RetainedChanges.gap, in: Int(database))
             context.changes?.noteSwap(
                 of: Int(database), isSpeculative: context.keyspace.isSpeculating)
         }

@@ -211,6 +211,27 @@ enum Connection {
             "skein.consistency", arity: -1, [.noscript, .loading, .stale, .fast],
             [.fast, .connection], scope: .node(.consistency)),
         CommandSpec(
+            "skein.tag", arity: -2, [.noscript, .loading, .stale, .fast, .noAuth, .skipMonitor],
+            [.fast, .connection], scope: .node(.tag)),
+        CommandSpec(
+            "skein.changes", arity: -2, [.readonly, .noscript, .noMulti, .skipSlowlog],
+            [.keyspace, .read, .slow], scope: .node(.changes), tips: [.nondeterministicOutput]),
+        CommandSpec(
+            "skein.largest", arity: 2, [.readonly, .noscript, .noMulti],
+            [.keyspace, .read, .slow], scope: .node(.largestKeys), tips: [.nondeterministicOutput]),
+        CommandSpec(
+            "skein.metrics", arity: -1, [.noscript, .loading, .stale], [.slow, .dangerous],
+            scope: .node(.metrics), tips: [.nondeterministicOutput]),
+        CommandSpec(
+            "skein.scopes", arity: 1, [.loading, .stale], [.slow], scope: .node(.scopes)),
+        CommandSpec(
+            "skein.hotkeys", arity: 1, [.admin, .noscript, .loading, .stale],
+            [.admin, .slow, .dangerous], scope: .node(.hotKeys), tips: [.nondeterministicOutput]),
+        CommandSpec(
+            "skein.ask", arity: -3,
+            [.noscript, .loading, .stale, .noMulti, .skipSlowlog, .skipMonitor], [.slow],
+            scope: .node(.ask), tips: [.nondeterministicOutput]),
+        CommandSpec(
             "skein.nodes", arity: 1, [.loading, .stale], [.slow],
             scope: .node(.nodes), tips: [.nondeterministicOutput]),
         CommandSpec(

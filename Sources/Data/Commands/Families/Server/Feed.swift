@@ -3,7 +3,7 @@ internal import Cluster
 internal import RESP
 internal import Store
 
-/// SKEIN.FEED: what a node reads from a group on behalf of tracking clients, replicas of Redis, MIGRATE and DEBUG. Clients
+/// SKEIN.FEED: what a node reads from a group on behalf of tracking clients, watchers, replicas of Redis, MIGRATE and DEBUG. Clients
 /// cannot send it. As an ordinary read it is linearizable, and follows the group's leader. It uses no key.
 ///
 ///     POSITION                  -> last applied index
@@ -14,18 +14,25 @@ internal import Store
 ///     DIGEST cursor             -> [next cursor, sum of the keys' digests]
 ///     DESCRIBE key              -> [value's digest, line of DEBUG OBJECT], or null
 ///     SLOTS                     -> for each slot with keys in database 0: slot, count
+///     HISTORY first last prefix position count
+///                               -> null if `RetainedChanges` are incomplete, or [[revision, event, key, value] ...],
+///                                  the position reached, the latest revision, milliseconds until a renewal is overdue]
+///     LARGEST cursor            -> [next cursor, keys examined, [key, type, bytes] ...] for the largest keys of one page
 ///
 /// POSITION and CHANGES make the replica keep a journal. Cursors are those of SCAN. With the dialect `untimed`, payloads and
 /// records lack the expiries of fields: SCAN then names the hashes that have some, and VALUES lists them.
 public enum Feed {
     public enum Verb: String, Sendable {
-        case position, changes, scan, values, libraries, digest, describe, slots
+        case position, changes, scan, values, libraries, digest, describe, slots, history, largest
     }
 
     static let commands: [CommandSpec] = [
         CommandSpec(
             "skein.feed", arity: -2, [.admin, .noscript, .noMulti], [.admin, .slow, .dangerous],
-            scope: .everyGroup(.feed), run)
+            scope: .everyGroup(.feed), run),
+        CommandSpec(
+            "skein.retain", arity: 4, [.write, .admin, .noscript, .noMulti],
+            [.write, .admin, .slow, .dangerous], scope: .everyGroup(.feed), retain),
     ]
 
     /// The longest key that a request may name, in bytes.
@@ -63,9 +70,96 @@ public enum Feed {
         case (.digest, 3): digest(&context, from: number ?? 0)
         case (.describe, 3): describe(&context, request[2])
         case (.slots, 2): slots(&context)
+        case (.history, 7): history(&context, request)
+        case (.largest, 3): largest(&context, from: number ?? 0)
         default: context.reply.error(ErrorText.syntax)
         }
         return .done
+    }
+
+    /// The logged command that begins or renews a watch: `SKEIN.RETAIN prefix milliseconds bytes`. It replies with the latest
+    /// revision, after which every change of the prefix is recorded.
+    public static func retention(of prefix: [UInt8], milliseconds: Int64, bytes: Int) -> [[UInt8]] {
+        [Array("SKEIN.RETAIN".utf8), prefix, Array("\(milliseconds)".utf8), Array("\(bytes)".utf8)]
+    }
+
+    @Sendable
+    private static func retain(_ context: inout CommandContext, _ request: borrowing Request)
+        -> Outcome
+    {
+        guard let milliseconds = request.integer(at: 2), let bytes = request.integer(at: 3),
+            min(milliseconds, bytes) > 0, max(milliseconds, bytes) < 1 << 40,
+            request[1].count <= RetainedChanges.prefixBytesMax
+        else {
+            context.reply.error(ErrorText.syntax)
+            return .done
+        }
+        if !context.keyspace.isSpeculating {
+            let (database, now) = (context.database, context.now)
+            context.retained.retain(
+                request[1], in: database, milliseconds: milliseconds, bytes: Int(bytes), now: now)
+        }
+        context.reply.integer(Int64(context.retained.revision))
+        return .done
+    }
+
+    private static func history(_ context: inout CommandContext, _ request: borrowing Request) {
+        guard let first = request.integer(at: 2).flatMap(UInt16.init(exactly:)),
+            let last = request.integer(at: 3).flatMap(UInt16.init(exactly:)), first <= last,
+            let position = request.integer(at: 5).flatMap(UInt64.init(exactly:)),
+            let most = request.integer(at: 6)
+        else { return context.reply.error(ErrorText.syntax) }
+        guard
+            context.keyspace.ranges.contains(where: { $0.first.raw <= first && last <= $0.last.raw }
+            )
+        else { return context.reply.error("TRYAGAIN The slot moved") }
+        let (retained, database) = (context.retained, context.database)
+        guard let until = retained.completeUntil(request[4], in: database, after: position) else {
+            return context.reply.null()
+        }
+        context.reply.array(4)
+        let list = context.reply.openArray()
+        var (count, bytes) = (0, 0)
+        let reached = retained.read(request[4], in: database, slots: first...last, after: position)
+        {
+            context.reply.array(4)
+            context.reply.integer(Int64($0.revision))
+            context.reply.bulk($0.event)
+            if $0.hasKey { context.reply.bulk($0.key) } else { context.reply.null() }
+            if $0.hasValue { context.reply.bulk($0.value) } else { context.reply.null() }
+            count += 1
+            bytes += $0.key.count + $0.value.count
+            return count < most && bytes < pageBytes / 4
+        }
+        context.reply.closeArray(list, count: count)
+        context.reply.integer(Int64(reached))
+        context.reply.integer(Int64(retained.revision))
+        context.reply.integer(until - context.now)
+    }
+
+    private static func largest(_ context: inout CommandContext, from cursor: Int64) {
+        var (best, examined): ([(handle: KeyHandle, bytes: Int)], Int) = ([], 0)
+        let next = page(context, from: cursor) {
+            examined += 1
+            let bytes = context.keyspace.bytes(of: $0)
+            if best.count < 10 || bytes > best[9].bytes, !context.keyspace.isDead($0),
+                context.keyspace.key(of: $0).count <= keyBytesMax
+            {
+                best.insert(($0, bytes), at: best.firstIndex { $0.bytes < bytes } ?? best.count)
+                if best.count > 10 { best.removeLast() }
+            }
+            return examined < 2000
+        }
+        context.reply.array(2 + best.count)
+        context.reply.integer(next)
+        context.reply.integer(Int64(examined))
+        for (handle, bytes) in best {
+            context.reply.array(3)
+            let name = context.keyspace.key(of: handle).copied
+            context.reply.bulk(name.span)
+            context.reply.bulk(context.keyspace.kind(of: handle).name)
+            context.reply.integer(Int64(bytes))
+        }
     }
 
     private static func journal(_ context: inout CommandContext) -> ChangeJournal {

@@ -56,7 +56,10 @@ extension Bitmaps {
             }
             if isChanged { context.note(.string, "setbit", request[1]) }
             // The string grows even if every write overflows.
-            if grows, values != nil { context.noteChange(of: request[1], in: context.database) }
+            if grows, !isChanged, values != nil {
+                context.noteChange(of: request[1], in: context.database)
+                context.retain("setbit", request[1], in: context.database)
+            }
         } else {
             switch context.find(request[1], .string) {
             case .found(let handle):

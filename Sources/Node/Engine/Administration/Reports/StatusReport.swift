@@ -1,4 +1,5 @@
 internal import Cluster
+internal import Configuration
 internal import Groups
 internal import Membership
 internal import NodeCore
@@ -40,6 +41,9 @@ enum StatusReport {
                 groupLine(
                     group.id, slots: "\(group.slots.first.raw)-\(group.slots.last.raw)",
                     voters: group.placement.voters, parent: group.parent))
+            let load = engine.context.cluster.loads[group.id]?.load ?? GroupLoad()
+            lines[lines.count - 1].texts.append(("target", list(group.placement.target)))
+            lines[lines.count - 1].numbers += [("bytes", load.bytes), ("rate", load.rate)]
         }
         for group in engine.groups.replicas.ids {
             lines.append(replicaLine(group, engine, reached: reached))
@@ -89,6 +93,7 @@ enum StatusReport {
                 ("settings-version", Int(clamping: engine.membership.map?.settings.version ?? 0)),
                 ("replication-factor", engine.membership.map?.replicationFactor ?? 0),
                 ("replicas-possible", engine.membership.map?.replicasPossible() ?? 0),
+                ("http-port", engine.context.configuration.httpPorts.first ?? 0),
                 ("scarce-hosts", engine.membership.map?.scarceMachines ?? 0),
             ])
     }
@@ -144,116 +149,4 @@ enum StatusReport {
     private static func list(_ nodes: [UInt16]) -> String {
         nodes.map { "\($0)" }.joined(separator: ",")
     }
-}
-
-/// One node's reply to SKEIN.STATUS.
-public struct NodeStatus {
-    /// A node of the cluster according to this node's map.
-    public struct Member {
-        public let number: Int
-        public let name, host: String
-        /// The labels `zone` and `host`; empty if the node has none.
-        public let zone, machine: String
-        /// The client port; 0 if unknown.
-        public let port: Int
-        /// Any of `witness`, `drained` and `leaving`.
-        public let flags: [String]
-        /// Whether the reporting node gets its heartbeats.
-        public let isHeard: Bool
-    }
-
-    struct Group {
-        let number: Int
-        let slots: String
-        let voters: [Int]
-        let isNew: Bool
-    }
-
-    struct Replica {
-        /// Why it cannot serve or vote; empty if it can.
-        let state: String
-        let voters, outgoing: [Int]
-        let term, commit, unapplied, leader: Int
-        /// It is the leader, and can serve.
-        let leads: Bool
-        /// On a leader: the lag, in entries, of each follower that it reaches and sends entries to.
-        let followers: [Int: Int]
-    }
-
-    public let number: Int
-    /// The cluster's id; empty if the node has never belonged to one.
-    public let cluster: String
-    /// Why the node is not a member; empty if it is.
-    public let reason: String
-    public private(set) var members: [Member] = []
-    let state: String
-    /// The peers that it reaches only through another member.
-    let relayed: [String]
-    /// The cluster-wide directives for which its configuration file has another value.
-    public let fileDiffers: [String]
-    let settingsVersion: Int
-    public let replicationFactor: Int
-    let mapVersion, replicasPossible: Int
-    /// `ClusterMap.scarceMachines`; 0 if there are enough.
-    let scarceMachines: Int
-    private(set) var groups: [Group] = []
-    private(set) var replicas: [Int: Replica] = [:]
-    /// By group, what its leader says about keys that are used together.
-    private(set) var notices: [Int: String] = [:]
-
-    /// Parses the lines of the reply, with numbers given as text; nil if they are not a SKEIN.STATUS reply.
-    public init?(_ lines: [[String: String]]) {
-        guard let own = lines.first, own["kind"] == "self" else { return nil }
-        (number, mapVersion) = (own.integer("number"), own.integer("map-version"))
-        (cluster, state, reason) = (own.text("cluster"), own.text("state"), own.text("reason"))
-        relayed = own.words("relayed")
-        (fileDiffers, settingsVersion) = (
-            own.words("file-differs"), own.integer("settings-version")
-        )
-        replicationFactor = own.integer("replication-factor")
-        replicasPossible = own.integer("replicas-possible")
-        scarceMachines = own.integer("scarce-hosts")
-        for line in lines { add(line) }
-    }
-
-    private mutating func add(_ line: [String: String]) {
-        let number = line.integer("number")
-        switch line.text("kind") {
-        case "member":
-            members.append(
-                Member(
-                    number: number, name: line.text("name"), host: line.text("host"),
-                    zone: line.text("zone"), machine: line.text("host-label"),
-                    port: line.integer("port"), flags: line.words("flags"),
-                    isHeard: line.integer("heard") == 1))
-        case "group":
-            groups.append(
-                Group(
-                    number: number, slots: line.text("slots"), voters: line.integers("voters"),
-                    isNew: line.integer("parent") > 0))
-        case "replica":
-            var followers: [Int: Int] = [:]
-            for word in line.words("followers") {
-                let pair = word.split(separator: ":").compactMap { Int($0) }
-                if pair.count == 2 { followers[pair[0]] = pair[1] }
-            }
-            replicas[number] = Replica(
-                state: line.text("state"), voters: line.integers("voters"),
-                outgoing: line.integers("outgoing"), term: line.integer("term"),
-                commit: line.integer("commit"), unapplied: line.integer("unapplied"),
-                leader: line.integer("leader"), leads: line.integer("leads") == 1,
-                followers: followers)
-        case "notice": notices[number] = line.text("text")
-        default: break
-        }
-    }
-}
-
-extension [String: String] {
-    fileprivate func text(_ name: String) -> String { self[name] ?? "" }
-    fileprivate func integer(_ name: String) -> Int { Int(text(name)) ?? 0 }
-    fileprivate func words(_ name: String) -> [String] {
-        text(name).split(separator: ",").map { String($0) }
-    }
-    fileprivate func integers(_ name: String) -> [Int] { words(name).compactMap { Int($0) } }
 }

@@ -1,4 +1,16 @@
-public import NodeCore
+/// Whether a cluster serves all of its keys, and whether all replicas are up. A worse verdict compares greater.
+public enum Verdict: String, Comparable, CaseIterable, Sendable {
+    case healthy
+    /// Every group serves, but some have less redundancy than they should.
+    case degraded
+    /// Some group does not serve.
+    case unavailable
+
+    /// The exit code of `skein status`: 0, 1 or 2.
+    public var code: Int32 { Int32(Self.allCases.firstIndex(of: self) ?? 0) }
+
+    public static func < (left: Self, right: Self) -> Bool { left.code < right.code }
+}
 
 /// What `skein status` says: whether the data is safe right now, judged from the reports of all nodes that replied.
 ///
@@ -6,8 +18,8 @@ public import NodeCore
 ///    What a node remembers of others, such as the last leader that it heard of, never counts.
 /// 2. The map only says which nodes and groups to ask about. The newest one among the reports is used.
 /// 3. What cannot be confirmed is reported as unknown, and is never healthy.
-public struct ClusterStatus {
-    public struct Node {
+public struct ClusterStatus: Sendable {
+    public struct Node: Sendable {
         public let member: NodeStatus.Member
         /// `up`, `loading`, `stopping`, `disk-low`, `disk-full`; `outside` if it takes no part in the cluster; without
         /// a reply `down`, or `unreachable` if other nodes hear it.
@@ -18,6 +30,8 @@ public struct ClusterStatus {
         public let hasOldSettings: Bool
         /// The cluster-wide directives for which its configuration file has another value. It does not affect the verdict.
         public let fileDiffers: [String]
+        /// The port of its gateway; nil if it has none, or does not reply.
+        public let httpPort: Int?
         /// How many groups with keys it votes in, and leads.
         public fileprivate(set) var replicas = 0, leaders = 0
 
@@ -28,12 +42,23 @@ public struct ClusterStatus {
         }
     }
 
-    public struct Group {
+    /// One node's copy of a group.
+    public struct Replica: Sendable {
+        public let node: String
+        /// `leader`, `follower`, or `arriving` and `leaving` while the group moves.
+        public let role: String
+        /// The committed entries that it has not applied; nil if that is unknown.
+        public let lag: Int?
+        /// Why it could not stand in for another voter.
+        public let problem: String?
+    }
+
+    public struct Group: Sendable {
         /// 0 for the system group.
         public let number: Int
         /// `first-last`; empty for the system group.
         public let slots: String
-        public let verdict: HealthVerdict
+        public let verdict: Verdict
         /// The leader's name, if the leader itself has confirmed its role.
         public let leader: String?
         /// Voters that are up and current, and how many there should be.
@@ -43,6 +68,11 @@ public struct ClusterStatus {
         /// Why the group is not split although it should be, or why its split is costly. It does not affect the
         /// verdict.
         public fileprivate(set) var notice: String?
+        public let replicas: [Replica]
+        /// It is being split off another group.
+        public let isNew: Bool
+        /// Bytes of its keys, and accesses per second.
+        public let bytes, rate: Int
         /// Whether a majority of current voters would remain without any one of them.
         let toleratesFailure: Bool
     }
@@ -57,8 +87,9 @@ public struct ClusterStatus {
     /// The reports of the nodes that take part in the cluster, by node number.
     private var reports: [Int: NodeStatus] = [:]
 
-    /// A replica that lacks no more committed entries than this is merely busy, and could take over.
-    private static let lagMax = Int(EngineLimits.transferLagMax)
+    /// A replica that lacks no more committed entries than this is merely busy, and could take over: nodes
+    /// transfer leaderships up to the same lag.
+    private static let lagMax = 64
 
     /// Judges the replies of the nodes of one cluster; nil if none of them has a map.
     public init?(_ replies: [NodeStatus]) {
@@ -76,7 +107,7 @@ public struct ClusterStatus {
                 state: own?.state ?? (heard.contains(member.number) ? "unreachable" : "down"),
                 relayed: own?.relayed ?? [],
                 hasOldSettings: own.map { $0.settingsVersion < newestSettings } ?? false,
-                fileDiffers: own?.fileDiffers ?? [])
+                fileDiffers: own?.fileDiffers ?? [], httpPort: own?.httpPort)
         }
         for group in map.groups {
             var judged = judge(group, replicasPossible: map.replicasPossible)
@@ -85,7 +116,7 @@ public struct ClusterStatus {
         }
     }
 
-    public var verdict: HealthVerdict {
+    public var verdict: Verdict {
         max(
             groups.map(\.verdict).max() ?? .healthy,
             nodes.contains(where: \.needsAttention) ? .degraded : .healthy)
@@ -116,7 +147,7 @@ public struct ClusterStatus {
         }
         let wanted = max(voters.count, group.number == 0 ? 0 : replicasPossible)
         if voters.count < wanted { problems.insert("too few replicas", at: 0) }
-        var verdict: HealthVerdict = problems.isEmpty ? .healthy : .degraded
+        var verdict: Verdict = problems.isEmpty ? .healthy : .degraded
         if leader == nil {
             let cause: String
             (verdict, cause) = judgeWithoutLeader(quorums, isNew: group.isNew)
@@ -126,10 +157,22 @@ public struct ClusterStatus {
             if voters.contains(nodes[at].member.number) { nodes[at].replicas += 1 }
             if leader == nodes[at].member.number { nodes[at].leaders += 1 }
         }
+        let copies = Set(voters + group.target).sorted().map { node in
+            let role =
+                if !voters.contains(node) { "arriving" } else if node == leader { "leader" } else {
+                    group.target.isEmpty || group.target.contains(node) ? "follower" : "leaving"
+                }
+            let lacking = node == leader ? 0 : leader.flatMap { replicas[$0]?.followers[node] }
+            return Replica(
+                node: name(of: node), role: role,
+                lag: lacking.flatMap { lacking in replicas[node].map { lacking + $0.unapplied } },
+                problem: problem(of: node, replicas, leader: leader))
+        }
         return Group(
             number: group.number, slots: group.slots, verdict: verdict,
             leader: leader.map { name(of: $0) }, inSync: voters.count(where: inSync.contains),
-            wanted: wanted, problems: problems,
+            wanted: wanted, problems: problems, replicas: copies, isNew: group.isNew,
+            bytes: group.bytes, rate: leader == nil ? 0 : group.rate,
             toleratesFailure: quorums.allSatisfy {
                 2 * ($0.count(where: inSync.contains) - 1) > $0.count
             })
@@ -148,7 +191,7 @@ public struct ClusterStatus {
         }?.key
     }
 
-    private func judgeWithoutLeader(_ quorums: [[Int]], isNew: Bool) -> (HealthVerdict, String) {
+    private func judgeWithoutLeader(_ quorums: [[Int]], isNew: Bool) -> (Verdict, String) {
         for quorum in quorums {
             let running = quorum.count { !["down", "outside"].contains(state(of: $0)) }
             if 2 * running <= quorum.count { return (.unavailable, "no majority") }

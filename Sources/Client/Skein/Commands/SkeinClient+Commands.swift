@@ -8,12 +8,7 @@ extension SkeinClient {
     public func get<Value: CommandResult>(
         _ key: some CommandArgument, as type: Value.Type = String.self
     ) async throws -> Value? {
-        let reply = try await execute(.command(Command("GET", key)), .harmless)
-        guard let bytes = reply.bytes else { return nil }
-        guard let value = Value(storedBytes: bytes) else {
-            throw SkeinError.unexpectedValue("the value is no \(Value.self)")
-        }
-        return value
+        try await read("GET", [key]).optional()
     }
 
     /// When `set` stores the value.
@@ -29,6 +24,7 @@ extension SkeinClient {
     ///
     /// - Parameter expiry: after which the key is deleted; at least a millisecond.
     /// - Returns: whether it was stored; false only if `condition` was not met.
+    /// - Throws: `SkeinError`.
     @discardableResult
     public func set(
         _ key: some CommandArgument, to value: some CommandArgument, expiry: Duration? = nil,
@@ -45,11 +41,16 @@ extension SkeinClient {
     }
 
     /// Deletes keys of any type, and returns how many there were.
+    ///
+    /// - Throws: `SkeinError`.
     @discardableResult
     public func delete(_ keys: any CommandArgument...) async throws -> Int {
         try await delete(keys)
     }
 
+    /// The same for an array of keys.
+    ///
+    /// - Throws: `SkeinError`.
     @discardableResult
     public func delete(_ keys: [any CommandArgument]) async throws -> Int {
         guard !keys.isEmpty else { return 0 }
@@ -57,6 +58,8 @@ extension SkeinClient {
     }
 
     /// Adds to an integer, which is 0 if the key does not exist, and returns the sum.
+    ///
+    /// - Throws: `SkeinError`; `refused` if the value is not an integer, or the sum overflows.
     @discardableResult
     public func increment(
         _ key: some CommandArgument, by amount: Int = 1
@@ -69,7 +72,9 @@ extension SkeinClient {
     /// Executes any command that Redis has and Skein knows.
     ///
     /// Reads and writes of keys are tried again if a node fails. Other commands are, too, unless they may have been
-    /// executed: then `SkeinError.unknownOutcome` is thrown.
+    /// executed.
+    ///
+    /// - Throws: `SkeinError`; `refused` also for commands that would change the shared connection: see `withConnection`.
     @discardableResult
     public func command(
         _ name: String, _ arguments: any CommandArgument...
@@ -77,6 +82,9 @@ extension SkeinClient {
         try await command(Command(name, arguments))
     }
 
+    /// The same for a command that was built before.
+    ///
+    /// - Throws: `SkeinError`.
     @discardableResult
     public func command(_ command: Command) async throws -> Reply {
         try await execute(.command(command), repetition(of: command))
@@ -86,10 +94,11 @@ extension SkeinClient {
     private static let connectionCommands: Set = [
         "ASKING", "AUTH", "CLIENT", "DISCARD", "EXEC", "HELLO", "MONITOR", "MULTI", "PSUBSCRIBE",
         "QUIT",
-        "READONLY", "READWRITE", "RESET", "SELECT", "SSUBSCRIBE", "SUBSCRIBE", "UNWATCH", "WATCH",
+        "READONLY", "READWRITE", "RESET", "SELECT", "SKEIN.TAG", "SSUBSCRIBE", "SUBSCRIBE",
+        "UNWATCH", "WATCH",
     ]
 
-    private func check(_ command: Command) throws {
+    func check(_ command: Command) throws {
         guard Self.connectionCommands.contains(command.name) else { return }
         throw SkeinError.refused(
             ServerError(message: "ERR \(command.name) would change a connection that others share"))
@@ -110,6 +119,8 @@ extension SkeinClient {
     /// Sends many commands at once, and returns their outcomes in the same order.
     ///
     /// They take effect in order as long as no node fails. Use `transaction` for commands that belong together.
+    ///
+    /// - Throws: `SkeinError` if a command would change the shared connection, or the node cannot be asked what a command does.
     public func pipeline(
         _ commands: [Command]
     ) async throws -> [Result<Reply, SkeinError>] {
@@ -128,14 +139,67 @@ extension SkeinClient {
         return outcomes
     }
 
-    /// Executes all commands at once or none of them, and returns their replies. Their keys must belong to one group: in
-    /// a cluster with several groups, give them a common `{tag}`.
+    /// Executes all commands at once or none of them, and returns their replies. It is fastest if all keys are in one group, which
+    /// a common `{tag}` ensures.
     ///
     /// A command that fails, for example because a key has another type, does not undo the others: its reply is
     /// `Reply.error`.
+    ///
+    /// - Throws: `SkeinError`; `refused` if a command cannot be queued, and then none is executed.
     public func transaction(_ commands: [Command]) async throws -> [Reply] {
         guard !commands.isEmpty else { return [] }
         for command in commands { try check(command) }
         return try await execute(.transaction(commands), .once).array ?? []
+    }
+}
+
+/// For the typed commands, which know without asking whether they write.
+extension SkeinClient {
+    func read(_ name: String, _ arguments: [any CommandArgument]) async throws -> Reply {
+        try await execute(.command(Command(name, arguments)), .harmless)
+    }
+
+    @discardableResult
+    func write(_ name: String, _ arguments: [any CommandArgument]) async throws -> Reply {
+        try await execute(.command(Command(name, arguments)), .once)
+    }
+}
+
+/// Conversions that throw `SkeinError.unexpectedValue`.
+extension Reply {
+    func optional<Value: CommandResult>(_: Value.Type = Value.self) throws -> Value? {
+        guard self != .null else { return nil }
+        guard let value = (bytes ?? string?.argumentBytes).flatMap(Value.init(storedBytes:)) else {
+            throw SkeinError.unexpectedValue("the value cannot be converted to \(Value.self)")
+        }
+        return value
+    }
+
+    func value<Value: CommandResult>(_: Value.Type = Value.self) throws -> Value {
+        guard let value: Value = try optional() else { throw SkeinError.unexpectedValue("null") }
+        return value
+    }
+
+    func values<Value: CommandResult>() throws -> [Value] {
+        try (array ?? []).map { try $0.value() }
+    }
+
+    /// The elements of an array that has at least `count`.
+    func elements(_ count: Int) throws -> [Reply] {
+        guard let array, array.count >= count else { throw SkeinError.unexpectedValue("\(self)") }
+        return array
+    }
+
+    /// Of a map, or of an array in which each name is followed by its value.
+    var fields: [Field] {
+        if case .map(let fields) = self { return fields }
+        let parts = array ?? []
+        return stride(from: 1, to: parts.count, by: 2).map {
+            Field(name: parts[$0 - 1], value: parts[$0])
+        }
+    }
+
+    func dictionary<Value: CommandResult>() throws -> [String: Value] {
+        Dictionary(try fields.map { (try $0.name.value(), try $0.value.value()) }) { $1 }
     }
 }

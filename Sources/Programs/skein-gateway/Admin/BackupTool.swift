@@ -1,0 +1,141 @@
+import Administration
+import ArgumentParser
+import Foundation
+import Hummingbird
+import NIOCore
+import Skein
+
+struct BackupOptions: ParsableArguments {
+    @Option(help: "Where the admin API writes backups. Without it, it takes none.")
+    var backupDir: String?
+
+    @Option(help: "The file with the key that encrypts them.")
+    var encryptionKeyFile: String?
+
+    @Option(help: "With --node-tls: the CA certificates by which a backup trusts the nodes.")
+    var cacert: String?
+}
+
+/// Takes and lists backups by running the `skein` beside this program, which knows their format.
+struct BackupTool: Sendable {
+    private let options: BackupOptions
+    private let connection: [String]
+
+    /// - Parameter certificate: the files for reaching the node over TLS.
+    init(_ options: BackupOptions, node: String, certificate: (chain: String, key: String)?) {
+        self.options = options
+        connection =
+            ["--host", node]
+            + (certificate.map { ["--tls", "--cert", $0.chain, "--key", $0.key] } ?? [])
+            + (certificate == nil ? [] : options.cacert.map { ["--cacert", $0] } ?? [])
+    }
+
+    private var directory: String {
+        get throws {
+            guard let directory = options.backupDir else {
+                throw Failure(
+                    .conflict,
+                    "this node has no backup-dir: set it in the configuration file, and restart the node"
+                )
+            }
+            return directory
+        }
+    }
+
+    /// Throws unless the user may read snapshots, and there is a directory.
+    func checkPermission(of pair: Clients.Pair) async throws {
+        // A node checks permissions before arguments, and these ones read nothing.
+        do {
+            try await pair.node.command(
+                Command("SKEIN.SNAPSHOT", "READ", "-", 0, 0, 0, 0), blockingFor: .zero)
+        } catch SkeinError
+            .refused(let error) where error.code == "ERR"
+        {}
+        _ = try directory
+    }
+
+    /// The JSON of `skein backup list`.
+    func list() async throws -> ByteBuffer {
+        guard FileManager.default.fileExists(atPath: try directory) else {
+            return ByteBuffer(string: #"{"backups":[]}"#)
+        }
+        return ByteBuffer(bytes: try await run(["list", "--", try directory], as: nil) { _ in })
+    }
+
+    /// Returns a line about the backup.
+    func take(
+        keep: Int?, as credentials: SkeinClient.Credentials?,
+        _ progress: @escaping @Sendable (ClusterChange.Progress) -> Void
+    ) async throws -> String {
+        struct Taken: Decodable {
+            let path: String
+            let keys: Int
+        }
+        let arguments =
+            ["take"] + connection
+            + (options.encryptionKeyFile.map { ["--encryption-key-file", $0] } ?? [])
+            + (keep.map { ["--keep", "\($0)"] } ?? []) + ["--", try directory]
+        let output = try await run(arguments, as: credentials) { line in
+            let words = line.split(separator: " ", maxSplits: 2)
+            guard words.count == 3, words[0] == "progress", let percent = Int(words[1]) else {
+                return
+            }
+            progress(.init(percent, of: 100, String(words[2])))
+        }
+        let taken = try JSONDecoder().decode(Taken.self, from: output)
+        return "\(taken.keys) \(taken.keys == 1 ? "key" : "keys") in \(taken.path)"
+    }
+
+    /// Returns the standard output, and calls `body` with each line of standard error.
+    private func run(
+        _ arguments: [String], as credentials: SkeinClient.Credentials?,
+        _ body: @escaping @Sendable (Substring) -> Void
+    ) async throws -> Data {
+        // Not the resolved path: in a build directory, this program is a link beside the others.
+        let folder = URL(
+            filePath: CommandLine.arguments[0].contains("/")
+                ? CommandLine.arguments[0] : Bundle.main.executablePath ?? "")
+        let process = Process()
+        process.executableURL = folder.deletingLastPathComponent().appending(path: "skein")
+        process.arguments = ["backup", arguments[0], "-o", "json"] + arguments.dropFirst()
+        // Only the caller's login counts, whatever this process has inherited.
+        var environment = ProcessInfo.processInfo.environment.filter {
+            !$0.key.hasPrefix("SKEIN_") && $0.key != "REDISCLI_AUTH"
+        }
+        environment["SKEIN_PROGRESS"] = "lines"
+        (environment["SKEIN_USER"], environment["SKEIN_PASSWORD"]) = (
+            credentials?.user, credentials?.password
+        )
+        let (output, errors) = (Pipe(), Pipe())
+        (process.environment, process.standardInput) = (environment, FileHandle.nullDevice)
+        (process.standardOutput, process.standardError) = (output, errors)
+        do { try process.run() } catch {
+            throw Failure(
+                .serviceUnavailable,
+                "cannot run \(process.executableURL?.path ?? "skein"): \(error)")
+        }
+        async let result = Self.onThread { output.fileHandleForReading.readDataToEndOfFile() }
+        await Self.onThread {
+            var rest = ""
+            while case let data = errors.fileHandleForReading.availableData, !data.isEmpty {
+                var lines = (rest + String(decoding: data, as: UTF8.self)).split(
+                    separator: "\n", omittingEmptySubsequences: false)
+                rest = String(lines.removeLast())
+                lines.forEach(body)
+            }
+            process.waitUntilExit()
+        }
+        guard process.terminationStatus != 0 else { return await result }
+        let report = try? JSONDecoder().decode([String: String].self, from: await result)
+        throw Failure(
+            .badGateway, report?["error"] ?? "skein backup ended with \(process.terminationStatus)")
+    }
+
+    private static func onThread<Value: Sendable>(_ body: @escaping @Sendable () -> Value) async
+        -> Value
+    {
+        await withCheckedContinuation { continuation in
+            Thread.detachNewThread { continuation.resume(returning: body()) }
+        }
+    }
+}

@@ -1,0 +1,189 @@
+import Administration
+import ArgumentParser
+import Glibc
+import JSONValue
+
+/// `-o`. With JSON, standard output has only documents, one per line, and text for people goes to standard error.
+struct Output: ParsableArguments {
+    enum Format: String, ExpressibleByArgument, CaseIterable { case text, json }
+
+    @Option(name: .shortAndLong, help: "The format of the output.")
+    var output = Format.text
+
+    /// Set while the arguments are parsed, before there are other threads.
+    nonisolated(unsafe) static var isJSON = false
+
+    func validate() { if output == .json { Self.isJSON = true } }
+
+    /// Prints a command's result in the format that was asked for.
+    static func result(_ document: JSON, text: () -> [String] = { [] }) {
+        for line in isJSON ? [document.text] : text() { print(line) }
+        fflush(nil)
+    }
+
+    /// Reports why a command has failed. Throw the result.
+    static func failure(_ message: String, code: Int32 = 1) -> ExitCode {
+        if isJSON { print((["error": .string(message)] as JSON).text) }
+        complain("skein: \(message)")
+        return ExitCode(code)
+    }
+}
+
+/// Prints a line for people at once, also into a pipe.
+func say(_ line: String) {
+    guard !Output.isJSON else { return complain(line) }
+    print(line)
+    fflush(nil)
+}
+
+/// Prints a line to standard error.
+func complain(_ text: String) { writeError(text + "\n") }
+
+private func writeError(_ text: String) {
+    let bytes = Array(text.utf8)
+    _ = write(STDERR_FILENO, bytes, bytes.count)
+}
+
+/// The attributes of text on a terminal. Elsewhere, and with `NO_COLOR`, text stays plain.
+enum Style: Int {
+    case bold = 1, faint = 2, red = 31, green, yellow, blue, magenta, cyan
+
+    static let isOn =
+        isatty(STDOUT_FILENO) == 1 && Login.environment("NO_COLOR") == nil
+        && Login.environment("TERM") != "dumb"
+
+    func callAsFunction(_ text: String) -> String {
+        Self.isOn ? "\u{1B}[\(rawValue)m\(text)\u{1B}[0m" : text
+    }
+
+    /// Colours a verdict, or the state of a node or group.
+    static func state(_ text: String) -> String {
+        switch text.lowercased() {
+        case "healthy", "up", "member", "settled", "myself": green(text)
+        case "unavailable", "down", "refused", "no-majority", "no-leader", "disk-full": red(text)
+        default: yellow(text)
+        }
+    }
+
+    /// The columns that a text takes.
+    static func width(of text: String) -> Int {
+        var (width, isEscape) = (0, false)
+        for character in text {
+            if character == "\u{1B}" { isEscape = true }
+            if !isEscape { width += 1 } else if character == "m" { isEscape = false }
+        }
+        return width
+    }
+}
+
+/// Lines with aligned columns. Empty cells show a dash.
+func table(_ head: [String], _ rows: [[String]]) -> [String] {
+    let rows = [head.map { Style.bold($0) }] + rows.map { $0.map { $0.isEmpty ? "-" : $0 } }
+    let widths = head.indices.map { column in rows.map { Style.width(of: $0[column]) }.max() ?? 0 }
+    return rows.map { row in
+        zip(row.dropLast(), widths).map {
+            $0 + String(repeating: " ", count: $1 + 2 - Style.width(of: $0))
+        }
+        .joined() + row[row.count - 1]
+    }
+}
+
+/// A key or value on one line. Bytes that are not printable text, which could control the terminal, become `\xNN`.
+func printable(_ bytes: [UInt8]) -> String {
+    func escaped(_ byte: UInt8) -> String { (byte < 16 ? "\\x0" : "\\x") + String(byte, radix: 16) }
+    guard let text = String(validating: bytes, as: UTF8.self) else {
+        return bytes.map { (0x20..<0x7F).contains($0) ? String(Unicode.Scalar($0)) : escaped($0) }
+            .joined()
+    }
+    return text.unicodeScalars.map {
+        $0.properties.generalCategory == .control ? $0.utf8.map(escaped).joined() : String($0)
+    }.joined()
+}
+
+/// A size for people: `12.3 MB`, `804 bytes`.
+struct FileSize: CustomStringConvertible {
+    let description: String
+
+    init(_ bytes: Int) {
+        let (unit, name) = bytes < 10_000_000_000 ? (100_000, "MB") : (100_000_000, "GB")
+        let tenths = (bytes + unit / 2) / unit
+        description = bytes < 100_000 ? "\(bytes) bytes" : "\(tenths / 10).\(tenths % 10) \(name)"
+    }
+}
+
+/// A latency for people: `412 us`, `2.3 ms`, `1.0 s`.
+func latency(_ microseconds: Int?) -> String {
+    guard let microseconds else { return "-" }
+    guard microseconds >= 1000 else { return "\(microseconds) us" }
+    let (unit, name) = microseconds < 1_000_000 ? (100, "ms") : (100_000, "s")
+    return "\(microseconds / unit / 10).\(microseconds / unit % 10) \(name)"
+}
+
+/// A progress line that is updated in place; printed only on a terminal, so not in a cron job's mail.
+///
+/// With `SKEIN_PROGRESS=lines` it is printed for another program instead: `progress PERCENT TEXT`, a line each time.
+struct ProgressLine {
+    private static let isForProgram = Login.environment("SKEIN_PROGRESS") == "lines"
+    static let isOnTerminal = isatty(STDERR_FILENO) == 1 && !isForProgram
+
+    private var shownAt: Int64 = 0
+    private var isOpen = false
+
+    /// - Parameter percent: shown as a bar in front of the text.
+    mutating func show(_ text: @autoclosure () -> String, percent: Int? = nil) {
+        guard Self.isOnTerminal || Self.isForProgram, now() / 100 != shownAt else { return }
+        shownAt = now() / 100
+        guard !Self.isForProgram else { return complain("progress \(percent ?? 0) \(text())") }
+        isOpen = true
+        let bar = percent.map {
+            "[\(String(repeating: "#", count: $0 / 4))\(String(repeating: ".", count: 25 - $0 / 4))] \($0) % "
+        }
+        // A line that wraps could not be erased.
+        writeError(
+            "\r\u{1B}[K" + ((bar ?? "") + text()).prefix(terminalSize(STDERR_FILENO).columns - 1))
+    }
+
+    mutating func show(_ done: Int, of total: Int, _ text: @autoclosure () -> String) {
+        show(text(), percent: min(100, max(0, done * 100 / max(1, total))))
+    }
+
+    /// Erases the line.
+    mutating func end() {
+        guard isOpen else { return }
+        isOpen = false
+        writeError("\r\u{1B}[K")
+    }
+}
+
+/// 80 by 24 if the descriptor is no terminal.
+func terminalSize(_ descriptor: Int32) -> (columns: Int, rows: Int) {
+    var size = winsize()
+    guard ioctl(descriptor, UInt(TIOCGWINSZ), &size) == 0, size.ws_col > 0, size.ws_row > 0 else {
+        return (80, 24)
+    }
+    return (Int(size.ws_col), Int(size.ws_row))
+}
+
+extension ClusterChange {
+    /// Shows the progress, as a bar on a terminal and otherwise as lines, and prints the result.
+    ///
+    /// - Parameter seconds: 0 to return at once.
+    func show(waiting seconds: Int) async throws {
+        if let warning { complain("warning: \(warning)") }
+        guard seconds > 0 else {
+            return Output.result(["change": .string(title), "complete": .bool(false)]) {
+                ["begun: \(title)"]
+            }
+        }
+        var line = ProgressLine()
+        defer { line.end() }
+        let result = try await follow(for: seconds) { progress in
+            guard ProgressLine.isOnTerminal else { return complain("waiting: \(progress.text)") }
+            line.show(progress.done, of: progress.total, progress.text)
+        }
+        line.end()
+        Output.result([
+            "change": .string(title), "complete": .bool(true), "result": .string(result),
+        ]) { [result] }
+    }
+}

@@ -1,0 +1,96 @@
+public import Bytes
+public import RESP
+
+/// Follows SKEIN.CHANGES for keys that are only incremented. Each key's values must then follow each other without a hole or
+/// a repetition, except across a gap that was reported.
+public struct ChangesFollower {
+    public let prefix: String
+    public private(set) var cursor: String?
+    /// By key, the last value since the last gap.
+    public private(set) var values: [String: Int64] = [:]
+    public private(set) var gaps = 0
+    public private(set) var problems: [String] = []
+
+    public init(prefix: String) { self.prefix = prefix }
+
+    public func command(count: Int) -> ClientCommand {
+        ClientCommand(
+            ["SKEIN.CHANGES", prefix] + (cursor.map { ["AFTER", $0, "COUNT", "\(count)"] } ?? []))
+    }
+
+    /// Takes a reply to `command`, or only its first `limit` changes, as a client that fails in between would. Returns how
+    /// many it has taken.
+    @discardableResult
+    public mutating func take(_ reply: ParsedReply, limit: Int = .max) -> Int {
+        func text(_ part: ParsedReply) -> String {
+            String(decoding: part.bytes ?? [], as: UTF8.self)
+        }
+        guard reply.elements.count == 2 else {
+            problems.append("SKEIN.CHANGES: \(reply.summary)")
+            return 0
+        }
+        let changes = reply.elements[1].elements.map(\.elements)
+        for change in changes.prefix(limit) {
+            cursor = text(change[4])
+            guard change[1] != .null, let value = Int64(text(change[2])) else {
+                (values, gaps) = ([:], gaps + 1)
+                continue
+            }
+            if let last = values.updateValue(value, forKey: text(change[1])), value != last + 1 {
+                problems.append("\(text(change[1])) is \(value) after \(last)")
+            }
+        }
+        if changes.count <= limit { cursor = text(reply.elements[0]) }
+        return min(limit, changes.count)
+    }
+}
+
+/// INCR, and one watch whose cursor passes from client to client, and so from node to node.
+public final class ChangesWorkload: Workload {
+    public let name = "changes"
+    private var follower = ChangesFollower(prefix: "changes:0:")
+    private var epoch = 0
+    /// By token, the cursor from which a call reads, and how much of the reply is taken.
+    private var reads: [Int: (cursor: String?, limit: Int)] = [:]
+    private var nextToken = 0
+    private var verdict = WorkloadVerdict()
+
+    public init() {}
+
+    public func step(session: Int, now: Moment, random: inout SeededGenerator) -> Call {
+        nextToken += 1
+        guard random.happens(0.3) else {
+            return Call(
+                ClientCommand("INCR", follower.prefix + "\(random.below(8))"), token: nextToken)
+        }
+        reads[nextToken] = (follower.cursor, random.pick([1, .max, .max]))
+        let words = follower.command(count: random.pick([2, 20]))
+        return Call(words, token: nextToken, behind: [ClientCommand("SKEIN.TAG", "watcher")])
+    }
+
+    public func finish(_ token: Int, _ outcome: Outcome, now: Moment) {
+        let read = reads.removeValue(forKey: token)
+        switch outcome {
+        case .rejected: verdict.rejected += 1
+        case .unknown: verdict.unknown += 1
+        case .reply(let reply):
+            verdict.replied += 1
+            // Another client may have moved the cursor meanwhile.
+            if let read, read.cursor == follower.cursor { follower.take(reply, limit: read.limit) }
+        }
+    }
+
+    public func beginAnew() {
+        epoch += 1
+        (verdict, reads) = (check(), [:])
+        follower = ChangesFollower(prefix: "changes:\(epoch):")
+    }
+
+    public func finalRead(_ number: Int, session: Int, now: Moment) -> Call? { nil }
+
+    public func check() -> WorkloadVerdict {
+        var verdict = verdict
+        verdict.violations += follower.problems.map { Violation(name, $0) }
+        return verdict
+    }
+}

@@ -1,0 +1,205 @@
+"""The console, as a user clicks through it. Each trial ends by reading the browser's log."""
+
+import http.server
+import threading
+import time
+
+from ..trials import same, trial, wait
+from .support import kill
+
+MARKUP = "<img src=x onerror=alert(1)>"
+PAGES = "overview topology load data commands backups settings".split()
+
+
+@trial
+def keys(site):
+    cluster = site.cluster(1, "initial-groups 4")
+    client = site.client(cluster.base)
+    client.many([["SET", MARKUP, MARKUP], ["HSET", "a hash", MARKUP, MARKUP], ["SET", b"bin\xff", b"\0\r\n\xfe"], ["RPUSH", "long", *range(120)],
+                 *[["SET", "many:%03d" % number, 1] for number in range(70)], ["ACL", "SETUSER", "reader", "on", ">r", "~many:00*", "+@read"],
+                 ["CONFIG", "SET", "slowlog-log-slower-than", 0], ["GET", MARKUP]])
+    client("CONFIG SET slowlog-log-slower-than 10000000 requirepass secret")
+    browser = site.browser(cluster.gateways[0].url)
+    browser.log_in("", "wrong")
+    browser.see("password is wrong")
+    browser.log_in("", "secret")
+    browser.see("Healthy", "#verdict")
+    assert "secret" not in browser.script("return JSON.stringify([sessionStorage, localStorage, document.cookie])")
+
+    browser.go("data")
+    for kind, first, edited, read, expected in [
+        ("String", ["é1"], ["é2"], "GET", "é2".encode()), ("Hash", ["f", "1"], ["g", "2"], "HGETALL", [b"g", b"2"]),
+        ("List", ["a"], ["b"], "LRANGE 0 -1", [b"b"]), ("Set", ["a"], ["b"], "SMEMBERS", [b"b"]),
+        ("Sorted set", ["1", "a"], ["2.5", "b"], "ZRANGE 0 -1 WITHSCORES", [b"b", b"2.5"]), ("Stream", ["f", "1"], None, "XLEN", 2),
+    ]:
+        key, command = "new " + kind, read.split()
+        browser.click("New key")
+        browser.submit(key, kind, closes=False)
+        wait(lambda: browser.texts("dialog h2") == ["Create " + key], "the second dialog is open")
+        browser.submit(*first)
+        browser.see(key, ".details h2")
+        browser.click("Edit" if edited else "Add")
+        browser.submit(*edited or ["f", "2"])
+        same(client(command[0], key, *command[1:]), expected, kind)
+        browser.click("Expiry")
+        browser.submit("600")
+        browser.see("expires in 9 min")
+        if kind != "String":
+            browser.click("Delete", ".elements button")
+            browser.submit()
+            same(client("XLEN", key) - 1 if kind == "Stream" else client("EXISTS", key), 0, kind)
+        if kind in ("String", "Stream"):
+            browser.click("Delete key")
+            browser.submit()
+        browser.see("No such key")
+
+    browser.click("long", ".keys a")
+    for page in 2, 3:
+        browser.click("Next")
+        browser.see("Page %d" % page)
+    browser.see("119", ".elements")
+    # The list moves after it was read.
+    client("LPOP long")
+    browser.click("Delete", ".elements button")
+    browser.submit(closes=False)
+    browser.see("The list has changed", "dialog")
+    browser.click("Cancel")
+    same(client("LLEN long"), 119)
+
+    browser.click("bin\\xff", ".keys a")
+    browser.see("\\x00\\x0d\\x0a\\xfe", ".value")
+    browser.click("Edit")
+    browser.submit()
+    same(client("GET", b"bin\xff"), b"\0\r\n\xfe")
+    browser.click("Edit")
+    client("SET", b"bin\xff", "newer")
+    browser.submit(closes=False)
+    browser.see("changed this meanwhile", "dialog")
+    browser.click("Cancel")
+    same(client("GET", b"bin\xff"), b"newer")
+
+    for name, place in (MARKUP, ".value"), ("a hash", ".elements"):
+        browser.click(name, ".keys a")
+        browser.see(MARKUP, place)
+        same(browser.texts("main img"), [])
+    browser.type("#search", "many:")
+    wait(lambda: browser.texts(".keys .code") == ["many:%03d" % number for number in range(50)], "the first page is listed")
+    browser.click("Show more")
+    browser.see("many:069", ".keys a")
+
+    browser.go("commands")
+    for line, reply in ('GET "%s"' % MARKUP, MARKUP), ("SELECT 3", "db 3"), ("RPUSH l a 'b c'", "(integer) 2"), ("LRANGE l 0 -1", "2) b c"), ("GET l", "WRONGTYPE"):
+        browser.type("#search", line + "\n")
+        browser.see(reply, ".terminal")
+    same(browser.texts("main img"), [])
+    browser.go("load")
+    browser.see("GET " + MARKUP, "td")
+    browser.see("long", ".ranking")
+    same(browser.texts("main img"), [])
+
+    browser.click("default", "header button")
+    browser.log_in("reader", "r")
+    browser.see("Not permitted")
+    browser.go("data")
+    browser.see("many:009", ".keys a")
+    for page in PAGES:
+        browser.go(page)
+        time.sleep(0.5)
+        assert not any(secret in browser.texts("body")[0] for secret in ("many:010", "onerror", "requirepass")), page
+    client("ACL DELUSER reader")
+    browser.go("data")
+    browser.script("[...document.querySelectorAll('button')].find(button => button.textContent == 'Reload')?.click()")
+    browser.see("Log in as a user")
+    same(browser.errors(), [])
+
+
+@trial
+def failures(site):
+    cluster = site.cluster(3, "initial-groups 4")
+    client, admin = site.client(cluster.base), cluster.gateways[0]
+    client("SET k v")
+    browser = site.browser(admin.url + "#topology")
+    browser.click("Add node")
+    browser.submit(site.spare_node(cluster, "n4"))
+    browser.see("n4", ".node")
+    browser.see("done", ".operation", seconds=60)
+    browser.click("n4", ".node .name")
+    browser.click("Drain")
+    browser.submit()
+    browser.see("is drained", ".operation", seconds=60)
+    browser.click("Remove")
+    browser.submit("n4")
+    browser.see("no member any more", ".operation", seconds=60)
+
+    browser.click("", ".ribbon g")
+    browser.click("Split")
+    browser.submit()
+    browser.see("has the slots 2048 to 4095", ".operation", seconds=60)
+    browser.click("Transfer leader")
+    browser.submit()
+    browser.see("leads group 1", ".operation")
+    browser.go("backups")
+    browser.click("Back up now")
+    browser.submit()
+    browser.see("backups/20", "td", seconds=60)
+
+    browser.go("topology")
+    admin.change("POST groups/2/transfer", {"node": "n2"})
+    wait(lambda: browser.texts("[data-leads=n2]"), "n2 is drawn as a leader")
+    killed = kill(cluster, 2)
+    browser.see("n2", ".node.bad")
+    delay = time.monotonic() - killed
+    wait(lambda: len(browser.texts("[data-leads]")) == 6 and not browser.texts("[data-leads=n2]"), "the leaderships have moved")
+    assert any(event.startswith(("n1 leads", "n3 leads")) for event in browser.texts(".event")[:8])
+
+    kill(cluster, 3)
+    browser.go("overview")
+    browser.see("Unavailable: 5 of 5 groups unavailable", "#verdict")
+    browser.see("no majority", "td")
+    browser.go("data/0/k")
+    browser.see("may be stale")
+    browser.see("v", ".value")
+    browser.see("Keys cannot be listed")
+    for page in PAGES:
+        browser.go(page)
+    browser.see("maxmemory", "td")
+    cluster.start()
+    browser.see("healthy", "header .badge", seconds=60)
+    same(browser.errors(), [])
+
+    kill(cluster, 1)
+    browser.see("n2", ".lost a")
+    # Beside other trials it only has to be of that order: `scripts/bench --console` measures it alone.
+    assert delay < 5, delay
+    return "a killed node was red after %.1f s" % delay
+
+
+@trial
+def other_sites(site):
+    """A page of another origin can neither act through the gateway, nor frame the console."""
+    cluster = site.cluster(1)
+    url = cluster.gateways[0].url
+
+    class Page(http.server.BaseHTTPRequestHandler):
+        def do_GET(self):
+            self.send_response(200)
+            self.send_header("Content-Type", "text/html")
+            self.end_headers()
+            self.wfile.write(b'<iframe src="%s"></iframe>' % url.encode())
+
+        def log_message(self, *_):
+            pass
+
+    server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Page)
+    threading.Thread(target=server.serve_forever, daemon=True).start()
+    site.cleanup.callback(server.shutdown)
+    browser = site.browser("http://127.0.0.1:%d/" % server.server_port)
+    attack = """return Promise.allSettled([{mode: "no-cors"}, {headers: {"Skein-Console": "1"}}].map(options => fetch(
+        arguments[0] + "api/commands", {method: "POST", body: '{"commands":[["SET","a","1"]]}', ...options})))"""
+    browser.script(attack, url)
+    same(site.client(cluster.base)("EXISTS a"), 0)
+    assert any("frame-ancestors" in line for line in browser.errors())
+    # The same requests work from the console's own origin.
+    browser.driver.get(url)
+    browser.script(attack, url)
+    same(site.client(cluster.base)("EXISTS a"), 1)

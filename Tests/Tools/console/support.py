@@ -1,0 +1,157 @@
+"""What the trials share: clusters with gateways, an HTTP client, and a browser."""
+
+import base64
+import http.client
+import json
+import os
+import shutil
+import time
+
+from selenium import webdriver
+from selenium.common import ElementClickInterceptedException, StaleElementReferenceException
+from selenium.webdriver.common.by import By
+
+from .. import SERVER, nodes
+from ..migration import support
+from ..trials import same, wait
+
+GONE = (OSError, http.client.HTTPException)
+
+
+class Gateway:
+    """`login` is "user:password"."""
+
+    def __init__(self, port, login=None):
+        self.port, self.url = port, "http://127.0.0.1:%d/" % port
+        self.headers = {"Authorization": "Basic " + base64.b64encode(login.encode()).decode()} if login else {}
+
+    def open(self, method, path, body=None, headers=None):
+        connection = http.client.HTTPConnection("127.0.0.1", self.port, timeout=30)
+        connection.request(method, path, body if isinstance(body, (bytes, type(None))) else json.dumps(body), {**self.headers, **(headers or {})})
+        return connection.getresponse()
+
+    def __call__(self, line, body=None, status=None, headers=None):
+        """Takes "METHOD path", or a path below /api/admin/. Returns the JSON, after checking the status."""
+        method, path = line.split(" ") if " " in line else ("GET", line)
+        with self.open(method, path if path.startswith("/") else "/api/admin/" + path, body, headers) as response:
+            text = response.read()
+        assert response.status == status or not status and response.status < 300, "%s: %d %r" % (line, response.status, text)
+        return json.loads(text)
+
+    def change(self, line, body=None):
+        """Begins a change, and returns its result."""
+        path = "operations/" + self(line, body, 202)["id"]
+        wait(lambda: self(path)["state"] != "running", line + " has ended", seconds=60)
+        same(self(path)["state"], "done", self(path)["message"])
+        return self(path)["message"]
+
+
+class Site(support.Site):
+    def cluster(self, count, *directives, has_zones=False):
+        """A cluster whose `gateways` serve. Takes each directive as a line of a configuration file."""
+        http_port, binary = nodes.free_base_port(count), None
+        if has_zones:
+            # scripts/cluster gives all nodes the same directives.
+            binary = self.path("server")
+            with open(binary, "w") as file:
+                file.write('#!/bin/sh\nexec %s "$@" --zone eu-west-1$(echo "${1##*node}" | cut -c1 | tr 1-9 abcabcabc)\n' % SERVER)
+            os.chmod(binary, 0o755)
+        lines = [line.split(" ", 1) for line in ("enable-debug-command yes", "http-port %d" % http_port, *directives)]
+        cluster = nodes.Skein(count, *[word for name, value in lines for word in ("--" + name, value)], parent=self.dir, binary=binary)
+        self.cleanup.callback(cluster.stop, keep_files=True)
+        cluster.gateways = [Gateway(http_port + number) for number in range(count)]
+        for gateway in cluster.gateways:
+            wait(lambda: gateway("/livez"), "the gateway serves")
+        return cluster
+
+    def spare_node(self, cluster, name):
+        """Starts a node that waits to be added, and returns its address."""
+        port = nodes.free_port()
+        nodes.spawn_node(self.cleanup, cluster.dir, name, port, "--join", "yes")
+        nodes.wait_until_answering(port)
+        return "127.0.0.1:%d" % port
+
+    def browser(self, url):
+        browser = Browser(self.path("chromium"))
+        self.cleanup.callback(browser.driver.quit)
+        browser.driver.get(url)
+        return browser
+
+
+def kill(cluster, node):
+    """Unlike `Skein.kill`, it returns at once."""
+    cluster.send_signal(node, 9)
+    return time.monotonic()
+
+
+class Browser:
+    def __init__(self, profile):
+        options = webdriver.ChromeOptions()
+        options.binary_location = shutil.which("chromium")
+        # Its sandbox does not work for root.
+        for option in "--headless", "--disable-gpu", "--disable-dev-shm-usage", "--hide-scrollbars", "--user-data-dir=" + profile, \
+                *["--no-sandbox"] * (os.geteuid() == 0):
+            options.add_argument(option)
+        options.set_capability("goog:loggingPrefs", {"browser": "ALL"})
+        self.driver = webdriver.Chrome(options, webdriver.ChromeService(shutil.which("chromedriver")))
+        self.resize(1360, 860)
+
+    def resize(self, width, height):
+        self.driver.execute_cdp_cmd("Emulation.setDeviceMetricsOverride", dict(width=width, height=height, deviceScaleFactor=1, mobile=width < 600))
+
+    def set_theme(self, theme):
+        self.driver.execute_cdp_cmd("Emulation.setEmulatedMedia", {"features": [{"name": "prefers-color-scheme", "value": theme}]})
+
+    def script(self, source, *arguments):
+        return self.driver.execute_script(source, *arguments)
+
+    def go(self, page):
+        self.script("location.hash = arguments[0]", page)
+        self.see(page.split("/")[0].capitalize(), "h1")
+
+    def texts(self, selector):
+        return self.script("return [...document.querySelectorAll(arguments[0])].map(element => element.textContent)", selector)
+
+    def see(self, text, selector="body", seconds=20):
+        try:
+            wait(lambda: any(text in each for each in self.texts(selector)), "%s shows %r" % (selector, text), seconds)
+        except AssertionError as error:
+            raise AssertionError("%s: %.2000r\n%s" % (error, self.texts("body"), self.errors())) from None
+
+    def gone(self, selector):
+        wait(lambda: not self.texts(selector), selector + " is gone")
+
+    def click(self, text, selector="button"):
+        """Clicks the first such element that shows the text, with the mouse."""
+        def attempt():
+            element = self.script("""return [...document.querySelectorAll(arguments[0])].find(
+                element => !element.disabled && element.textContent.includes(arguments[1]))""", selector, text)
+            try:
+                return element and not element.click()
+            except (StaleElementReferenceException, ElementClickInterceptedException):
+                return False
+        self.see(text, selector)
+        wait(attempt, "%s %r can be clicked" % (selector, text))
+
+    def type(self, selector, text):
+        element = wait(lambda: self.driver.find_elements(By.CSS_SELECTOR, selector), selector + " is there")[-1]
+        if element.tag_name != "select":
+            element.clear()
+        element.send_keys(text)
+
+    def submit(self, *values, closes=True):
+        """Fills the dialog's first fields, and confirms it."""
+        self.see("Cancel", "dialog")
+        for number, value in enumerate(values, 1):
+            self.type("dialog label:nth-of-type(%d) > [name]" % number, value)
+        self.click("", "dialog [type=submit]")
+        if closes:
+            self.gone("dialog")
+
+    def log_in(self, user, password):
+        self.type("[name=name]", user)
+        self.type("[name=password]", password + "\n")
+
+    def errors(self):
+        """What the browser has logged since the last call."""
+        return [entry["message"] for entry in self.driver.get_log("browser") if entry["level"] in ("SEVERE", "WARNING")]
