@@ -256,7 +256,7 @@ begin_tests() {
     export SKEIN_SERVER="$server" SKEIN_SIM="$simulator" SKEIN_GATEWAY="$tests_build/release/skein-gateway"
     logs=$root/.build/test-logs
     mkdir -p "$logs"
-    passed=0 failed=0 besides=''
+    passed=0 failed=0 besides='' failures=''
     # Not through `swift test`, which takes ten seconds to start, and only once at a time.
     store_runner="$tests_build/release/skeinPackageTests.xctest --testing-library swift-testing"
     idle="nice -n 19"
@@ -300,8 +300,18 @@ report() {
     if [ "$result" = 1 ] && [ "$bad" = 0 ]; then bad=1; fi
     passed=$((passed + good)) failed=$((failed + bad))
     grep '^measured: ' "$log" || true
-    [ "$bad" = 0 ] || { grep -a '^✘\|^➜\|error:\|^===\|FAILED' "$log" | uniq | head -n 40; say "... $log:"; tail -n 25 "$log"; }
+    [ "$bad" = 0 ] || failures="$failures $1"
     say "   $good passed, $bad failed, $seconds s"
+}
+
+# report_failures: shows why parts failed. It comes last, because a CI service may keep only the end of the output.
+report_failures() {
+    for name in $failures; do
+        say "== $name FAILED, see $logs/$name.log"
+        grep -a '^✘\|^➜\|error:\|^===\|FAILED' "$logs/$name.log" | uniq | head -n 40
+        say ...
+        tail -n 25 "$logs/$name.log"
+    done
 }
 
 # part NAME COMMAND...: runs the command, waits for it, and reports it.

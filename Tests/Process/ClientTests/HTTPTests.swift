@@ -69,7 +69,8 @@ struct HTTPTests {
         }
         #expect(get() == #"{"found":false,"value":null}"#)
         func process() throws -> String {
-            try shell("pgrep -f 'skein-gateway .*--port \(port) '").output
+            // The brackets keep the pattern from matching the shell that runs pgrep.
+            try shell("pgrep -f '[s]kein-gateway .*--port \(port) '").output
         }
         try mustRun("kill -9 \(process())")
         let killed = ContinuousClock.now

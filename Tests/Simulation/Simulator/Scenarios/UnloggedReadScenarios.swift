@@ -222,12 +222,13 @@ extension Scenario {
         stage.met("stale reads", times: Int(try stage.info("stale_reads", of: follower)))
         stage.rejoin(follower)
 
-        try stage.call(6, to: leader, ClientCommand("SKEIN.CONSISTENCY", "EVENTUAL"))
-        try stage.call(6, increment)
-        try expect(6, 4, "a leader's client misses its own write")
+        try stage.connect(5, to: leader)
+        try stage.call(5, ClientCommand("SKEIN.CONSISTENCY", "EVENTUAL"))
+        try stage.call(5, increment)
+        try expect(5, 4, "a leader's client misses its own write")
         stage.isolate(leader)
         stage.pass(.seconds(1))
-        try expect(6, 4, "a leader that has served a client's write needs a majority to repeat it")
+        try expect(5, 4, "a leader that has served a client's write needs a majority to repeat it")
         stage.rejoin(leader)
     }
 }
