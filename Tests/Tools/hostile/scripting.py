@@ -188,7 +188,8 @@ def share_memory(node):
     node.check("32 scripts of 5 MB are counted", set(replies) == {b":50000"} and max(counted) > 100 << 20,
                (set(replies), max(counted)))
     left = (node.info(b"used_memory") - idle, resident(node.pid) - baseline)
-    node.check("their memory is returned", max(left) < 32 << 20, left)
+    # Free memory goes back to the system in steps of 64 MB, so up to one step stays resident.
+    node.check("their memory is returned", left[0] < 32 << 20 and left[1] < 80 << 20, left)
 
     script = b"local t = {} while true do t[#t + 1] = ('x'):rep(1e6) .. #t for i = 1, 1e4 do end end"
     peak = [0]

@@ -2,6 +2,7 @@
 
 import shutil
 import threading
+import time
 
 from .. import nodes
 from ..resp import encoded
@@ -13,6 +14,7 @@ from .support import contents, fill, wait_until_equal, with_references
 def files_and_migrate(site, reference):
     skein, target = site.skein(1, "initial-groups 4"), site.redis(reference)
     fill(skein.base, count=1500, fields_expire=reference != "redis7")
+    short_expiries_end = time.monotonic() + 2.1
     ours, theirs = site.client(skein.base), site.client(target.port)
 
     def load(path):
@@ -32,6 +34,7 @@ def files_and_migrate(site, reference):
         """MIGRATE sends the time that is left, so expiries shift a little."""
         return {key: (*value[:2], value[2] > 0) for key, value in contents(port, databases=[0]).items()}
 
+    time.sleep(max(0, short_expiries_end - time.monotonic()))
     before = lasting(skein.base)
     same(ours("MIGRATE", "127.0.0.1", target.port, "", 0, 20000, "KEYS", "missing", *ours("KEYS *")), "OK")
     same(ours("DBSIZE"), 0)
