@@ -96,7 +96,8 @@ let belowNode: Dependencies =
     ]
 /// What a host needs to drive an engine.
 let engine: Dependencies = [
-    "Engine", "NodeCore", "Recovery", "Snapshot", "WAL", "Raft", "Configuration", "Bytes",
+    "Engine", "NodeCore", "Recovery", "Snapshot", "WAL", "Raft", "Tiering", "Configuration",
+    "Bytes",
 ]
 
 let targets: [Target] = [
@@ -127,7 +128,8 @@ let targets: [Target] = [
     pure("Sources/Base/Cluster", ["Bytes"]),
     pure("Sources/Base/Configuration", ["Bytes"]),
 
-    pure("Sources/Data/Store", ["Cluster", "Bytes", "CSkein", deque]),
+    pure("Sources/Data/Tiering", ["Bytes", deque]),
+    pure("Sources/Data/Store", ["Tiering", "Cluster", "Bytes", "CSkein", deque]),
     pure("Sources/Data/Commands", ["Store", "Cluster", "RESP", "Bytes"]),
     pure("Sources/Data/Access", ["Commands", "RESP", "Cryptography", "Bytes"]),
     pure("Sources/Data/Scripting", data + ["Access", "CScripting"]),
@@ -138,18 +140,18 @@ let targets: [Target] = [
     pure("Sources/Consensus/PeerProtocol", ["Raft", "Cluster", "RESP", "Bytes"]),
     pure(
         "Sources/Consensus/Replication",
-        data + ["PeerProtocol", "Access", "Scripting", "Raft", deque]),
+        data + ["Tiering", "PeerProtocol", "Access", "Scripting", "Raft", deque]),
     pure("Sources/Consensus/Coordination", data + ["Replication", "Access", "Scripting", "Raft"]),
 
     pure(
         "Sources/Node/NodeCore",
         data + [
             "Replication", "PeerProtocol", "Access", "Scripting", "WAL", "Snapshot", "Raft",
-            "Configuration",
-            deque,
+            "Tiering", "Configuration", deque,
         ]),
     pure("Sources/Node/Peers", belowNode),
-    pure("Sources/Node/Groups", belowNode + ["Peers", "WAL", "Snapshot", "Cryptography"]),
+    pure(
+        "Sources/Node/Groups", belowNode + ["Peers", "WAL", "Snapshot", "Tiering", "Cryptography"]),
     pure("Sources/Node/Membership", belowNode + ["Peers"]),
     pure("Sources/Node/Routing", belowNode + ["Peers", "Coordination"]),
     pure("Sources/Node/Clients", belowNode + ["Routing", "Peers", "Coordination", "Cryptography"]),
@@ -157,17 +159,19 @@ let targets: [Target] = [
         "Sources/Node/Engine",
         belowNode + [
             "Clients", "Routing", "Membership", "Groups", "Peers", "Coordination", "WAL",
-            "Snapshot",
+            "Snapshot", "Tiering",
         ]),
 
     library("Sources/Host/UV", ["CLibuv", "COpenSSL", "Bytes"]),
+    library("Sources/Host/StorageEngines", ["Tiering", "UV", "Cryptography", "Bytes"]),
     pure(
         "Sources/Host/Recovery",
-        data + ["NodeCore", "Replication", "PeerProtocol", "WAL", "Snapshot", "Raft"]),
+        data + ["NodeCore", "Replication", "PeerProtocol", "WAL", "Snapshot", "Raft", "Tiering"]),
     library(
         "Sources/Host/Server",
         engine + [
-            "UV", "Access", "Commands", "Cluster", "Cryptography", "CSkein", "CCommit",
+            "StorageEngines", "UV", "Access", "Commands", "Cluster", "Cryptography", "CSkein",
+            "CCommit",
             "CScripting", "JSONValue", logging,
         ]),
 
@@ -214,9 +218,10 @@ let targets: [Target] = [
     tests("Unit/ConfigurationTests", ["Configuration"]),
     tests("Unit/CryptographyTests", ["Cryptography"]),
     tests("Unit/StoreTests", ["Store"], settings: optimized),
-    tests("Unit/CommandsTests", ["Commands"]),
+    tests("Unit/TieringTests", ["StorageEngines", "Simulator", "Commands"]),
+    tests("Unit/CommandsTests", ["Commands", "Simulator"]),
     tests("Unit/AccessTests", ["Access"]),
-    tests("Unit/ScriptingTests", ["Scripting"]),
+    tests("Unit/ScriptingTests", ["Scripting", "Simulator"]),
     tests("Unit/RaftTests", ["Raft"], exclude: ["Scripts"], settings: optimized),
     tests("Unit/WALTests", ["WAL", "Simulator"]),
     tests("Unit/SnapshotTests", ["Snapshot", "Simulator"]),

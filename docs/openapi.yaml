@@ -1178,7 +1178,7 @@ components:
     NodeStatus:
       type: object
       required: [name, number, address, state, host_label, zone, flags, relayed_to, old_settings, file_differs, replicas,
-        leads, http_port]
+        leads, http_port, storage]
       properties:
         name: { type: string }
         number: { type: integer }
@@ -1193,6 +1193,17 @@ components:
         replicas: { type: integer }
         leads: { type: [integer, 'null'] }
         http_port: { type: [integer, 'null'] }
+        storage:
+          type: [object, 'null']
+          description: Tiering since the node's start; null with storage-engine memory
+          required: [engine, status, cold_bytes, hits, misses, load_p99]
+          properties:
+            engine: { type: string }
+            status: { enum: [ok, full, max-size, nothing-to-spill], description: 'Why no values can move to disk, if none can' }
+            cold_bytes: { type: integer }
+            hits: { type: integer, description: 'Uses of keys whose value was in memory' }
+            misses: { type: integer }
+            load_p99: { type: integer, description: Microseconds }
     GroupStatus:
       type: object
       required: [number, slots, verdict, leader, in_sync, wanted, problems, notice, new, bytes, rate, replicas]

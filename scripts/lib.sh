@@ -57,6 +57,7 @@ need_to_build() {
 fast="env LD_PRELOAD=libmimalloc.so MIMALLOC_LARGE_OS_PAGES=1"
 need_redis_cli() { need redis-cli redis-tools; }
 need_redis_server() { need redis-server redis-server redis-cli redis-tools; }
+need_storage_engines() { need /usr/include/rocksdb/c.h librocksdb-dev /usr/include/sqlite3.h libsqlite3-dev; }
 need_python() { need python3 python3; }
 need_venv() { need "$(python3 -c 'import sysconfig; print(sysconfig.get_path("stdlib"))')/ensurepip" python3-venv; }
 # need_schemathesis: installs it from PyPI below .build, where HTTPTests look for it.
@@ -122,7 +123,7 @@ exec_tool() { exec env PYTHONPATH="$root" PYTHONSAFEPATH=1 "$python" -m Tests.To
 names_tool() {
     case "${1:-}" in
         coverage | mutate | torture | upgrade) return 0 ;;
-        applications | clients | console | deployment | differential | hostile | migration | security) ;;
+        applications | clients | console | deployment | differential | hostile | migration | security | tiering) ;;
         *) return 1 ;;
     esac
     for word in "$@"; do
@@ -183,6 +184,7 @@ prepare_console() {
 prepare_coverage() {
     need_to_build
     need_redis_server
+    need_storage_engines
     need /usr/bin/faketime faketime
 }
 
@@ -207,6 +209,7 @@ prepare_deployment() {
 
 prepare_differential() {
     need_redis_server
+    case " $* " in *" --spill "*) need_storage_engines ;; esac
     case " $* " in *" --skein "* | *" --self-test "*) ;; *) need_server ;; esac
 }
 
@@ -224,6 +227,11 @@ prepare_migration() {
     install_redis_py
 }
 
+prepare_tiering() {
+    [ -n "${SKEIN_SERVER:-}" ] || build_release skein-server skein >&2
+    need_storage_engines
+}
+
 prepare_mutate() { need_to_build; }
 
 prepare_security() {
@@ -235,6 +243,7 @@ prepare_security() {
 
 prepare_torture() {
     [ -n "${SKEIN_TORTURE:-}" ] || build_release skein-server skein-torture >&2
+    case " $* " in *storage-engine*) need_storage_engines >&2 ;; esac
     [ "$(id -u)" != 0 ] || need nft nftables ip iproute2 mkfs.ext4 e2fsprogs unshare util-linux >&2
 }
 
@@ -268,6 +277,7 @@ begin_tests() {
     tell_commit
     need_python
     need_redis_server
+    need_storage_engines
     need /usr/bin/faketime faketime
     # The other builds leave a part of the processors idle.
     case "$parts" in *" asan "*) build_sanitized address ;; esac

@@ -27,6 +27,7 @@ SUBCOMMANDS = {
     "bench --security": ("bench.security:main", "the cost of TLS and of encryption at rest"),
     "bench --sharding": ("bench.sharding:main", "waiting workers and long transactions over groups; I/O threads"),
     "bench --storage": ("bench.storage:main", "memory, snapshots, restarts and large values"),
+    "bench --tiering": ("bench.tiering:main", "data larger than memory: resident size, latency, and a comparison with Kvrocks"),
     "bench --transfers": ("bench.transfers:main", "cross-group transactions while nodes are killed"),
     "check": ("check:main", "imports, sizes of types, forbidden words and misplaced files"),
     "clients redis-py": ("clients.redis_py:main", "the examples of docs/clients.md, also while nodes are killed"),
@@ -46,6 +47,7 @@ SUBCOMMANDS = {
     "migration": ("migration.main:main", "import, export, eviction, tracking and newer commands, with real Redis and Valkey"),
     "mutate": ("mutate:main", "deliberate bugs that the simulator must find"),
     "security": ("security.main:main", "attacks on all ports; TLS, users, tokens and encrypted files"),
+    "tiering": ("tiering:main", "nodes with more data than memory: snapshots, damage, full disks and a change of engine"),
     "torture": ("torture:main", "five real nodes under load, with injected faults"),
     "upgrade": ("upgrade:main", "a rolling upgrade under load"),
 }

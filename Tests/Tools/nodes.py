@@ -141,16 +141,17 @@ class Skein:
         return lines
 
 
-NEWER_SERVERS = {"redis": "8.8", "valkey": "9.1"}
+NEWER_SERVERS = {"redis": "8.8", "valkey": "9.1", "kvrocks": "2.14"}
 
 
 def newer_server(name):
-    """The path of conda-forge's redis-server or valkey-server, which is installed below .build. None if that is not possible."""
+    """The path of conda-forge's redis-server, valkey-server or kvrocks, which is installed below .build. None if that is not possible."""
     prefix = os.path.join(ROOT, ".build", "%s-%s" % (name, NEWER_SERVERS[name]))
-    binary = os.path.join(prefix, "bin", name + "-server")
+    package = name if name == "kvrocks" else name + "-server"
+    binary = os.path.join(prefix, "bin", package)
     if not os.path.exists(binary) and shutil.which("micromamba"):
         subprocess.run(["micromamba", "create", "--quiet", "--yes", "--prefix", prefix, "--override-channels", "--channel",
-                        "conda-forge", "%s-server=%s" % (name, NEWER_SERVERS[name])], stdout=sys.stderr)
+                        "conda-forge", "%s=%s" % (package, NEWER_SERVERS[name])], stdout=sys.stderr)
     return binary if os.path.exists(binary) else None
 
 

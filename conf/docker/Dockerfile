@@ -17,6 +17,7 @@ RUN --mount=type=cache,sharing=locked,target=/src/.build scripts/build --install
 FROM debian:bookworm-slim
 RUN apt-get update \
     && apt-get install -y --no-install-recommends libuv1 liblz4-1 liblua5.1-0 libssl3 libstdc++6 redis-tools \
+        librocksdb7.8 libsqlite3-0 \
     && rm -rf /var/lib/apt/lists/* \
     && groupadd --gid 1000 skein \
     && useradd --uid 1000 --gid skein --no-create-home --home-dir /data --shell /usr/sbin/nologin skein \

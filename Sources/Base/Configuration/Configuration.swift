@@ -115,9 +115,11 @@ public struct Configuration: Sendable, Equatable {
     public var appendfsync = AppendFsync.always
     /// `raft-log-cache`: bytes of log entries cached in memory, for all groups together.
     public var raftLogCache = 64 << 20
-    /// `maxmemory`: bytes of keys beyond which `eviction` applies, or commands that add data are refused; 0 for no limit.
+    /// `maxmemory`: bytes of keys beyond which values move to `storage`, `eviction` applies, or commands that add data
+    /// are refused; 0 for no limit.
     public var maxMemory = 0
     public var eviction = EvictionDirectives()
+    public var storage = StorageDirectives()
     /// `active-expire`: whether leaders remove expired keys that no command touches.
     public var activeExpire = true
     /// `import-mode`: nothing expires or is evicted, and only `skein import` may write.

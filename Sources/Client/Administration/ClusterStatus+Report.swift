@@ -60,6 +60,14 @@ extension ClusterStatus.Node {
             "old_settings": .bool(hasOldSettings), "file_differs": JSON(fileDiffers),
             "replicas": .integer(replicas), "leads": JSON(state == "unreachable" ? nil : leaders),
             "http_port": JSON(httpPort),
+            "storage": storage.map {
+                [
+                    "engine": .string($0.engine), "status": .string($0.status),
+                    "cold_bytes": .integer($0.coldBytes),
+                    "hits": .integer($0.hits), "misses": .integer($0.misses),
+                    "load_p99": .integer($0.loadP99),
+                ]
+            } ?? .null,
         ]
     }
 }

@@ -32,6 +32,8 @@ public struct ClusterStatus: Sendable {
         public let fileDiffers: [String]
         /// The port of its gateway; nil if it has none, or does not reply.
         public let httpPort: Int?
+        /// Nil if it keeps all data in memory, or does not reply.
+        public let storage: NodeStatus.Storage?
         /// How many groups with keys it votes in, and leads.
         public fileprivate(set) var replicas = 0, leaders = 0
 
@@ -107,7 +109,7 @@ public struct ClusterStatus: Sendable {
                 state: own?.state ?? (heard.contains(member.number) ? "unreachable" : "down"),
                 relayed: own?.relayed ?? [],
                 hasOldSettings: own.map { $0.settingsVersion < newestSettings } ?? false,
-                fileDiffers: own?.fileDiffers ?? [], httpPort: own?.httpPort)
+                fileDiffers: own?.fileDiffers ?? [], httpPort: own?.httpPort, storage: own?.storage)
         }
         for group in map.groups {
             var judged = judge(group, replicasPossible: map.replicasPossible)

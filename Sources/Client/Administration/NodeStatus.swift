@@ -17,6 +17,22 @@ public struct NodeStatus: Sendable {
         public var address: String { host.contains(":") ? "[\(host)]:\(port)" : "\(host):\(port)" }
     }
 
+    /// A node's tiering, since its start.
+    public struct Storage: Sendable {
+        /// `storage-engine`.
+        public let engine: String
+        /// `ok`, or why no values can move to disk: `full`, `max-size` or `nothing-to-spill`.
+        public let status: String
+        public let coldBytes: Int
+        /// Uses of keys whose value was in memory, and of those whose value had to be loaded.
+        public let hits, misses: Int
+        /// In microseconds; 0 before the first load.
+        public let loadP99: Int
+
+        /// In thousandths, rounded down.
+        public var hitRate: Int { misses == 0 ? 1000 : hits * 1000 / (hits + misses) }
+    }
+
     struct Group: Sendable {
         let number: Int
         let slots: String
@@ -50,6 +66,8 @@ public struct NodeStatus: Sendable {
     public let fileDiffers: [String]
     let settingsVersion: Int
     let httpPort: Int?
+    /// Nil with `storage-engine memory`.
+    let storage: Storage?
     public let replicationFactor: Int
     let mapVersion, replicasPossible: Int
     /// `ClusterMap.scarceMachines`; 0 if there are enough.
@@ -65,6 +83,12 @@ public struct NodeStatus: Sendable {
         (number, mapVersion) = (own.integer("number"), own.integer("map-version"))
         (cluster, state, reason) = (own.text("cluster"), own.text("state"), own.text("reason"))
         httpPort = own.integer("http-port") > 0 ? own.integer("http-port") : nil
+        storage = own["storage-engine"].map {
+            Storage(
+                engine: $0, status: own.text("storage-status"),
+                coldBytes: own.integer("cold-bytes"), hits: own.integer("hits"),
+                misses: own.integer("misses"), loadP99: own.integer("load-p99"))
+        }
         relayed = own.words("relayed")
         (fileDiffers, settingsVersion) = (
             own.words("file-differs"), own.integer("settings-version")

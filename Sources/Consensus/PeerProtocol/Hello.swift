@@ -64,7 +64,7 @@ public struct RedirectAddress: Equatable, Sendable {
 }
 
 /// The first frame on a link, in both directions. Sent again when `mayLackEntries`, `knownGaps`,
-/// `logSpace`, `redirects`, `events`, `maxMemory`, `processBytes` or `settingsVersion` has changed.
+/// `logSpace`, `redirects`, `events`, `maxMemory`, `hotBytes`, `processBytes` or `settingsVersion` has changed.
 public struct Hello: Equatable, Sendable {
     /// The versions of the peer protocol and of log entries that this program speaks. The cluster's
     /// version (`ClusterMap.clusterVersion`) is the newest one that all members speak, and
@@ -74,7 +74,7 @@ public struct Hello: Equatable, Sendable {
     public static let versions: ClosedRange<UInt32> = 6...6
     /// Until the first release, the formats of frames and entries change without a new version. This number does, and
     /// builds in which it differs refuse each other.
-    public static let formatRevision: UInt64 = 5
+    public static let formatRevision: UInt64 = 6
     /// How precisely this machine's processor computes INCRBYFLOAT, in bits: see `LongDouble`.
     public static let floatBits = UInt8(LongDouble.significandBitCount)
     /// How many earlier starts of its node a hello lists.
@@ -126,8 +126,10 @@ public struct Hello: Equatable, Sendable {
     public var events: [UInt8] = []
     /// Where clients of Redis Cluster reach the node.
     public var redirects: RedirectAddress
-    /// `maxmemory` in bytes; 0 for no limit.
+    /// The most data that the node holds, in bytes: `maxmemory`, with tiering plus `storage-max-size`. 0 for no limit.
     public var maxMemory = 0
+    /// With tiering, the bytes of its data that the node keeps in memory; otherwise 0.
+    public var hotBytes = 0
     /// The memory that the process can have, in bytes; 0 if that is not known, and for a witness.
     public var processBytes = 0
     /// The logged commands that the node does not execute, ascending (`skein recover --skip-command`). Replicas can only
@@ -221,6 +223,7 @@ public struct Hello: Equatable, Sendable {
         bytes.append(varint: UInt64(maxMemory))
         bytes.append(varint: formatRevision)
         bytes.append(varint: UInt64(processBytes))
+        bytes.append(varint: UInt64(hotBytes))
         CommandPosition.encode(skipList, into: &bytes)
         bytes.append(littleEndian: tlsPort)
         bytes.append(littleEndian: redirects.tlsPort)
@@ -284,6 +287,7 @@ public struct Hello: Equatable, Sendable {
         // The sender is refused then, and the rest may have another layout.
         guard formatRevision == Self.formatRevision else { return }
         processBytes = Int(clamping: try reader.readVarint())
+        hotBytes = Int(clamping: try reader.readVarint())
         skipList = try CommandPosition.readList(from: &reader)
         (tlsPort, redirects.tlsPort) = (try reader.read(), try reader.read())
         settingsVersion = try reader.readVarint()

@@ -115,6 +115,7 @@ public struct CommandSpec: Sendable {
             }
         }
         let outcome = handler(&context, request)
+        context.keyspace.endCommand()
         guard context.pastDue || outcome == .needsTime else { return .done }
         invariant(context.mode == .read, "a logged command asked for another time")
         context.reply.bytes.truncate(to: written)

@@ -17,6 +17,8 @@ struct Database: ~Copyable {
         var count = 0
         /// Heap bytes of its slots' tables and items.
         var bytes = 0
+        /// Bytes of its values in the cold tier.
+        var coldBytes = 0
     }
 
     private var tables: UnsafeMutablePointer<Table>?
@@ -34,6 +36,7 @@ struct Database: ~Copyable {
     let isOrdered: Bool
     /// Heap bytes of the tables and their items.
     private(set) var bytes: Int
+    private(set) var coldBytes = 0
 
     init(isOrdered: Bool = false) {
         self.isOrdered = isOrdered
@@ -93,11 +96,19 @@ struct Database: ~Copyable {
         unsafe blocks[slot / Self.slotsPerBlock].bytes += bytes
     }
 
-    /// Heap bytes of the tables, items and expiries of a block of slots, and its keys' share of the ordered names.
+    /// The same for what they have in the cold tier.
+    mutating func charge(cold bytes: Int, slot: Int) {
+        guard let blocks = unsafe blocks else { invariantFailed("keys without tables") }
+        coldBytes += bytes
+        unsafe blocks[slot / Self.slotsPerBlock].coldBytes += bytes
+    }
+
+    /// Bytes of the tables, items, cold values and expiries of a block of slots, and its keys' share of the ordered names.
     func bytes(inBlock block: Int) -> Int {
         invariant(block >= 0 && block < Self.blockCount, "no such block")
         guard let own = unsafe blocks.map({ unsafe $0[block] }) else { return 0 }
-        return own.bytes + expiries.bytes(inBlock: block) + fieldExpiries.bytes(inBlock: block)
+        return own.bytes + own.coldBytes + expiries.bytes(inBlock: block)
+            + fieldExpiries.bytes(inBlock: block)
             + names.bytes / max(1, count) * own.count
     }
 
@@ -231,6 +242,8 @@ struct Database: ~Copyable {
             bytes -= moved.bytes
             taken.count += moved.count
             taken.bytes += moved.bytes
+            coldBytes -= moved.coldBytes
+            taken.coldBytes += moved.coldBytes
         }
         taken.expiries = expiries.takeBlocks(from: slot / Self.slotsPerBlock)
         taken.fieldExpiries = fieldExpiries.takeBlocks(from: slot / Self.slotsPerBlock)
@@ -350,9 +363,10 @@ struct Database: ~Copyable {
         var sum = 0
         var expiring = 0
         var timed = 0
+        var cold = 0
         for block in 0..<Self.blockCount {
             var inBlock = 0
-            let before = found
+            let (before, coldBefore) = (found, cold)
             for slot in block * Self.slotsPerBlock..<(block + 1) * Self.slotsPerBlock
             where unsafe !tables[slot].isUnused {
                 unsafe tables[slot].checkInvariants(&found)
@@ -365,6 +379,7 @@ struct Database: ~Copyable {
                         invariant(ContentOrder.equal(name, item.key), "times of another hash")
                     }
                     found += item.heapBytes
+                    cold += item.coldBytes
                     item.checkValue()
                     invariant(
                         !isOrdered || names.contains(item.key)
@@ -375,8 +390,11 @@ struct Database: ~Copyable {
             }
             invariant(unsafe inBlock == blocks[block].count, "a block miscounts")
             invariant(unsafe found - before == blocks[block].bytes, "a block miscounts its bytes")
+            invariant(
+                unsafe cold - coldBefore == blocks[block].coldBytes, "a block miscounts cold bytes")
             sum += inBlock
         }
+        invariant(cold == coldBytes, "the database miscounts its cold bytes")
         invariant(sum == count, "the database miscounts")
         invariant(found == bytes, "the database miscounts its bytes: \(bytes) for \(found)")
         invariant(expiring == expiries.count, "the expiry index misses keys")

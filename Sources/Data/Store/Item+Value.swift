@@ -1,4 +1,5 @@
 internal import Bytes
+internal import Tiering
 
 /// The two trees of a large sorted set.
 struct SortedSetTrees: ~Copyable {
@@ -84,6 +85,7 @@ extension Item {
         case .intset, .setTree: .set
         case .sortedSetPack, .sortedSetTrees: .sortedSet
         case .stream: .stream
+        case .cold: unsafe cold.pointee.kind
         }
     }
 
@@ -172,6 +174,7 @@ extension Item {
         case .sortedSetTrees: unsafe sortedSetTrees.pointee.byScore.count
         case .timedHash: timedHash.fields.elementCount
         case .stream: unsafe stream.pointee.head.count + stream.pointee.records.count
+        case .cold: unsafe cold.pointee.elementCount
         }
     }
 
@@ -211,6 +214,8 @@ extension Item {
             value =
                 unsafe HeapBlock.box(of: StreamTrees.self)
                 + stream.pointee.blocks.bytes + stream.pointee.records.bytes
+        case .cold:
+            value = unsafe HeapBlock.box(of: ColdValue.self) + (cold.pointee.loaded?.heapBytes ?? 0)
         }
         return blockBytes + value
     }
@@ -230,6 +235,10 @@ extension Item {
             unsafe sortedSetTrees.pointee.byMember.checkInvariants()
         case .timedHash: timedHash.checkInvariants()
         case .stream: unsafe stream.pointee.checkInvariants()
+        case .cold:
+            guard let loaded = unsafe cold.pointee.loaded else { break }
+            loaded.checkValue()
+            invariant(loaded.valueDigest == valueDigest, "a loaded value differs from its stub")
         }
     }
 }
@@ -281,6 +290,7 @@ extension OpenItem {
         case .sortedSetTrees: free(SortedSetTrees.self)
         case .timedHash: destroyTimedHash()
         case .stream: free(StreamTrees.self)
+        case .cold: free(ColdValue.self)
         }
         set(.integer, payload: 0)
     }
@@ -393,6 +403,7 @@ extension OpenItem {
             copy.records = unsafe other.stream.pointee.records.frozenCopy()
             copy.head = unsafe other.stream.pointee.head
             setBoxed(copy, form: .stream)
+        case .cold: setBoxed(unsafe ColdValue(sharing: other.cold.pointee), form: .cold)
         }
         source.isRaw = wasRaw
         isRaw = wasRaw
@@ -424,6 +435,17 @@ extension OpenItem {
             let (stream, other) = unsafe (item.stream, source.item.stream)
             return unsafe stream.pointee.blocks.countBytes(of: other.pointee.blocks)
                 + stream.pointee.records.countBytes(of: other.pointee.records)
+        case .cold:
+            // Otherwise the rollback would leave the value on disk, just before the log needs it.
+            let tier = unsafe item.cold.pointee.tier
+            guard let loaded = unsafe source.item.cold.pointee.loaded,
+                tier.warmingAllowance >= loaded.heapBytes
+            else { return 0 }
+            tier.warmingAllowance -= loaded.heapBytes
+            let copy = OpenItem(key: Span(), headroom: 0, hasExpiry: false)
+            copy.copyValue(of: loaded)
+            unsafe item.cold.pointee.cache(copy)
+            return 0
         default: return 0
         }
     }

@@ -48,12 +48,16 @@ struct Item: Equatable {
         case timedHash
         /// The address of its `StreamTrees`.
         case stream
+        /// A value of any of the types that tiering moves to disk; the address of its `ColdValue`.
+        case cold
     }
 
     private static let headerBytes = 20
     private static let expiryBytes = 12
     fileprivate static let hasExpiryFlag: UInt8 = 1
     fileprivate static let rawFlag: UInt8 = 2
+    private static let heatShift: UInt8 = 2
+    static let heatMax: UInt8 = 3
 
     /// Longer strings have their own buffer, which `realloc` can grow in place.
     static let embeddedBytesMax = 1024
@@ -156,6 +160,15 @@ struct Item: Equatable {
             if unsafe header.pointee.accessed != newValue {
                 unsafe header.pointee.accessed = newValue
             }
+        }
+    }
+
+    /// The key's counter for `Sweep`, from 0 to `heatMax`. Like `accessed`, it is no replicated state.
+    var heat: UInt8 {
+        get { unsafe header.pointee.flags >> Self.heatShift & Self.heatMax }
+        nonmutating set {
+            let others = unsafe header.pointee.flags & ~(Self.heatMax << Self.heatShift)
+            unsafe header.pointee.flags = others | newValue << Self.heatShift
         }
     }
 
@@ -295,6 +308,7 @@ struct OpenItem {
         let successor = OpenItem(key: item.key, headroom: kept, hasExpiry: hasExpiry)
         successor.takeValue(of: self)
         successor.item.accessed = item.accessed
+        successor.item.heat = item.heat
         unsafe item.base.deallocate()
         return successor
     }

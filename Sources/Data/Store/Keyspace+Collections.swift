@@ -24,7 +24,7 @@ extension Keyspace {
 
     private func place(_ handle: KeyHandle, _ kind: ValueKind) -> CollectionPlace {
         let item = item(of: handle)
-        invariant(item.kind == kind, "another type of value than expected")
+        invariant(value(of: handle).kind == kind, "another type of value than expected")
         return CollectionPlace(CollectionPlace.Home(core: core, item: item, site: handle.site))
     }
 
@@ -113,13 +113,12 @@ extension Keyspace {
 
     /// The name for OBJECT ENCODING.
     public func encodingName(_ handle: KeyHandle) -> StaticString {
-        let item = item(of: handle)
+        let item = value(of: handle)
         switch item.form {
         case .integer: return "int"
-        case .embedded:
+        case .embedded, .buffer, .shared:
             let isShort = item.stringBytes.count <= Self.embstrBytesMax
             return isShort && !item.isRaw ? "embstr" : "raw"
-        case .buffer, .shared: return "raw"
         default: return item.encodingName
         }
     }

@@ -1,4 +1,5 @@
 internal import Bytes
+internal import Tiering
 
 extension Keyspace {
     /// Sets `name` in `database` to a copy of a key's value, with the same encoding and expiry,
@@ -21,8 +22,8 @@ extension Keyspace {
     /// The work of `copy`: the number of elements, and of pieces of 64 bytes. O(n) for large
     /// collections.
     public func copyingEffort(_ handle: KeyHandle) -> Int {
-        guard kind(of: handle) != .string else { return string(handle).count / 64 }
-        let item = item(of: handle)
+        guard kind(of: handle) != .string else { return length(ofString: handle) / 64 }
+        let item = value(of: handle)
         return item.elementCount + item.treeBytes / 64
     }
 
@@ -32,7 +33,13 @@ extension Keyspace {
     /// Roughly the memory of a key's value, in bytes. Unlike `bytes(of:)` it depends only on the
     /// content, so all replicas agree on it. O(n) for large collections.
     public func logicalBytes(_ handle: KeyHandle) -> Int {
-        kind(of: handle) == .string ? string(handle).count : item(of: handle).logicalBytes
+        kind(of: handle) == .string ? length(ofString: handle) : value(of: handle).logicalBytes
+    }
+
+    /// The length of a string in bytes. A cold one is not loaded.
+    public func length(ofString handle: KeyHandle) -> Int {
+        let item = item(of: handle)
+        return item.form == .cold ? item.coldBytes : string(handle).count
     }
 }
 
@@ -46,7 +53,7 @@ extension StreamValue { public var logicalBytes: Int { place.item.logicalBytes }
 extension Item {
     fileprivate var logicalBytes: Int {
         switch form {
-        case .listPack, .hashPack, .sortedSetPack: return pack.byteCount
+        case .hashPack, .sortedSetPack: return pack.byteCount
         case .intset: return 8 * elementCount
         case .sortedSetTrees:
             var bytes = 0
@@ -60,10 +67,16 @@ extension Item {
         }
     }
 
-    /// Bytes of the elements in trees; 0 for small collections.
+    /// Bytes of the elements in trees; 0 for small collections. A short list may be a pack on one replica and a tree on
+    /// another, so both forms count alike.
     fileprivate var treeBytes: Int {
         var bytes = 0
         switch form {
+        case .listPack:
+            _ = pack.lendRun(from: 0, atMost: .max) {
+                bytes += $0.count
+                return true
+            }
         case .listTree:
             unsafe listTree.pointee.forEach(in: 0..<elementCount) {
                 bytes += $0.count
@@ -92,7 +105,7 @@ extension Item {
 }
 
 extension OpenItem {
-    fileprivate func copyValue(of source: Item) {
+    func copyValue(of source: Item) {
         switch source.form {
         case .integer: setInteger(source.integer)
         case .embedded: setEmbedded(source.embeddedBytes)
@@ -126,6 +139,7 @@ extension OpenItem {
             copy.records = unsafe Self.copy(source.stream.pointee.records)
             copy.head = unsafe source.stream.pointee.head
             setBoxed(copy, form: .stream)
+        case .cold: setBoxed(unsafe ColdValue(sharing: source.cold.pointee), form: .cold)
         }
         isRaw = source.isRaw
     }

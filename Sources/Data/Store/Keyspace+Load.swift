@@ -2,7 +2,7 @@ internal import Cluster
 
 /// Where a keyspace is large and where it is busy, by blocks of slots. Replicas may differ in both.
 extension Keyspace {
-    /// Heap bytes of the keys and values of a block, with their indexes.
+    /// Bytes of the keys and values of a block, with their indexes, in memory and in the cold tier.
     public func bytes(inBlock block: Int) -> Int {
         var bytes = 0
         for database in 0..<Self.databaseCount {

@@ -16,6 +16,7 @@ extension Keyspace {
             ranges: [SlotRange(slot, range.last)], hash: order, limits: limits, isOrdered: isOrdered
         )
         ranges = [SlotRange(range.first, HashSlot(slot.raw - 1))]
+        upper.tier = tier
         upper.time = time
         upper.ahead = ahead
         core.moveSlots(from: Int(slot.raw), to: upper.core)

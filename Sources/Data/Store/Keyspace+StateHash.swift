@@ -56,8 +56,15 @@ extension Item {
     func feed(_ hash: inout StateHash) {
         hash.feed(key)
         hash.feed(hasExpiry ? expiry : -1)
+        hash.feed(valueDigest)
+    }
+
+    /// A digest of the value's type, encoding and content. A stub keeps it, so a check loads nothing.
+    var valueDigest: UInt64 {
+        var hash = StateHash()
         hash.feed(Int(kind.rawValue))
         switch form {
+        case .cold: return unsafe cold.pointee.digest
         case .integer:
             hash.feed("int")
             hash.feed(integer)
@@ -66,6 +73,7 @@ extension Item {
             hash.feed(stringBytes)
         default: feedCollection(&hash)
         }
+        return hash.value
     }
 
     /// Feeds a collection's encoding, count and elements in order.
@@ -122,8 +130,8 @@ extension Item {
                 return true
             }
         case .stream: unsafe stream.pointee.feed(&hash)
-        case .integer, .embedded, .buffer, .shared, .timedHash:
-            invariantFailed("a string is no collection")
+        case .integer, .embedded, .buffer, .shared, .timedHash, .cold:
+            invariantFailed("a value of form \(form) has no elements")
         }
     }
 
@@ -137,7 +145,8 @@ extension Item {
         case .sortedSetTrees: "skiplist"
         case .timedHash: timedHash.fields.form == .hashPack ? "listpackex" : "hashtable"
         case .stream: "stream"
-        case .integer, .embedded, .buffer, .shared: invariantFailed("a string is no collection")
+        case .integer, .embedded, .buffer, .shared, .cold:
+            invariantFailed("a value of form \(form) has no elements")
         }
     }
 }

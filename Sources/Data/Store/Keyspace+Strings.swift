@@ -43,7 +43,7 @@ extension Keyspace {
     /// The value of a string key.
     @_lifetime(borrow self)
     public func string(_ handle: KeyHandle) -> StringContent {
-        let item = item(of: handle)
+        let item = value(of: handle)
         invariant(item.kind == .string, "not a string")
         if item.form == .integer { return .integer(item.integer) }
         let bytes = item.stringBytes
@@ -94,9 +94,8 @@ extension Keyspace {
 
     /// Sets a string key to an integer, in place; the expiry stays.
     public mutating func setInteger(_ handle: KeyHandle, to number: Int64) {
-        let item = item(of: handle)
-        invariant(item.kind == .string, "not a string")
-        core.change(item, at: handle.site) { $0.setInteger(number) }
+        invariant(value(of: handle).kind == .string, "not a string")
+        core.change(handle.item, at: handle.site) { $0.setInteger(number) }
     }
 
     /// Appends to a string key and returns the new length in bytes. All handles are stale
@@ -157,7 +156,7 @@ extension Keyspace {
     /// must not depend on whether an image has turned a buffer into a slice.
     private mutating func grow(_ handle: KeyHandle, by extra: Int) -> Item {
         let item = item(of: handle)
-        invariant(item.kind == .string, "not a string")
+        invariant(value(of: handle).kind == .string, "not a string")
         core.state.version &+= 1
         // This comes first, because an image in progress may turn the buffer into a shared slice.
         let form = core.change(item, at: handle.site) { open in

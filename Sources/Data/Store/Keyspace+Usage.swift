@@ -67,6 +67,7 @@ extension Keyspace {
     /// Notes that the key was used at `time`.
     public func touch(_ handle: KeyHandle, at time: Int64) {
         core.noteUse(of: item(of: handle), at: time)
+        core.noteHeat(of: handle.item, at: handle.site, isLookup: true)
     }
 
     /// The seconds from the key's last use on this replica until `time`, but at most those since `start`.

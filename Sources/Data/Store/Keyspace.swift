@@ -246,8 +246,11 @@ public struct Keyspace: ~Copyable {
     /// The part of `memoryBytes` that `reclaim` can free.
     public var garbageBytes: Int { core.state.dropQueue.bytes }
 
-    /// Heap bytes of a key and its value. O(1).
-    public func bytes(of handle: KeyHandle) -> Int { item(of: handle).heapBytes }
+    /// Bytes of a key and its value, whether that is on the heap or in the cold tier. O(1).
+    public func bytes(of handle: KeyHandle) -> Int {
+        let item = item(of: handle)
+        return item.heapBytes + (item.isResident ? 0 : item.coldBytes)
+    }
 
     /// Whether no database has any key, including dead ones.
     public var isEmpty: Bool {

@@ -1,4 +1,5 @@
 internal import Bytes
+internal import Tiering
 
 /// Permission to change items and tables: proof that the image in progress has kept what it needs.
 struct ChangePermit {
@@ -31,16 +32,44 @@ extension KeyspaceCore {
         state.databases[site.database].charge(open.item.heapBytes - before, slot: site.slot)
     }
 
-    /// Changes an item's value in place.
+    /// Changes an item's value in place. A cold value must have been loaded.
     @inline(__always)
     func change<R>(_ item: Item, at site: Keyspace.Site, _ body: (OpenItem) -> R) -> R {
         let open = open(item, site)
         let before = item.heapBytes
+        if item.form == .cold { thaw(open, at: site) }
         let result = body(open)
         state.databases[site.database].charge(item.heapBytes - before, slot: site.slot)
         let copied = open.takeCopiedBytes()
         if copied > 0 { chargeCopies(copied) }
         return result
+    }
+
+    /// Replaces a stub with its loaded value. The caller accounts for the heap bytes.
+    @inline(never)
+    private func thaw(_ open: OpenItem, at site: Keyspace.Site) {
+        guard let value = unsafe open.item.cold.pointee.takeLoaded() else {
+            invariantFailed("a cold value is changed without being loaded")
+        }
+        dismiss(open.item, at: site)
+        open.takeValue(of: value)
+        value.destroy()
+    }
+
+    /// Replaces a value with a stub, and returns the key's item, which may have moved. The content stays the same, so
+    /// neither an image nor a speculative execution needs to keep anything. If one has kept the key already, this is like
+    /// any later overwrite, and a rollback releases the stub.
+    @discardableResult
+    func spill(_ item: Item, at site: Keyspace.Site, to tier: ColdTier) -> Item {
+        let (open, isRaw) = (OpenItem(item, ChangePermit()), item.isRaw)
+        let stub = ColdValue(item, in: tier)
+        discardValue(open, site)
+        let before = item.heapBytes
+        open.setBoxed(stub, form: .cold)
+        open.isRaw = isRaw
+        enrol(open, at: site)
+        state.databases[site.database].charge(item.heapBytes - before, slot: site.slot)
+        return adjust(open, site, atLeast: 0, mustMove: item.capacity >= 16, expiry: .keep).item
     }
 
     /// Accounts for nodes that were copied because a current or former image owns the old ones.
@@ -71,18 +100,24 @@ extension KeyspaceCore {
         state.databases[site.database].expiries.insert(open, expiry: expiry, slot: site.slot)
     }
 
-    /// Enters the times of a hash that now belongs to a key into the index.
+    /// Enters a value that now belongs to a key into the index of field expiries, or into the count of cold bytes.
     @inline(__always)
     private func enrol(_ open: OpenItem, at site: Keyspace.Site) {
+        if open.item.form == .cold {
+            state.databases[site.database].charge(cold: open.item.coldBytes, slot: site.slot)
+        }
         guard open.item.form == .timedHash else { return }
         let times = open.renamedTimes()
         state.databases[site.database].fieldExpiries.insert(
             times, expiry: times.expiry, slot: site.slot)
     }
 
-    /// The opposite; call this before a hash leaves its key.
+    /// The opposite; call this before a value leaves its key.
     @inline(__always)
     private func dismiss(_ item: Item, at site: Keyspace.Site) {
+        if item.form == .cold {
+            state.databases[site.database].charge(cold: -item.coldBytes, slot: site.slot)
+        }
         guard item.form == .timedHash else { return }
         state.databases[site.database].fieldExpiries.remove(
             item.timedHash.times, slot: site.slot)
@@ -106,6 +141,7 @@ extension KeyspaceCore {
             fill(open)
             open.item.accessed = state.usage.firstUse(at: now)
             add(open, at: site, expiry: time)
+            noteHeat(of: open.item, at: site)
             return open.item
         }
         var expiry = expiry
@@ -118,6 +154,7 @@ extension KeyspaceCore {
         fill(vacant)
         enrol(vacant, at: site)
         noteUse(of: vacant.item, at: now)
+        noteHeat(of: vacant.item, at: site)
         state.databases[site.database].charge(vacant.item.heapBytes - before, slot: site.slot)
         return vacant.item
     }
@@ -129,18 +166,21 @@ extension KeyspaceCore {
         let open = OpenItem(old, ChangePermit())
         dismiss(old, at: site)
         if state.isKeeping { keep(open, site, .moved) }
-        let before = old.heapBytes
-        if old.isTree || DropQueue.isLarge(old) {
-            let value = open.movingValue()
-            state.databases[site.database].charge(old.heapBytes - before, slot: site.slot)
-            state.dropQueue.dispose(of: value)
-        } else {
-            open.clearValue()
-            state.databases[site.database].charge(old.heapBytes - before, slot: site.slot)
-        }
+        discardValue(open, site)
         // Replace a block that is much larger than needed.
         let isTooLarge = old.capacity > 64 && headroom < old.capacity / 4
         return adjust(open, site, atLeast: headroom, mustMove: isTooLarge, expiry: expiry)
+    }
+
+    @inline(__always)
+    private func discardValue(_ open: OpenItem, _ site: Keyspace.Site) {
+        let before = open.item.heapBytes
+        if open.item.isTree || DropQueue.isLarge(open.item) {
+            state.dropQueue.dispose(of: open.movingValue())
+        } else {
+            open.clearValue()
+        }
+        state.databases[site.database].charge(open.item.heapBytes - before, slot: site.slot)
     }
 
     /// Changes an item's expiry and gives it space for at least `headroom` value bytes, without changing

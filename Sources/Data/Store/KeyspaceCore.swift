@@ -23,6 +23,7 @@ struct KeyspaceState: ~Copyable {
     var usageRandom = SeededGenerator(seed: 0)
     /// For each block of slots, how often a key was looked up or set.
     var accesses = InlineArray<128, UInt32>(repeating: 0)
+    var tiering = TieringState()
     private let addressOnly = AddressOnly()
 
     init(isOrdered: Bool) {

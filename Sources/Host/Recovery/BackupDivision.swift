@@ -3,6 +3,7 @@ internal import Cluster
 internal import Raft
 internal import Replication
 public import Snapshot
+public import Tiering
 
 /// Divides the data of a backup among another number of groups: `skein restore --groups`.
 ///
@@ -55,10 +56,16 @@ public struct BackupDivision {
         states = Redivision(of: old.groups, seed: old.hashSeed)
     }
 
+    /// Lets the values wait in a tier instead of in memory. Call this before anything is loaded.
+    public func use(_ tier: ColdTier) { states.use(tier) }
+
     /// Reads the next bytes of the current source's stream.
     public func load(_ bytes: Span<UInt8>) throws(SnapshotContents.Failure) {
         do throws(SnapshotContentError) { try states.load(bytes) } catch {
             throw SnapshotContents.Failure(description: error.reason)
+        }
+        do { try states.spill() } catch {
+            throw SnapshotContents.Failure(description: "the value store: \(error)")
         }
     }
 
@@ -72,7 +79,7 @@ public struct BackupDivision {
     /// Passes the commands that write the new snapshots to `execute`. Call this once, after all sources are loaded.
     public func write(
         for recovery: borrowing ClusterRecovery, _ execute: (SnapshotCommand) throws -> Void
-    ) rethrows {
+    ) throws {
         for (id, group) in zip(snapshots, map.map.groups).reversed() {
             let header = recovery.header(of: id)
             try execute(.begin(header))

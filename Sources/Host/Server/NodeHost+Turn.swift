@@ -37,6 +37,10 @@ extension NodeHost {
         }
         if let batch = engine.outbox.batch.take() { logLink.write(batch) }
         readLog()
+        if !engine.outbox.storeCommands.isEmpty {
+            for command in engine.outbox.storeCommands { storeThreads?.carryOut(command) }
+            engine.outbox.storeCommands.removeAll(keepingCapacity: true)
+        }
         carryOutSnapshots()
         carryOutLinks()
         if let pause = engine.outbox.sleep.take() { SystemClock.sleep(pause) }

@@ -24,6 +24,7 @@ internal import WAL
 ///     livenessThread  pings, on their own loop      LivenessThread, LivenessExchange
 ///     logLink         the log's threads             LogLink, LogThread
 ///     snapshotLink    the snapshots' thread         SnapshotLink, SnapshotThread
+///     storeThreads    the value store's threads     StoreThreads, StoreDirectory
 public final class NodeHost {
     let loop: Loop
     let log: Logger
@@ -38,6 +39,8 @@ public final class NodeHost {
     private(set) var exchanges: Exchanges!
     private(set) var logLink: LogLink!
     private(set) var snapshotLink: SnapshotLink!
+    /// Nil with `storage-engine memory`.
+    private(set) var storeThreads: StoreThreads?
     private(set) var livenessThread: LivenessThread!
     private(set) var credentials: Credentials
     /// The files at the last reload, even if it failed: a failure is logged once.
@@ -68,7 +71,8 @@ public final class NodeHost {
 
     init(
         _ configuration: Configuration, file: String, sink: LogSink, _ loop: Loop,
-        _ places: NodePlaces, _ liveness: PairLiveness, _ engine: consuming Engine
+        _ places: NodePlaces, _ liveness: PairLiveness, _ store: StoreDirectory?,
+        _ engine: consuming Engine
     ) throws(UVError) {
         self.loop = loop
         self.sink = sink
@@ -108,6 +112,11 @@ public final class NodeHost {
             directory, reservedBytes: segmentBytes, reserve: reserve, on: loop
         ) { [unowned self] event in
             self.engine.snapshotMoved(event, now: SystemClock.reading())
+        }
+        if let store {
+            storeThreads = try StoreThreads(store, on: loop) { [unowned self] event in
+                self.engine.storeMoved(event, now: SystemClock.reading())
+            }
         }
         livenessThread = try LivenessThread(
             LivenessSettings(configuration, self.engine, from: places.bind, credentials.peers),
@@ -287,7 +296,8 @@ public final class NodeHost {
         }
         links.probeDirectPaths()
         var facts = facts.reading()
-        facts.clientsMax = DescriptorLimit.clientsMax(ioThreads: engine.configuration.ioThreads)
+        facts.clientsMax = DescriptorLimit.clientsMax(
+            ioThreads: engine.configuration.ioThreads, hasStore: storeThreads != nil)
         facts.diskFreeBytes = directory.freeBytes ?? 0
         facts.diskTotalBytes = directory.totalBytes ?? 0
         facts.diskReserveBytes = reserve.heldBytes
@@ -329,6 +339,7 @@ public final class NodeHost {
         exchanges.closeAll()
         livenessThread.beginStop()
         snapshotLink.stop()
+        storeThreads?.stop()
         logLink.stop()
         auditLog?.stop()
     }

@@ -1,10 +1,12 @@
 internal import Bytes
 public import Configuration
 internal import Engine
+internal import Glibc
 internal import Logging
 internal import NodeCore
 internal import Raft
 internal import Snapshot
+internal import Tiering
 internal import UV
 internal import WAL
 
@@ -102,6 +104,10 @@ extension NodeHost {
             try places.listenForPeers(configuration, on: loop)
         }
         let snapshots = try listSnapshots(places.directory, configuration, log)
+        let store = try StoreDirectory(in: places.directory, configuration)
+        if store != nil {
+            log.notice("store-opened engine=\(configuration.storage.engine.rawValue)")
+        }
         let now = SystemClock.reading()
         let liveness: PairLiveness
         let engine: Engine
@@ -111,14 +117,27 @@ extension NodeHost {
             engine = try Engine(
                 configuration: configuration, recovered: recovered, snapshots: snapshots,
                 seed: random.next(), machine: MachineBoot.current(), now: now,
-                liveness: liveness)
+                liveness: liveness, tier: store.map { coldTier($0, configuration, sink) })
             if !engine.isUnderRepair { try? places.directory.removeSetAside() }
         } catch { throw NodeStartError(error, in: configuration.dir) }
         if lacksJoin { recordJoin(in: file, log) }
         do throws(UVError) {
             return try NodeHost(
-                configuration, file: file, sink: sink, loop, places, liveness, engine)
+                configuration, file: file, sink: sink, loop, places, liveness, store, engine)
         } catch { throw NodeStartError(error) }
+    }
+
+    private static func coldTier(
+        _ store: StoreDirectory, _ configuration: Configuration, _ sink: LogSink
+    ) -> ColdTier {
+        let limits =
+            configuration.storage.spillsEverything ? .spillingEverything : ColdTier.Limits()
+        return ColdTier(store, limits: limits) { reason in
+            Logger(sink).critical("stopped reason=\"\(reason)\"")
+            sink.flush()
+            // Exiting at any moment is as safe for the write-ahead log as a kill.
+            _exit(1)
+        }
     }
 
     /// What is appended to the configuration file of a member that would otherwise found a cluster alone.
@@ -226,7 +245,8 @@ extension NodeHost {
     ) -> Configuration {
         var configuration = configuration
         switch DescriptorLimit.ensureCapacity(
-            forClients: configuration.maxclients, ioThreads: configuration.ioThreads)
+            forClients: configuration.maxclients, ioThreads: configuration.ioThreads,
+            hasStore: configuration.storage.engine != .memory)
         {
         case .sufficient: break
         case .raised(let files): log.info("open-files-raised limit=\(files)")

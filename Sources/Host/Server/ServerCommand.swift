@@ -158,6 +158,11 @@ public enum ServerCommand {
         // The write-ahead log is closed: nothing that follows may keep the process alive.
         ExitLimit.begin(code: code, within: ServerLimits.partingTime)
         host.close()
+        // The store's threads may still be inside its library, whose static destructors `exit` would run.
+        guard host.storeThreads == nil else {
+            host.sink.flush()
+            _exit(code)
+        }
         return code
     }
 

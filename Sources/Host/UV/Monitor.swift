@@ -50,6 +50,12 @@ public final class Monitor<State: ~Copyable>: @unchecked Sendable {
         return body(&state)
     }
 
+    /// Changes the state and wakes one waiting thread, for a change that any one of them can consume.
+    public func updateForOne(_ body: (inout State) -> Void) {
+        withLock(body)
+        pthread_cond_signal(changed)
+    }
+
     /// Waits until `body` returns a value. Calls it again after every change and at `deadline`
     /// (nanoseconds of CLOCK_MONOTONIC). Returns nil if there is still no value at the deadline.
     public func wait<R: ~Copyable>(deadline: UInt64? = nil, for body: (inout State) -> R?) -> R? {

@@ -71,6 +71,9 @@ public struct Clients: ~Copyable {
         }
     }
 
+    /// Retries the sessions that wait for cold values.
+    public mutating func valuesLoaded() { dispatcher.waiting.valuesLoaded(&sessions) }
+
     /// Executes a session's input until it has to wait. Returns true if it stops at a command about the node or all
     /// groups, which the engine executes. The caller must then call `endRun`.
     ///

@@ -12,6 +12,7 @@ internal import Replication
 internal import Routing
 internal import Scripting
 internal import Store
+internal import Tiering
 
 /// The order in which the parts run: after each event, and at the end of a turn.
 extension Engine {
@@ -242,6 +243,7 @@ extension Engine {
 
     /// Routes the turn's commands, and has each active group propose, write and send.
     private mutating func endTurnOfGroups() {
+        groups.spill(&context)
         let keyBytes = groups.keyBytes()
         divideMemory(keyBytes: keyBytes)
         let backpressure = groups.writeBackpressure(context)
@@ -287,16 +289,20 @@ extension Engine {
     private mutating func divideMemory(keyBytes: Int) {
         let (garbage, images, pending) = groups.transientBytes
         let processBytes = context.diagnostics.host.memoryBytes
+        // Copies of cold values can be dropped at any time.
+        let usedBytes = max(0, keyBytes - garbage - images - (context.tier?.cachedBytes ?? 0))
+        let limit = context.hotBytesMax ?? context.configuration.maxMemory
         var memory = MemoryLimits(
-            keyBytes: keyBytes - garbage - images, pendingBytes: pending,
-            on: .init(processBytes: processBytes, maxMemory: context.configuration.maxMemory))
+            keyBytes: usedBytes, coldBytes: context.tier?.storedBytes ?? 0, pendingBytes: pending,
+            on: .init(processBytes: processBytes, maxMemory: limit))
         for at in peers.indices { memory.add(peers.memory(of: at)) }
         memory.divide(
             among: groups.replicas.ids.count - 1,
-            mayEvict: groups.relieveMemory(usedBytes: keyBytes - garbage - images, &peers, context))
+            mayEvict: groups.relieveMemory(usedBytes: usedBytes, &peers, context))
         context.capacity.memory = memory
         context.capacity.refuseGrowth(
             context.capacity.hasBeenShort(now: context.now.boot)
+                || memory.isExceeded && context.capacity.isStoreFull
                 ? .disk : memory.isExceeded ? .memory : nil)
         if let bytes = memory.scriptBytes(besides: images) { context.scriptMemory.bytesMax = bytes }
         context.clientMemory.renew(

@@ -13,6 +13,7 @@ public import Raft
 internal import Replication
 internal import Routing
 public import Snapshot
+public import Tiering
 public import WAL
 
 /// The deterministic part of a node. Client bytes, peer bytes, log completions and clock readings
@@ -50,6 +51,7 @@ public struct Engine: ~Copyable {
     /// - Parameter machine: identifies the machine's current boot. If it differs after a restart,
     ///   unsynced writes may be lost.
     /// - Parameter snapshots: the complete snapshots in the directory.
+    /// - Parameter tier: over an empty store; nil with `storage-engine memory`.
     /// - Parameter limits: smaller than the defaults in simulations.
     /// - Parameter versions: the versions that the node claims to speak; nil means those of this
     ///   program.
@@ -58,7 +60,7 @@ public struct Engine: ~Copyable {
     public init(
         configuration: Configuration, recovered: consuming RecoveredLog,
         snapshots: [SnapshotSummary] = [], seed: UInt64, machine: UInt64 = 0, now: ClockReading,
-        liveness: PairLiveness, limits: NodeLimits = NodeLimits(),
+        liveness: PairLiveness, tier: ColdTier? = nil, limits: NodeLimits = NodeLimits(),
         versions: ClosedRange<UInt32>? = nil
     ) throws(StartError) {
         let versions = versions ?? Hello.versions
@@ -66,7 +68,7 @@ public struct Engine: ~Copyable {
             configuration, versions: versions, recovered.nodeRecords)
         var context = NodeContext(
             configuration: configuration, limits: limits, versions: versions, liveness: liveness,
-            seed: seed, now: now)
+            tier: tier, seed: seed, now: now)
         do { context.access.users = try UserTable(configuration) } catch {
             throw .users(error.description)
         }
@@ -140,13 +142,34 @@ public struct Engine: ~Copyable {
     /// that add data. A leader whose log is stuck still transfers leadership if it can.
     public mutating func logSpaceChanged(to space: LogSpace, now: ClockReading) {
         context.now = now
-        if context.capacity.changed(to: space, now: now.boot) {
-            membership.considerSpace(&groups.replicas, peers, &context)
-            membership.sendHelloAgain(&peers, context)
-            // A new snapshot may free space.
-            groups.snapshots.checkSoon()
-        }
+        if context.capacity.changed(to: space, now: now.boot) { diskSpaceChanged() }
         settle()
+    }
+
+    private mutating func diskSpaceChanged() {
+        membership.considerSpace(&groups.replicas, peers, &context)
+        membership.sendHelloAgain(&peers, context)
+        // A new snapshot may free space.
+        groups.snapshots.checkSoon()
+    }
+
+    /// Reports the result of one of the outbox's store commands. Whatever waited for it continues at the end of the turn.
+    public mutating func storeMoved(_ event: StoreEvent, now: ClockReading) {
+        begin(now)
+        guard let tier = context.tier else { invariantFailed("an event of no store") }
+        do { try tier.handle(event, now: now.boot) } catch {
+            return context.fail(ColdTier.reason(for: error))
+        }
+        if case .loaded = event { clients.valuesLoaded() }
+        let isFull = tier.fullSince.map { now.boot - $0 >= EngineLimits.storeFullTime } ?? false
+        guard isFull != context.capacity.isStoreFull else { return }
+        if isFull {
+            context.log(
+                .warning, "store-full effect=\"no values are spilled until there is space\"")
+        } else {
+            context.log(.notice, "store-has-space")
+        }
+        if context.capacity.changed(isStoreFull: isFull, now: now.boot) { diskSpaceChanged() }
     }
 
     /// Reports the result of one of the outbox's snapshot commands.
@@ -165,7 +188,7 @@ public struct Engine: ~Copyable {
         clients.closeIdle(context)
         clients.watchLogins(&context)
         clients.secondPassed(&context)
-        let limit = context.configuration.maxMemory
+        let limit = context.hotBytesMax ?? context.configuration.maxMemory
         context.diagnostics.sample(
             groups.replicas, crossGroup: router.coordinated.coordinator?.counts.commands ?? 0,
             gauges: [

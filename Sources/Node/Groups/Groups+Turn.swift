@@ -8,6 +8,7 @@ public import Raft
 internal import Replication
 internal import Scripting
 internal import Store
+internal import Tiering
 internal import WAL
 
 /// Per-turn work: entries are applied after each event, and proposed, written and sent at the end of the turn.
@@ -217,14 +218,23 @@ extension Groups {
 
     // MARK: Memory
 
-    /// Has keys evicted while they take more than `maxmemory` allows. Returns whether that can be expected to free memory.
+    /// With tiering, moves values to disk while the keys take too much memory. Call once per turn, before `keyBytes`.
+    public mutating func spill(_ context: inout NodeContext) {
+        guard let tier = context.tier else { return }
+        let (garbage, images, _) = transientBytes
+        spiller.spill(usedBytes: keyBytes() - garbage, imageBytes: images, &replicas, &context)
+        if !tier.holdsSnapshots { snapshots.resumeLoads() }
+    }
+
+    /// Has keys evicted while they take more than `maxmemory` allows, unless spilling helps. Returns whether either can
+    /// be expected to free memory.
     ///
-    /// - Parameter usedBytes: the size of this node's keys, without garbage.
+    /// - Parameter usedBytes: the size of this node's keys, without garbage and without copies of cold values.
     public mutating func relieveMemory(
         usedBytes: Int, _ peers: inout Peers, _ context: borrowing NodeContext
     ) -> Bool {
-        pressure.update(usedBytes: usedBytes, &replicas, &peers, context)
-        return pressure.mayEvict
+        pressure.update(usedBytes: spiller.mayRelieve ? 0 : usedBytes, &replicas, &peers, context)
+        return spiller.mayRelieve || pressure.mayEvict
     }
 
     /// Frees a slice of the garbage left by FLUSHALL, UNLINK and similar commands, then runs a defragmentation step.
@@ -287,6 +297,7 @@ extension Groups {
         }
         wal.takeRequests(into: &outbox)
         snapshots.takeCommands(into: &outbox)
+        context.tier?.takeCommands(into: &outbox.storeCommands, now: context.now.boot)
         outbox.releasesMemory = freedMemory.takeDue()
         for group in replicas.active where replicas[group].timesReplies {
             replicas[group].flushed(now: context.now.boot)
@@ -295,7 +306,9 @@ extension Groups {
 
     /// Whether work remains, so that the next turn should run immediately.
     public var hasWork: Bool {
-        if freedMemory.hasGarbage || snapshots.hasWork || defragmenter.hasWork { return true }
+        if freedMemory.hasGarbage || snapshots.hasWork || defragmenter.hasWork || spiller.hasWork {
+            return true
+        }
         for group in replicas.active
         where replicas[group].hasMoreToApply || replicas[group].hasMoreToServe
             || replicas[group].hasWaitersToCheck
@@ -309,6 +322,7 @@ extension Groups {
     /// When the next timer of the replicas, the WAL or the periodic checks expires.
     public func nextDeadline(_ context: borrowing NodeContext) -> Instant {
         var deadline = min(wal.idleMarkAt ?? .distantFuture, pressure.reportAt)
+        if let tier = context.tier { deadline = min(deadline, tier.deadline) }
         let moment = context.moment
         for group in replicas.active {
             // A group that just woke has a stale deadline, which would look as if the process had been suspended.

@@ -10,6 +10,7 @@ public import Raft
 public import Replication
 public import Snapshot
 internal import Store
+internal import Tiering
 public import WAL
 
 /// This node's replicas, with the WAL and the snapshots that they share.
@@ -62,6 +63,7 @@ public struct Groups: ~Copyable {
     var decoder = ArgumentDecoder()
     var scratch = ByteBuffer()
     var pressure = MemoryPressure()
+    public internal(set) var spiller = Spiller()
     private let addressOnly = AddressOnly()
 
     /// - Parameter listed: the complete snapshots in the directory.
@@ -176,9 +178,14 @@ public struct Groups: ~Copyable {
         let imaged = snapshots.taking?.group
         return WriteBackpressure(
             throttledGroup: imaged.flatMap { outrunsSnapshot($0, context) ? $0 : nil },
-            awaitsEviction: pressure.holdsWrites,
+            awaitsMemory: awaitsMemory(context),
             batchUntil: wal.isWriting ? wal.holdBackEnd : nil,
             isBatching: wal.mayBatch(now: context.now.boot) && !context.isShuttingDown)
+    }
+
+    /// Whether writes must wait until eviction or spilling has freed memory.
+    func awaitsMemory(_ context: borrowing NodeContext) -> Bool {
+        pressure.holdsWrites || context.tier?.holdsWrites == true
     }
 
     // MARK: Peers

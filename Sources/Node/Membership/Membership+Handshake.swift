@@ -97,7 +97,7 @@ extension Membership {
         (hello.zone, hello.machine) = (me.zone, me.machine)
         hello.tlsPort = UInt16(me.tls.port)
         hello.settingsVersion = settings.version ?? 0
-        hello.maxMemory = me.maxMemory
+        (hello.maxMemory, hello.hotBytes) = (context.dataBytesMax, context.hotBytesMax ?? 0)
         hello.processBytes = context.capacity.announcedBytes
         hello.skipList = identity.skipList
         hello.events = me.notifiedEvents.allLetters

@@ -141,9 +141,7 @@ extension Membership {
         conditions.slight = context.limits.slightLoad
         conditions.loads = loads.reports.mapValues(\.load)
         conditions.priorities = prioritiesOfHealthyNodes(peers, context)
-        if context.configuration.maxMemory > 0 {
-            conditions.memoryLimits[id.raw] = context.configuration.maxMemory
-        }
+        if context.dataBytesMax > 0 { conditions.memoryLimits[id.raw] = context.dataBytesMax }
         for peer in peers.all {
             if let limit = peer.hello?.maxMemory, limit > 0 {
                 conditions.memoryLimits[peer.id.raw] = limit

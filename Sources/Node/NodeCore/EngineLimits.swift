@@ -168,6 +168,10 @@ public enum EngineLimits {
 
     /// Memory is returned to the system once the keyspace has shrunk by this many bytes.
     public static let releaseBytes = 64 << 20
+    /// For this long a value store without space only slows writes down. Then the node reports its disk as low.
+    public static let storeFullTime = Interval.seconds(1)
+    /// How long a stale read waits for its cold values before it loads the rest itself.
+    public static let staleLoadTime = Interval.milliseconds(500)
     /// The minimum number of freed bytes that justifies a defragmentation.
     public static let defragmentBytes = 16 << 20
     /// Heap blocks that a defragmentation looks at per turn, which takes well under a millisecond.

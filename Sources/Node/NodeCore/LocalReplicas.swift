@@ -61,8 +61,8 @@ extension LocalReplicas {
 public struct WriteBackpressure {
     /// The group whose log is outrunning its snapshot. It takes no writes.
     let throttledGroup: GroupID?
-    /// No group takes writes until eviction has caught up.
-    let awaitsEviction: Bool
+    /// No group takes writes until eviction or spilling has caught up.
+    let awaitsMemory: Bool
     /// During a WAL write, the deadline until which new writes may be batched. They could not be written sooner anyway,
     /// and together they become one entry, one frame and one acknowledgement: a third of the turns and messages at 50
     /// unpipelined clients. The wait is short, because a majority can commit without this node's disk.
@@ -71,17 +71,17 @@ public struct WriteBackpressure {
     let isBatching: Bool
 
     public init(
-        throttledGroup: GroupID?, awaitsEviction: Bool = false, batchUntil: Instant?,
+        throttledGroup: GroupID?, awaitsMemory: Bool = false, batchUntil: Instant?,
         isBatching: Bool
     ) {
-        self.awaitsEviction = awaitsEviction
+        self.awaitsMemory = awaitsMemory
         (self.throttledGroup, self.batchUntil, self.isBatching) = (
             throttledGroup, batchUntil, isBatching
         )
     }
 
     /// Whether the group takes no writes now.
-    public func throttles(_ group: GroupID) -> Bool { awaitsEviction || throttledGroup == group }
+    public func throttles(_ group: GroupID) -> Bool { awaitsMemory || throttledGroup == group }
 
     /// Whether `bytes` of commands should wait for the WAL write in progress.
     public func batches(bytes: Int) -> Bool { isBatching && bytes < EngineLimits.heldBackBytesMax }

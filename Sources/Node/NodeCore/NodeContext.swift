@@ -7,6 +7,7 @@ public import Raft
 public import Replication
 public import Scripting
 public import Store
+public import Tiering
 
 /// State shared by all components of a node: configuration, time, the cluster view and diagnostics. It holds no
 /// component's private state and never calls into a component.
@@ -25,6 +26,8 @@ public struct NodeContext: ~Copyable {
     public var clientMemory = ClientMemory()
     /// Shared by the interpreters of all groups and of the coordinator.
     public let scriptMemory = ScriptMemory()
+    /// Shared by the keyspaces of all data groups; nil with `storage-engine memory`.
+    public let tier: ColdTier?
     /// Replicas are loading their snapshots after the start. Clients get -LOADING.
     public var isLoading = false
     public var isShuttingDown = false
@@ -36,13 +39,14 @@ public struct NodeContext: ~Copyable {
 
     public init(
         configuration: Configuration, limits: NodeLimits, versions: ClosedRange<UInt32>,
-        liveness: PairLiveness,
+        liveness: PairLiveness, tier: ColdTier? = nil,
         seed: UInt64, now: ClockReading
     ) {
         limits.check()
         self.configuration = configuration
         self.limits = limits
         self.liveness = liveness
+        self.tier = tier
         self.now = now
         random = SeededGenerator(seed: seed)
         diagnostics = Diagnostics(startedAt: now.boot)
@@ -144,6 +148,27 @@ public struct NodeContext: ~Copyable {
                 idleMilliseconds: configuration.onceTimeout.milliseconds),
             encodings: encodings)
     }
+
+    /// With tiering, the bytes of keys that may stay in memory; otherwise nil.
+    ///
+    /// It is well below the process's capacity, because commands need free memory to grow into before anything is spilled.
+    public var hotBytesMax: Int? {
+        guard tier != nil else { return nil }
+        let process = diagnostics.host.memoryBytes
+        let capacity = process > 0 ? MemoryLimits.capacity(ofProcess: process) : 1 << 50
+        return configuration.maxMemory > 0
+            ? min(configuration.maxMemory, capacity / 4 * 3) : capacity / 2
+    }
+
+    /// The most data that this node holds, in memory and in the cold tier together; 0 for no limit.
+    public var dataBytesMax: Int {
+        guard let hot = hotBytesMax else { return configuration.maxMemory }
+        return configuration.storage.maxBytes > 0 ? hot + configuration.storage.maxBytes : 0
+    }
+
+    /// `wal-max-size`, or the size of the cold data if that is more. Snapshots are written whole, so the log must grow
+    /// with the data to keep the write amplification constant.
+    public var walBytesMax: Int { max(configuration.walMaxSize, tier?.storedBytes ?? 0) }
 
     /// Nil if no key may be evicted.
     public var evictionPolicy: EvictionPolicy? {

@@ -1,6 +1,7 @@
 public import Bytes
 public import Raft
 public import Snapshot
+public import Tiering
 public import WAL
 
 /// What the engine asks the host to do. The engine fills it during a turn. The host drains it after
@@ -12,6 +13,8 @@ public struct Outbox: ~Copyable {
     public var logReads: [LogReadRequest] = []
     /// Commands for the snapshot thread, in order. The host takes them out after every `endTurn`.
     public var snapshotCommands: [SnapshotCommand] = []
+    /// Work for the value store's threads. The host takes it out after every `endTurn`.
+    public var storeCommands: [StoreCommand] = []
     /// WAL segments that may be reused or removed, oldest first.
     public var segmentsReleased: [UInt64] = []
     /// `Engine.nodeID`, `peerAddresses` or `clusterToken` may have changed. The host tells the

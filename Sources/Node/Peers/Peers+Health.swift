@@ -64,8 +64,9 @@ extension Peers {
 
     /// A peer's memory, as of its last hello.
     public func memory(of at: Int) -> MemoryLimits.Node {
-        MemoryLimits.Node(
-            processBytes: all[at].hello?.processBytes ?? 0, maxMemory: all[at].hello?.maxMemory ?? 0
-        )
+        let hotBytes = all[at].hello?.hotBytes ?? 0
+        return MemoryLimits.Node(
+            processBytes: all[at].hello?.processBytes ?? 0,
+            maxMemory: hotBytes > 0 ? hotBytes : all[at].hello?.maxMemory ?? 0)
     }
 }

@@ -33,6 +33,26 @@ extension Metrics {
         Row("used_memory_dataset", "redis_memory_used_dataset_bytes", "Memory of keys and values"),
         Row("used_memory_overhead", "redis_memory_used_overhead_bytes", "Memory of all else"),
         Row("used_memory_startup", "redis_memory_used_startup_bytes", "Memory of an empty node"),
+        Row("cold_bytes", "skein_storage_cold_bytes", "Bytes of the values in the value store"),
+        Row("cold_values", "skein_storage_cold_values", "Values in the value store"),
+        Row(
+            "storage_max_size", "skein_storage_max_bytes",
+            "The directive storage-max-size; 0: no limit"),
+        Row(
+            "storage_hits", "skein_storage_hits_total", "Uses of keys whose value was in memory",
+            .counter),
+        Row(
+            "storage_misses", "skein_storage_misses_total", "Uses of keys whose value was cold",
+            .counter),
+        Row(
+            "storage_spills", "skein_storage_spills_total", "Values written to the value store",
+            .counter),
+        Row(
+            "storage_blocking_loads", "skein_storage_blocking_loads_total",
+            "Loads for which the event loop has waited", .counter),
+        Row(
+            "storage_throttling_writes", "skein_storage_throttling_writes",
+            "Whether writes wait for spilling"),
         Row("maxmemory", "redis_memory_max_bytes", "The directive maxmemory; 0: no limit"),
         Row("maxmemory", "redis_config_maxmemory", "The directive maxmemory; 0: no limit"),
         Row(

@@ -225,6 +225,11 @@ struct Metrics {
                 "etcd_disk_wal_fsync_duration_seconds",
                 "How long syncs of the log took; all groups share it", times)
         }
+        for (_, times) in node.histograms("storage_load_usec") {
+            output.histogram(
+                "skein_storage_load_duration_seconds", "How long commands waited for cold values",
+                times)
+        }
         for (peer, times) in node.histograms("round_trip_usec_") {
             output.histogram(
                 "etcd_network_peer_round_trip_time_seconds",

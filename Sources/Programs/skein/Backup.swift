@@ -195,7 +195,8 @@ struct Restore: ParsableCommand {
             The new cluster has nothing to do with the old one, whose nodes it refuses.
 
             With --groups, the keys are divided anew among that many groups, fewer or more than the \
-            backup has. This needs as much memory as the node will.
+            backup has. This needs memory for all keys, and for their values unless the \
+            configuration has a storage-engine.
 
             Exits with 0 when it is done, with 1 when the backup is damaged, with 2 when it cannot be \
             read or the directory cannot be written.

@@ -78,25 +78,52 @@ struct Status: ParsableCommand {
             + (node.hasOldSettings ? ["old-settings"] : [])).joined(separator: ",")
     }
 
+    private static let storageProblems = [
+        "full": "the disk of its value store is full",
+        "max-size": "memory is nearly full, and storage-max-size is reached",
+        "nothing-to-spill":
+            "memory is nearly full of keys, and of values that cannot move to disk. Raise maxmemory",
+    ]
+
+    private static func storage(of node: ClusterStatus.Node) -> [String] {
+        guard let storage = node.storage else {
+            return [["down", "unreachable"].contains(node.state) ? "?" : "memory", "", "", ""]
+        }
+        return [
+            storage.engine, "\(FileSize(storage.coldBytes))",
+            "\(storage.hitRate / 10).\(storage.hitRate % 10) %",
+            latency(storage.loadP99 > 0 ? storage.loadP99 : nil),
+        ]
+    }
+
     private static func lines(_ status: ClusterStatus) -> [String] {
         var lines = [headline(status), status.advice, ""]
         let hasLabels = status.nodes.contains {
             !$0.member.zone.isEmpty || !$0.member.machine.isEmpty
         }
+        let hasStorage = status.nodes.contains { $0.storage != nil }
         lines += table(
             ["NODE", "ADDRESS", "STATE", "REPLICAS", "LEADS"]
+                + (hasStorage ? ["STORAGE", "COLD", "HIT RATE", "LOAD P99"] : [])
                 + (hasLabels ? ["HOST", "ZONE"] : []),
             status.nodes.map { node in
-                let row: [String] = [
+                var row: [String] = [
                     node.member.name, node.member.address, state(of: node), "\(node.replicas)",
                     node.state == "unreachable" ? "?" : "\(node.leaders)",
                 ]
+                if hasStorage { row += storage(of: node) }
                 return hasLabels ? row + [node.member.machine, node.member.zone] : row
             })
         if let count = status.scarceMachines {
             lines.append(
                 "too few hosts: \(count) for replication-factor \(status.replicationFactor). Add a host, or lower the factor"
             )
+        }
+        for node in status.nodes {
+            guard let problem = node.storage.flatMap({ storageProblems[$0.status] }) else {
+                continue
+            }
+            lines.append("\(node.member.name): \(problem)")
         }
         for node in status.nodes where !node.fileDiffers.isEmpty {
             lines.append(

@@ -49,6 +49,8 @@ public enum Fault: Int, CaseIterable, Sendable, Comparable {
     case upgraded, versionsMixed, versionRaised
     /// A command was refused for `maxmemory`.
     case memoryRefused
+    /// `coldLoad`: values were read from a value store. `storeDamaged`: a node found one damaged, and stopped.
+    case coldLoad, storeDamaged
 
     public static func < (left: Fault, right: Fault) -> Bool { left.rawValue < right.rawValue }
 }

@@ -4,6 +4,7 @@ internal import Engine
 internal import NodeCore
 internal import Raft
 internal import Snapshot
+internal import Tiering
 
 /// Processes on nodes: turns, snapshots, pair liveness, and the checks after each turn.
 extension Simulation {
@@ -183,6 +184,7 @@ extension Simulation {
         for batch in outbound.batches { process.log.add(batch) }
         process.log.release(outbound.segmentsReleased, on: node.disk)
         startSnapshotStep(on: node)
+        startStoreCommands(outbound.storeCommands, on: node)
         startSync(on: node)
         logReads += outbound.reads.count
         for wish in outbound.reads {
@@ -230,6 +232,7 @@ extension Simulation {
         if exit == .orderly {
             node.process?.log.stop(on: node.disk, hasCapacity: node.diskFullUntil <= now)
         }
+        let isStoreDamaged = node.process?.store?.hasDamaged ?? false
         crash(node.number, powerCut: false)
         switch exit {
         case .orderly:
@@ -237,6 +240,9 @@ extension Simulation {
             scheduleRestart(node.number)
         case .fatal(let reason) where expectsRefusal == node.number:
             node.refusal = reason
+        case .fatal(let reason) where isStoreDamaged && reason.hasPrefix(ColdTier.failurePrefix):
+            counts.add(.storeDamaged)
+            scheduleRestart(node.number)
         case .fatal(let reason) where isDamageMet(reason, on: node):
             counts.add(.damageMet)
             scheduleRestart(node.number)

@@ -1,4 +1,5 @@
 public import Bytes
+internal import Tiering
 
 /// A simulated cluster with its clients and faults, in one thread and driven by one seed.
 ///
@@ -26,6 +27,7 @@ public final class Simulation {
         case isSpaceCheckDue(node: Int, life: Int)
         case logRead(node: Int, life: Int, LogReadWish)
         case snapshotStep(node: Int, life: Int)
+        case storeCommand(node: Int, life: Int, StoreCommand)
         case livenessTimer(node: Int, life: Int)
         case client(Int, generation: Int)
         case timeoutAt(Int, generation: Int)
@@ -192,6 +194,7 @@ public final class Simulation {
         case .isSpaceCheckDue(let node, let life): checkFreeSpace(on: node, life: life)
         case .logRead(let node, let life, let wish): respond(wish, on: node, life: life)
         case .snapshotStep(let node, let life): snapshotStepped(on: node, life: life)
+        case .storeCommand(let node, let life, let command): finish(command, on: node, life: life)
         case .livenessTimer(let node, let life): sendPings(from: node, life: life)
         case .client(let number, let generation): act(client: number, generation: generation)
         case .timeoutAt(let number, let generation):

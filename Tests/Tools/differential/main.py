@@ -27,6 +27,7 @@ def arguments():
     parser.add_argument("--skein", metavar="PORT", help="a running server instead of starting one; "
                         "several ports with commas: the first gets most of the commands. It is emptied!")
     parser.add_argument("--groups", type=int, default=1, metavar="G", help="initial-groups")
+    parser.add_argument("--spill", choices=("rocksdb", "sqlite"), help="move every value to this engine after each command")
     parser.add_argument("--failures", type=int, default=5, metavar="N", help="stop after N different ones (5)")
     parser.add_argument("--shrink-seconds", type=float, default=20, metavar="S", help="for each failure (20)")
     parser.add_argument("--families", metavar="A,B", help="only commands of these families (see commands.py)")
@@ -125,6 +126,7 @@ def compare_with_skein(options):
             if count not in started:
                 started[count] = Skein(
                     count, "--enable-debug-command", "yes", "--auth-delay", "0",
+                    *(("--storage-engine", options.spill, "--debug-spill-everything", "yes") if options.spill else ()),
                     *(("--initial-groups", str(options.groups)) if options.groups > 1 else ()))
             nodes = started[count].nodes()
             found += len(run_mode(title, reference.nodes()[0], nodes, resp, options, started[count].revive))

@@ -1,7 +1,10 @@
 import Bytes
 import Cluster
 import RESP
+import Simulator
 import Store
+import TestSupport
+import Tiering
 
 @testable import Commands
 
@@ -17,6 +20,7 @@ final class Runner {
         context.random = SeededGenerator(seed: seed)
         context.keyspace.logTime = 1_000_000
         context.clock = 1_000_000
+        if spillsEverything { context.keyspace.tier = ColdTier(simulated: SimulatedStore()) }
     }
 
     /// Runs a command as the engine would: writes as log entries at log time, reads by the clock.
@@ -37,6 +41,7 @@ final class Runner {
         case .found(let spec):
             context.mode = spec.isWrite ? .apply : .read
             outcome = spec.run(&context, request)
+            try! context.keyspace.tier?.executeCommands()
         case let other:
             CommandTable.writeError(other, request, to: &context.reply)
         }

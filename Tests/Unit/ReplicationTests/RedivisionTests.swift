@@ -52,7 +52,7 @@ import Testing
         }
         for group in sources(to).reversed() {
             var chunks: [[UInt8]] = []
-            division.takeImage(of: GroupID(group.id), slots: group.slots, chunkBytes: 100) {
+            try division.takeImage(of: GroupID(group.id), slots: group.slots, chunkBytes: 100) {
                 chunks.append($0.copyBytes())
             }
             #expect(chunks.dropLast().allSatisfy { $0.count == 100 })

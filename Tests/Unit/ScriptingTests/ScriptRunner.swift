@@ -4,7 +4,10 @@ import Cluster
 import Commands
 import RESP
 import Scripting
+import Simulator
 import Store
+import TestSupport
+import Tiering
 
 /// Runs scripts on a keyspace, as a leader does.
 final class ScriptRunner {
@@ -25,6 +28,7 @@ final class ScriptRunner {
                 isOrdered: false))
         context.keyspace.logTime = 1_000_000
         context.mode = .apply
+        if spillsEverything { context.keyspace.tier = ColdTier(simulated: SimulatedStore()) }
         machine = ScriptMachine(memory: memory)
     }
 

@@ -5,6 +5,7 @@ internal import PeerProtocol
 public import RESP
 internal import Raft
 internal import Store
+internal import Tiering
 
 /// Reads that a client sent between its writes. They are not logged: this node's replica executes
 /// each of them just before it applies the next write that this node sends to the group.
@@ -168,7 +169,12 @@ extension Replica {
         _ request: Request, after previous: UInt64, before place: UInt64,
         flags: LoggedCommand.Flags, database: Int
     ) -> UInt64 {
-        delivery.placed.append(
+        if let tier, case .found(let spec) = CommandTable.resolve(request),
+            state.context.requestValues(of: request, spec, in: database) > 0
+        {
+            loadAhead.placedTicket = tier.lastTicket
+        }
+        return delivery.placed.append(
             request, after: previous, before: place, flags: flags, database: database)
     }
 

@@ -3,10 +3,14 @@ internal import Commands
 internal import DequeModule
 internal import RESP
 internal import Raft
+internal import Tiering
 
 /// Reads that wait at the leader, or at a follower that answers them itself, in the order of their
 /// arrival. Each waits for a ReadIndex round that began after its arrival, and until everything
 /// that was committed before that round is applied.
+///
+/// A read whose turn has come, but whose values are cold, is *parked* until they are loaded, so that it delays no other
+/// client. Later reads of its session are parked behind it.
 struct ReadBacklog: ~Copyable {
     struct Item {
         var origin: Origin
@@ -32,6 +36,15 @@ struct ReadBacklog: ~Copyable {
         /// has expired by the clock, but not by the log's time. Then all reads that wait get the
         /// clock of that attempt.
         var clock: Int64?
+        /// It has waited for its values, and does not wait again.
+        var wasParked = false
+    }
+
+    /// Identifies a read.
+    private struct Name: Hashable {
+        let origin: Origin
+        let queue: OriginQueue
+        let sequence: UInt64
     }
 
     private(set) var items = Deque<Item>()
@@ -39,8 +52,15 @@ struct ReadBacklog: ~Copyable {
     /// The number of reads, counted from the back, that have no round yet.
     private(set) var waiting = 0
 
-    var isEmpty: Bool { items.isEmpty }
-    var byteCount: Int { bytes.count }
+    /// In the order of arrival, and so of their tickets.
+    private var parked = Deque<(item: Item, ticket: LoadTicket)>()
+    private var parkedBytes = ByteBuffer()
+    /// How often each read is parked: an origin may send one twice.
+    private var parkedCounts: [Name: Int] = [:]
+
+    var isEmpty: Bool { items.isEmpty && parked.isEmpty }
+    var hasParked: Bool { !parked.isEmpty }
+    var byteCount: Int { bytes.count + parkedBytes.count }
     var first: Item? { items.first }
     /// The newest round that a read has; 0 if none has one.
     var lastRound: UInt64 { items.count > waiting ? items[items.count - waiting - 1].round : 0 }
@@ -87,6 +107,7 @@ struct ReadBacklog: ~Copyable {
 
     /// Makes all reads wait for a new round.
     mutating func forgetRounds() {
+        unpark(upTo: .max, haveWaited: false)
         for at in items.indices {
             items[at].round = 0
             items[at].clock = nil
@@ -127,8 +148,64 @@ struct ReadBacklog: ~Copyable {
         waiting = min(waiting, items.count)
     }
 
+    // MARK: Cold values
+
+    /// Starts to load the first read's values, and returns the bytes that it would have to wait for.
+    func requestValuesOfFirst(_ state: inout ReplicatedState) -> Int {
+        guard let first = items.first else { invariantFailed("no read to load for") }
+        return state.requestValues(ofRead: bytes.readable.extracting(0..<first.length), first)
+    }
+
+    /// Whether the previous read of the same session is parked.
+    func followsParked(_ item: Item) -> Bool {
+        hasParked && item.order.previous > 0
+            && parkedCounts[
+                Name(origin: item.origin, queue: item.queue, sequence: item.order.previous)] != nil
+    }
+
+    mutating func parkFirst(until ticket: LoadTicket) {
+        guard let item = items.first else { invariantFailed("no read to park") }
+        parked.append((item, ticket))
+        Self.copy(item.length, from: bytes, to: &parkedBytes)
+        parkedCounts[
+            Name(origin: item.origin, queue: item.queue, sequence: item.sequence), default: 0] += 1
+        removeFirst()
+    }
+
+    /// Returns the parked reads whose loads have ended to the front, behind those that have returned before.
+    mutating func unpark(upTo ticket: LoadTicket, haveWaited: Bool = true) {
+        let count = parked.firstIndex { $0.ticket > ticket } ?? parked.count
+        guard count > 0 else { return }
+        let place = items.firstIndex { !$0.wasParked } ?? items.count
+        let offset = items[..<place].reduce(0) { $0 + $1.length }
+        var length = 0
+        for at in place..<place + count {
+            var item = parked.removeFirst().item
+            item.wasParked = haveWaited
+            items.insert(item, at: at)
+            length += item.length
+            let name = Name(origin: item.origin, queue: item.queue, sequence: item.sequence)
+            parkedCounts[name] = parkedCounts[name].flatMap { $0 > 1 ? $0 - 1 : nil }
+        }
+        // The clock of a later read was taken after the arrival of the earlier ones, too.
+        for at in (0..<min(place + count, items.count - 1)).reversed() where items[at].clock == nil
+        {
+            items[at].clock = items[at + 1].clock
+        }
+        let others = bytes.take()
+        bytes.append(others.readable.extracting(0..<offset))
+        Self.copy(length, from: parkedBytes, to: &bytes)
+        bytes.append(others.readable.extracting(offset..<others.count))
+        parkedBytes.consume(length)
+    }
+
+    private static func copy(_ count: Int, from: borrowing ByteBuffer, to: inout ByteBuffer) {
+        to.append(from.readable.extracting(0..<count))
+    }
+
     /// Leadership is lost: the origins will ask again.
     mutating func removeAll() {
+        unpark(upTo: .max)
         items.removeAll()
         bytes.removeAll(keepingCapacityUpTo: ReplicationLimits.idleBufferBytes)
         waiting = 0

@@ -171,6 +171,8 @@ extension Replica {
     /// Removes old entries from memory.
     public mutating func evictLog(toBytes bytes: Int) {
         core.evictLog(toBytes: bytes, applied: state.applied)
+        // With a slow store, entries arrive faster than they are applied. They are read back from the WAL then.
+        if tier != nil { core.evictLog(toBytes: 2 * bytes, applied: core.commit) }
     }
 
     public mutating func compact(upTo index: LogIndex) { core.compact(upTo: index) }

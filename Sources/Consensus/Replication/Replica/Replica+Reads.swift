@@ -4,6 +4,7 @@ internal import PeerProtocol
 public import RESP
 public import Raft
 internal import Store
+internal import Tiering
 
 extension Replica {
     /// Whether a read that arrives now may be answered from the state at once: this replica leads
@@ -18,7 +19,7 @@ extension Replica {
         /// The reply would be longer than permitted; a part of it was written.
         case tooLong
         /// The read must wait in the backlog: it met a key that has expired by the clock, but not by the log's time, or
-        /// it is a WATCH or a WAIT. Or its keys are locked or in another group, which the client's node will learn then.
+        /// a cold value, or it is a WATCH or a WAIT. Or its keys are locked or in another group, which the client's node will learn then.
         case mustWait
         /// A script must go through the log. Nothing was written.
         case needsLog
@@ -36,7 +37,8 @@ extension Replica {
         // the backlog tells it.
         if flags.contains(.watches) || flags.contains(.countsReplicas) { return .mustWait }
         guard state.hasSlots(upTo: slotsEnd), ReplicatedState.owns(request, spec, state.slots),
-            !state.isLocked(reading: request, spec)
+            !state.isLocked(reading: request, spec),
+            state.context.requestValues(of: request, spec, in: database) == 0
         else { return .mustWait }
         usedLease = true
         swap(&state.context.reply.bytes, &output)
@@ -114,6 +116,7 @@ extension Replica {
         serveIndexRequests()
         hasMoreToServe = false
         guard !isRunningScript else { return }
+        if backlog.hasParked, let tier { backlog.unpark(upTo: tier.completedTicket) }
         serveBacklog(holdsPeers: holdsPeers, moment)
         guard !watches.isEmpty else { return }
         swap(&backlog, &watches)
@@ -172,6 +175,12 @@ extension Replica {
             }
             if clock != nil, let held = item.clock, held > state.context.keyspace.logTime {
                 return held
+            }
+            if !item.wasParked, let tier, tier.valueCount > 0 || backlog.hasParked,
+                backlog.requestValuesOfFirst(&state) > 0 || backlog.followsParked(item)
+            {
+                backlog.parkFirst(until: tier.lastTicket)
+                continue
             }
             guard let time = item.clock ?? clock else {
                 invariantFailed("a read with an index and without a clock")

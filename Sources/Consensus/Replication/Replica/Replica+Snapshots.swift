@@ -104,7 +104,7 @@ extension Replica {
     public mutating func fail(_ reason: String) { state.failure = reason }
 
     /// Nobody waits for entries that are being read back.
-    public mutating func forgetReads() { isFetching = false }
+    public mutating func forgetReads() { (isFetching, loadAhead.fetched) = (false, nil) }
 
     /// Makes a durable snapshot the state of this replica. False when the replica is newer already.
     public mutating func install(

@@ -6,6 +6,7 @@ internal import RESP
 public import Raft
 public import Scripting
 public import Store
+internal import Tiering
 
 /// This node's replica of one Raft group: consensus, state, and work in progress.
 ///
@@ -39,6 +40,7 @@ public struct Replica: ~Copyable {
     var watches = ReadBacklog()
     var readIndex = ReadIndexRequests()
     var inbound = InboundStreams()
+    var loadAhead = LoadAhead()
     var consistencyCheck = ConsistencyCheckBoard()
     /// Times of the entries in flight, for INFO.
     public internal(set) var timeline = WriteTimeline()
@@ -131,7 +133,15 @@ public struct Replica: ~Copyable {
         hasMoreToApply = false
         guard hasState, !isRunningScript else { return nil }
         if pausesForImage, state.context.keyspace.isImaging { return nil }
-        while state.applied < core.commit, state.failure == nil, !isPaused {
+        let tier = tier
+        if let tier, let records = loadAhead.fetched {
+            guard !loadAhead.holds(state.applied + 1, tier, isLeader: isLeader) else { return nil }
+            loadAhead.fetched = nil
+            if let failure = applyFetched(records.span) { state.failure = failure }
+        }
+        while state.failure == nil, !isPaused {
+            if let tier, loadAheadOfApply(tier) { return nil }
+            guard state.applied < core.commit else { break }
             let next = state.applied + 1
             var work = scratch.take()
             let found = Self.copyEntry(core.log, at: next, into: &work, allowance: &allowance)
@@ -186,9 +196,24 @@ public struct Replica: ~Copyable {
             if fetch.from < core.log.firstIndex { return nil }
             return "committed entries of \(group) cannot be read back"
         }
+        return applyFetched(records)
+    }
+
+    private mutating func applyFetched(_ records: Span<UInt8>) -> String? {
+        isFetching = false
         var entries = EntryRecords(records)
         do throws(DecodeError) {
-            while let entry = try entries.next() { applyFetched(entry) }
+            while let entry = try entries.next() {
+                if let tier, entry.index == state.applied + 1, hasState,
+                    loadAheadOfApply(records, tier)
+                {
+                    (loadAhead.fetched, isFetching) = (
+                        SharedBytes(ByteBuffer(copying: records)), true
+                    )
+                    break
+                }
+                applyFetched(entry)
+            }
         } catch {
             return "committed entries of \(group) are damaged: \(error)"
         }

@@ -30,7 +30,9 @@ extension Replica {
         if let open = proposals.batch.take() {
             batch = open
         } else {
-            guard isSettled, let time = logTime(at: moment) else { return .waiting }
+            guard isSettled, !loadAheadOfScripts(), let time = logTime(at: moment) else {
+                return .waiting
+            }
             batch = beginBatch(at: time, ceilings: ceilings(moment))
         }
         var instructions = scriptInstructions

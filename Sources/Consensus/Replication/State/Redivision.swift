@@ -3,8 +3,10 @@ public import Cluster
 internal import Commands
 public import Raft
 internal import Store
+public import Tiering
 
-/// Turns the images of a backup's groups into images of groups with other slots. It holds all keys in memory.
+/// Turns the images of a backup's groups into images of groups with other slots. It holds all keys in memory, and
+/// without a tier all values, too.
 ///
 /// Keys, scripts and client sessions carry over. What concerns the old nodes' commands does not: deduplication, reassembly
 /// and transactions, of which none is half done in a backup (`BackupMark`). Key affinity is learned anew.
@@ -17,12 +19,29 @@ public final class Redivision {
     /// The sessions of each source that is loaded.
     private var sessions: [ClientSessions] = []
     private var scripts = ScriptRegistry()
+    /// The size of the keyspace at which its values are next spilled.
+    private var spillAt = spilledBytesMin
+    private static let spilledBytesMin = 16 << 20
 
     /// - Parameter sources: the old groups, which cover all slots in ascending order.
     public init(of sources: [ClusterMap.Group], seed: SipHash) {
         self.seed = seed
         self.sources = sources
         state = Self.emptyState(GroupID(sources[0].id), sources[0].slotsAtBirth, seed)
+    }
+
+    /// Sets where values wait. Call it before anything is loaded.
+    public func use(_ tier: ColdTier) { state.context.keyspace.tier = tier }
+
+    /// Moves all values to the tier if enough have been loaded since the last time. Blocks.
+    public func spill() throws(ValueStoreError) {
+        guard let tier = state.context.keyspace.tier, state.context.keyspace.memoryBytes > spillAt
+        else { return }
+        var sweep = Sweep(bytes: .max, visits: .max, isUrgent: true, storeBytes: .max)
+        while !state.context.keyspace.sweep(&sweep) { try tier.executeCommands() }
+        while state.context.keyspace.reclaim(budget: 1 << 20) {}
+        // Each sweep visits all keys, so they become rarer as those grow.
+        spillAt = state.context.keyspace.memoryBytes / 2 * 3 + Self.spilledBytesMin
     }
 
     /// Reads the next bytes of the current source's image.
@@ -56,7 +75,7 @@ public final class Redivision {
     public func takeImage(
         of group: GroupID, slots: SlotRange, chunkBytes: Int,
         _ body: (consuming ByteBuffer) throws -> Void
-    ) rethrows {
+    ) throws {
         invariant(sessions.count == sources.count, "groups are divided before all are loaded")
         var part = Self.emptyState(group, slots, seed)
         if slots.first.raw == 0 {
@@ -76,6 +95,7 @@ public final class Redivision {
         var isOver = false
         while !isOver {
             isOver = image.proceed(&part.context.keyspace, into: &stream, budget: chunkBytes)
+            try part.context.keyspace.tier?.executeCommands()
             while stream.count >= (isOver ? 1 : chunkBytes) {
                 let count = min(stream.count, chunkBytes)
                 try body(ByteBuffer(copying: stream.readable.extracting(0..<count)))

@@ -17,7 +17,7 @@ extension Replica {
     ) -> Bool {
         guard hasState, !isWitness, !isRunningScript, state.failure == nil,
             !needsLease || canReadByLease(now: moment.now, liveness: moment.liveness),
-            let clock = logTime(at: moment)?.time
+            let clock = logTime(at: moment)?.time, state.requestValues(ofReadStep: step) == 0
         else { return false }
         swap(&state.context.reply.bytes, &output)
         perform(readStep: step, clock: clock, limit: limit, asLeader: needsLease)
@@ -28,11 +28,13 @@ extension Replica {
     /// The same for a peer's step, under the lease: see `read`.
     public mutating func read(
         step: Span<UInt8>, clock: Int64, limit: Int, into output: inout ByteBuffer
-    ) {
+    ) -> ReadOutcome {
+        guard state.requestValues(ofReadStep: step) == 0 else { return .mustWait }
         usedLease = true
         swap(&state.context.reply.bytes, &output)
         perform(readStep: step, clock: clock, limit: limit, asLeader: true)
         swap(&state.context.reply.bytes, &output)
+        return .done
     }
 
     mutating func perform(readStep step: Span<UInt8>, clock: Int64, limit: Int, asLeader: Bool) {

@@ -55,14 +55,15 @@ struct CollectionPlace {
     /// The key's item; nil if the collection belongs to no key.
     var keyed: Home? { home ?? newborn?.home }
 
+    /// The item that holds the value.
     var item: Item {
-        if let home { return home.item }
+        if let home { return home.item.resident }
         return otherItem
     }
 
     private var otherItem: Item {
         if let part { return part }
-        if let home = newborn!.home { return home.item }
+        if let home = newborn!.home { return home.item.resident }
         return newborn!.own!.item
     }
 

@@ -26,6 +26,7 @@ extension OpenItem {
                 unsafe pass.move($0, bytes: $1)
             }
         case .shared: unsafe moveBox(SharedSlice.self, &pass)
+        case .cold: unsafe moveBox(ColdValue.self, &pass)
         case .listPack, .hashPack, .sortedSetPack: setPack(item.pack.moved(&pass))
         case .intset: setIntegers(item.integers.moved(&pass))
         case .listTree: return unsafe moveBox(ListTree.self, &pass).pointee.defragment(&pass)

@@ -1,5 +1,6 @@
 internal import Bytes
 internal import Cluster
+internal import Tiering
 
 /// An image in progress: its position, and the old contents of keys that have changed since it
 /// began.
@@ -54,6 +55,9 @@ struct ImageState: ~Copyable {
     var bytesMax = Int.max
     /// The image has exceeded `bytesMax`. It keeps nothing any more, and can only be abandoned.
     private(set) var isOverLimit = false
+
+    /// Whether the next key's value is being loaded from the cold tier.
+    var awaitsValue = false
 
     /// Writes the stream.
     var writer = ImageWriter()
@@ -352,6 +356,56 @@ struct ImageState: ~Copyable {
         return open
     }
 
+    // MARK: Cold values
+
+    /// Keys that one `readAhead` looks at, in the tables and among the kept ones.
+    private static let readAheadKeysMax = 2048
+
+    /// Whether a key's value can be written without waiting for the disk. If not, it is requested, together with those
+    /// of the following keys.
+    func prepare(_ item: Item, at site: Keyspace.Site, in databases: borrowing DatabaseArray)
+        -> Bool
+    {
+        guard !item.isResident else { return true }
+        let (tier, stored) = unsafe (item.cold.pointee.tier, item.cold.pointee.stored)
+        if tier.isLoading(stored) { return false }
+        if tier.request(stored, inBackground: true) { return true }
+        if isFlushed & 1 << UInt16(site.database) == 0 {
+            readAhead(in: databases[place(ofDatabase: site.database)], from: site, tier)
+        } else {
+            readAhead(in: flushed[site.database], from: site, tier)
+        }
+        return false
+    }
+
+    private func readAhead(
+        in database: borrowing Database, from start: Keyspace.Site, _ tier: ColdTier
+    ) {
+        var (keys, bytes) = (0, 0)
+        func request(_ item: Item?) -> Bool {
+            keys += 1
+            if let item, !item.isResident {
+                unsafe tier.request(item.cold.pointee.stored, inBackground: true)
+                bytes += item.coldBytes
+            }
+            return keys < Self.readAheadKeysMax && bytes < tier.limits.readAheadBytes
+        }
+        var end = Self.prefix(Keyspace.Site(database: start.database, slot: 0x3fff, hash: .max))
+        var next = database.firstOccupied(from: start.slot)
+        while let slot = next {
+            let goesOn = database.visit(slot: slot, from: slot == start.slot ? start.hash : 0) {
+                if request($1) { return true }
+                end = Self.prefix(Keyspace.Site(database: start.database, slot: slot, hash: $0))
+                return false
+            }
+            next = goesOn ? database.firstOccupied(from: slot + 1) : nil
+        }
+        (keys, bytes) = (0, 0)
+        kept.forEach(in: 0..<kept.count) { prefix, _, value in
+            prefix <= end && request(Self.item(value)?.item)
+        }
+    }
+
     // MARK: The end
 
     /// Ends the image and moves everything kept to `queue`.
@@ -366,7 +420,7 @@ struct ImageState: ~Copyable {
         queue.retire(kept: tree, bytes: bytes)
         (bytes, sharedStringBytes, bytesMax, isOverLimit) = (0, 0, .max, false)
         isFlushed = 0
-        isActive = false
+        (isActive, awaitsValue) = (false, false)
         advance(toDatabase: 0)
         writer = ImageWriter()
         name.removeAll(keepingCapacityUpTo: 4096)

@@ -1,4 +1,5 @@
 internal import Bytes
+internal import Tiering
 
 /// Writes keys in the format of `ImageFormat`, in slices.
 struct ImageWriter: ~Copyable {
@@ -8,8 +9,8 @@ struct ImageWriter: ~Copyable {
     private var keys: UInt64 = 0
     private var database = 0
 
-    /// Whether a key is partly written; `position` is then the progress within its value.
-    private var isWithinKey = false
+    /// The item that was last written, if only in part; `position` is then the progress within its value.
+    private var partial: Item?
     /// Bytes of a string, elements of a tree or list, or an offset in another pack.
     private var position = 0
     /// Whether the fields of a hash are written, and its times are next.
@@ -51,15 +52,25 @@ struct ImageWriter: ~Copyable {
     mutating func write(
         _ item: Item, in database: Int, _ bytes: inout ByteBuffer, limit: Int
     ) -> Bool {
-        if !isWithinKey {
+        if partial == nil {
             writeHead(item, in: database, &bytes)
-            isWithinKey = true
             position = 0
         }
+        partial = item
         guard writeValue(item, &bytes, limit) else { return false }
-        isWithinKey = false
+        partial = nil
         keys += 1
         return true
+    }
+
+    /// Whether the item's value is partly written. It must not be spilled then.
+    func isWithin(_ item: Item) -> Bool { partial == item }
+
+    /// Appends a whole value, without its count.
+    static func writeWhole(_ item: Item, _ bytes: inout ByteBuffer) {
+        var writer = ImageWriter()
+        let isWhole = writer.writeValue(item, &bytes, .max)
+        invariant(isWhole, "a value was cut without a limit")
     }
 
     private mutating func writeHead(
@@ -78,7 +89,9 @@ struct ImageWriter: ~Copyable {
         bytes.append(lengthPrefixed: item.key)
         switch item.imageTag {
         case .integer: break
-        case .bytes: bytes.append(varint: UInt64(item.stringBytes.count))
+        case .bytes:
+            let count = item.form == .cold ? item.coldBytes : item.stringBytes.count
+            bytes.append(varint: UInt64(count))
         case .stream: unsafe item.stream.pointee.writeHead(&bytes)
         default: bytes.append(varint: UInt64(item.elementCount))
         }
@@ -147,6 +160,16 @@ struct ImageWriter: ~Copyable {
             return true
         case .stream:
             return unsafe writeStream(item.stream.pointee, &bytes, limit)
+        case .cold:
+            // In one piece, because a loaded copy may be gone by the next slice.
+            invariant(position == 0, "a value was spilled while it was partly written")
+            if let loaded = unsafe item.cold.pointee.loaded {
+                Self.writeWhole(loaded, &bytes)
+            } else {
+                let stored = unsafe item.cold.pointee.stored
+                unsafe item.cold.pointee.tier.withBytes(of: stored) { bytes.append($0) }
+            }
+            return true
         }
     }
 
@@ -221,7 +244,7 @@ struct ImageWriter: ~Copyable {
 }
 
 extension Item {
-    fileprivate var imageTag: ImageTag {
+    var imageTag: ImageTag {
         switch form {
         case .integer: .integer
         case .embedded, .buffer, .shared: .bytes
@@ -234,6 +257,7 @@ extension Item {
         case .sortedSetTrees: .sortedSet
         case .timedHash: timedHash.fields.form == .hashPack ? .timedHashPack : .timedHash
         case .stream: .stream
+        case .cold: unsafe cold.pointee.tag
         }
     }
 }

@@ -16,7 +16,7 @@ extension Keyspace {
     public var isImaging: Bool { core.state.image.isActive }
 
     /// Appends the next part of the image: about `budget` bytes, exceeded by at most one element
-    /// (strings are split), with work bounded accordingly. Returns true when the image is complete.
+    /// (strings are split) or one cold value, with work bounded accordingly. Returns true when the image is complete.
     ///
     /// The image's bytes depend only on the keyspace at `beginImage`, not on budgets or later
     /// changes. `reclaim` frees what the image has kept.
@@ -27,6 +27,7 @@ extension Keyspace {
         let start = bytes.count
         var limit = start + max(budget, 1)
         core.state.image.writer.writeHeader(&bytes)
+        core.state.image.awaitsValue = false
         while bytes.count < limit {
             guard let next = core.state.image.next(in: core.state.databases) else {
                 core.state.image.writer.writeEnd(&bytes, from: start)
@@ -34,6 +35,10 @@ extension Keyspace {
                 return true
             }
             if let item = next.item {
+                guard core.state.image.prepare(item, at: next.site, in: core.state.databases) else {
+                    core.state.image.awaitsValue = true
+                    break
+                }
                 let isWhole = core.state.image.writer.write(
                     item, in: next.site.database, &bytes, limit: limit)
                 if !isWhole { break }
@@ -46,6 +51,9 @@ extension Keyspace {
         core.state.image.writer.sum(bytes, from: start)
         return false
     }
+
+    /// Whether the last `continueImage` stopped at a cold value. Continue when the tier has loaded some.
+    public var isImageAwaitingValue: Bool { core.state.image.awaitsValue }
 
     /// Abandons the image in progress, if any. `reclaim` frees what it has kept.
     public mutating func abandonImage() {

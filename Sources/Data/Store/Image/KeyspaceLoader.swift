@@ -109,7 +109,11 @@ public struct KeyspaceLoader: ~Copyable {
                 string.append(try reader.readBytes(part))
                 left -= part
                 if left == 0 { finishString(&keyspace) }
-            case .elements: try readElement(&reader, keyspace.order, &keyspace)
+            case .elements:
+                try readElement(&reader, keyspace.order)
+                left -= 1
+                guard left == 0 else { break }
+                if isTimed { phase = .times } else { finish(&keyspace) }
             case .times: try beginTimes(&reader)
             case .complete: throw ImageError.trailingBytes
             case .failed: throw ImageError.damaged(field: "a part before this one")
@@ -207,13 +211,9 @@ public struct KeyspaceLoader: ~Copyable {
             phase = .string
             string.reserve(min(count, Self.reservedBytesMax))
             return
-        case .list: open.setBoxed(ListTree(), form: .listTree)
-        case .hashPack, .timedHashPack: open.setEmpty(.hashPack)
-        case .hash, .timedHash: open.setBoxed(RankedTree(), form: .hashTree)
-        case .intset: open.setEmpty(.intset)
-        case .set: open.setBoxed(RankedTree(), form: .setTree)
-        case .sortedSetPack: open.setEmpty(.sortedSetPack)
-        case .sortedSet: open.setBoxed(SortedSetTrees(), form: .sortedSetTrees)
+        case .list, .hashPack, .timedHashPack, .hash, .timedHash, .intset, .set, .sortedSetPack,
+            .sortedSet:
+            Self.begin(form, in: open)
         case .stream:
             open.setEmpty(.stream)
             unsafe open.item.stream.pointee.head = head
@@ -256,9 +256,45 @@ public struct KeyspaceLoader: ~Copyable {
 
     // MARK: Values
 
-    private mutating func readElement(
-        _ reader: inout ByteReader, _ order: SipHash, _ keyspace: inout Keyspace
-    ) throws {
+    /// Decodes a cold value, whose checksum was right, into an item without a key.
+    ///
+    /// A string becomes a buffer even if it is short: it can then move into its key without moving the key's item.
+    static func value(_ tag: ImageTag, count: Int, from bytes: Span<UInt8>, order: SipHash)
+        -> OpenItem
+    {
+        let open = OpenItem(key: Span(), headroom: 0, hasExpiry: false)
+        guard tag != .bytes else {
+            open.setBoxed(ByteBuffer(copying: bytes), form: .buffer)
+            return open
+        }
+        begin(tag, in: open)
+        var loader = KeyspaceLoader()
+        var reader = ByteReader(bytes)
+        loader.open = open
+        do {
+            for _ in 0..<count { try loader.readElement(&reader, order) }
+        } catch { invariantFailed("a cold value cannot be decoded: \(error)") }
+        invariant(reader.remaining == 0, "bytes behind a cold value")
+        loader.open = nil
+        if open.item.form == .listTree { open.shrinkListTree() }
+        return open
+    }
+
+    /// Makes an empty collection for `readElement`.
+    private static func begin(_ tag: ImageTag, in open: OpenItem) {
+        switch tag {
+        case .list: open.setBoxed(ListTree(), form: .listTree)
+        case .hashPack, .timedHashPack: open.setEmpty(.hashPack)
+        case .hash, .timedHash: open.setBoxed(RankedTree(), form: .hashTree)
+        case .intset: open.setEmpty(.intset)
+        case .set: open.setBoxed(RankedTree(), form: .setTree)
+        case .sortedSetPack: open.setEmpty(.sortedSetPack)
+        case .sortedSet: open.setBoxed(SortedSetTrees(), form: .sortedSetTrees)
+        case .integer, .bytes, .stream: invariantFailed("\(tag) has a head of its own")
+        }
+    }
+
+    private mutating func readElement(_ reader: inout ByteReader, _ order: SipHash) throws {
         guard let open else { invariantFailed("elements without a key") }
         let item = open.item
         switch item.form {
@@ -292,12 +328,9 @@ public struct KeyspaceLoader: ~Copyable {
             try readScored(&reader, order, open)
         case .timedHash: try readTime(&reader, order, item.timedHash)
         case .stream: try readStream(&reader, open)
-        case .integer, .embedded, .buffer, .shared, .listPack:
+        case .integer, .embedded, .buffer, .shared, .listPack, .cold:
             invariantFailed("a value of form \(item.form) has no elements")
         }
-        left -= 1
-        guard left == 0 else { return }
-        if isTimed { phase = .times } else { finish(&keyspace) }
     }
 
     private mutating func beginTimes(_ reader: inout ByteReader) throws {
@@ -403,6 +436,7 @@ public struct KeyspaceLoader: ~Copyable {
         open.isRaw = isRaw
         self.open = nil
         keyspace.core.add(open, at: site, expiry: open.item.hasExpiry ? open.expiry : nil)
+        keyspace.core.noteCandidate(open.item)
         keysLoaded += 1
         phase = .key
     }

@@ -5,6 +5,7 @@ internal import Glibc
 internal import Raft
 internal import Recovery
 internal import Snapshot
+internal import Tiering
 internal import WAL
 
 /// Creates the data directory of a new cluster's first node from a backup: for `skein restore`.
@@ -59,11 +60,16 @@ public struct DirectoryRestoration {
         let node = FirstNode(
             name: me.name, host: me.host, peerPort: UInt16(me.port),
             clientPort: UInt16(configuration.clientPort))
-        let division = try groups.map {
-            try Self.divide(map, check.snapshots, from: source, into: $0)
-        }
-        try Self.fill(configuration.dir, keys) {
-            try Self.found(map, check.snapshots, from: source, division, node, in: $0)
+        let division = try groups.map { try BackupDivision(map, check.snapshots, groups: $0) }
+        try Self.fill(configuration.dir, keys) { directory in
+            defer { try? StoreDirectory.empty(in: directory) }
+            if let division {
+                if let store = try StoreDirectory(in: directory, configuration) {
+                    division.use(ColdTier(store) { invariantFailed($0) })
+                }
+                try Self.load(division, from: source)
+            }
+            try Self.found(map, check.snapshots, from: source, division, node, in: directory)
         }
     }
 
@@ -84,7 +90,7 @@ public struct DirectoryRestoration {
     /// Removes what an interrupted restore left; refuses a directory that holds anything else.
     private static func clear(_ directory: DataDirectory) throws {
         let names = try directory.names().filter {
-            $0 != "LOCK" && $0 != "lost+found" && $0 != marker
+            $0 != "LOCK" && $0 != "lost+found" && $0 != marker && $0 != StoreDirectory.name
         }
         guard directory.contains(marker) else {
             guard names.isEmpty else {
@@ -98,12 +104,8 @@ public struct DirectoryRestoration {
         try directory.sync()
     }
 
-    /// Loads all keys of the backup, to be written as so many groups.
-    private static func divide(
-        _ map: BackupMap, _ snapshots: [SnapshotSummary], from backup: DataDirectory,
-        into groups: Int
-    ) throws -> BackupDivision {
-        let division = try BackupDivision(map, snapshots, groups: groups)
+    /// Loads all keys of the backup.
+    private static func load(_ division: BackupDivision, from backup: DataDirectory) throws {
         for source in division.sources {
             let path = backup.path(of: source.id.fileName)
             let read = try BackupFile.forEachChunk(of: source.id, in: backup) {
@@ -120,7 +122,6 @@ public struct DirectoryRestoration {
                     "\(path) cannot be divided: \(error). Restore it without --groups")
             }
         }
-        return division
     }
 
     private static func found(

@@ -12,8 +12,10 @@ enum DescriptorLimit {
     /// Frees space for `clients` clients and the process's own files. Raises the soft limit to the
     /// hard one, so that CONFIG SET maxclients has space too, and the hard limit if necessary and
     /// permitted.
-    static func ensureCapacity(forClients clients: Int, ioThreads: Int = 1) -> Outcome {
-        let reserved = reserved(ioThreads: ioThreads)
+    static func ensureCapacity(forClients clients: Int, ioThreads: Int = 1, hasStore: Bool = false)
+        -> Outcome
+    {
+        let reserved = reserved(ioThreads: ioThreads, hasStore: hasStore)
         let wanted = clients + reserved
         var limit = rlimit()
         guard getrlimit(resource, &limit) == 0 else {
@@ -34,14 +36,16 @@ enum DescriptorLimit {
     }
 
     /// The number of clients that the current limit allows.
-    static func clientsMax(ioThreads: Int) -> Int {
+    static func clientsMax(ioThreads: Int, hasStore: Bool = false) -> Int {
         var limit = rlimit()
         guard getrlimit(resource, &limit) == 0 else { return 0 }
-        return max(1, Int(clamping: limit.rlim_cur) - reserved(ioThreads: ioThreads))
+        return max(
+            1, Int(clamping: limit.rlim_cur) - reserved(ioThreads: ioThreads, hasStore: hasStore))
     }
 
-    private static func reserved(ioThreads: Int) -> Int {
+    private static func reserved(ioThreads: Int, hasStore: Bool) -> Int {
         ServerLimits.reservedDescriptors + (ioThreads - 1) * ServerLimits.ioThreadDescriptors
+            + (hasStore ? StoreDirectory.descriptorsMax : 0)
     }
 
     private static var resource: __rlimit_resource_t { __rlimit_resource_t(RLIMIT_NOFILE.rawValue) }

@@ -58,9 +58,9 @@ extension Dispatcher {
     ) -> Step {
         // A stale value could be older than an invalidation that the client has already got.
         if session.consistency.level != .linearizable, session.tracking == nil,
-            readStale(&session, request, spec, group: group, &replicas, &context)
+            let step = readStale(&session, request, spec, group: group, &replicas, &context)
         {
-            return .done
+            return step
         }
         if session.pipeline.wait == .nothing, replicas.contains(group),
             replicas[group].canReadByLease(now: context.now.boot, liveness: context.liveness)
@@ -83,19 +83,28 @@ extension Dispatcher {
         return queueRead(&session, request, spec, group: group, &router, replicas, &context)
     }
 
-    /// Serves a read from this node's replica if that is as fresh as the session demands. Otherwise the read becomes a
-    /// linearizable one, which also renews the replica's proof.
+    /// Serves a read from this node's replica if that is as fresh as the session demands. Otherwise this returns nil, and
+    /// the read becomes a linearizable one, which also renews the replica's proof.
     private mutating func readStale(
         _ session: inout Session, _ request: Request, _ spec: CommandSpec, group: GroupID,
         _ replicas: inout LocalReplicas, _ context: inout NodeContext
-    ) -> Bool {
+    ) -> Step? {
         guard session.pipeline.wait == .nothing, session.leaseMark == nil, replicas.keeps(group),
             let time = replicas[group].logTime(at: context.moment)?.time
-        else { return false }
+        else { return nil }
         if let (must, should) = session.consistency.demand(now: context.now.boot),
             !replicas[group].isFresh(after: must, renewal: should, context.moment)
         {
-            return false
+            return nil
+        }
+        // It cannot wait in the backlog like other reads, because it must not need a leader.
+        let waited = context.now.boot - (session.pipeline.blockedSince ?? context.now.boot)
+        if waited < EngineLimits.staleLoadTime,
+            waited + waited < context.configuration.requestTimeout,
+            replicas[group].state.context.requestValues(of: request, spec, in: session.database) > 0
+        {
+            waiting.awaitValues(session.id)
+            return blocked(&session, context)
         }
         let before = session.output.count
         let outcome = replicas[group].readStale(
@@ -104,11 +113,11 @@ extension Dispatcher {
             into: &session.output)
         guard outcome == .done else {
             session.output.truncate(to: before)
-            return false
+            return nil
         }
         context.diagnostics.count(.staleReads)
         finishInPlace(&session, spec, from: before, isProvisional: false, &context)
-        return true
+        return .done
     }
 
     /// Counts a read whose reply begins at `start` in the session's output.
@@ -145,7 +154,7 @@ extension Dispatcher {
     /// Executes a read under the leader's lease and appends its reply to the session's output. The
     /// reply is provisional until the lease is checked again at the end of the turn.
     ///
-    /// Returns false, with nothing written, if the read met an expired key that is not deleted yet,
+    /// Returns false, with nothing written, if the read met a cold value or an expired key that is not deleted yet,
     /// if it is a script that needs the log, or if there is no log time. It must be queued then.
     mutating func readInPlace(
         _ session: inout Session, _ request: Request, _ spec: CommandSpec, group: GroupID,

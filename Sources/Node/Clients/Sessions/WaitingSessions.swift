@@ -11,6 +11,8 @@ struct WaitingSessions: ~Copyable {
     private var blocked = RetryList(every: EngineLimits.blockedRetryInterval)
     /// Sessions whose commands wait until the client has read more output.
     private var held = RetryList(every: EngineLimits.heldOutputTime)
+    /// Those of the blocked sessions that wait for cold values.
+    private var loading: [SessionID] = []
     /// The parser for `WriteSearch`. All sessions share it, so that its buffers are reused.
     private var searchParser: RequestParser? = RequestParser()
 
@@ -47,6 +49,18 @@ struct WaitingSessions: ~Copyable {
         guard session.pipeline.blockedSince == nil else { return }
         session.pipeline.blockedSince = now
         blocked.add(session.id, now: now)
+    }
+
+    /// Has a blocked session retried as soon as some cold values have been loaded.
+    mutating func awaitValues(_ session: SessionID) {
+        if loading.last != session { loading.append(session) }
+    }
+
+    mutating func valuesLoaded(_ sessions: inout SessionTable) {
+        for id in loading {
+            if let index = sessions.index(of: id) { sessions.markReady(index) }
+        }
+        loading.removeAll(keepingCapacity: true)
     }
 
     /// Retries blocked sessions, and refuses the commands that have waited since `limit` or longer. Returns the number

@@ -95,7 +95,7 @@ extension Groups {
         case .take: beginStream(header, .reply, to: peer, &peers)
         }
         if version > context.cluster.clusterVersion || outrunsSnapshot(group, context)
-            || pressure.holdsWrites
+            || awaitsMemory(context)
             || !addProposal(group, run: run, hasScripts: hasScripts, &peers, context)
         {
             replicas[group].spoilStream(of: peer, isRead: false)
@@ -219,7 +219,7 @@ extension Groups {
     }
 
     /// Executes a peer's reads under the lease; the replies are provisional until the end of the turn. Returns false if
-    /// a read hit a key that has expired by the clock but not by the log's time; the caller then moves the whole run to
+    /// a read hit a cold value, or a key that has expired by the clock but not by the log's time; the caller then moves the whole run to
     /// the backlog.
     private mutating func readForPeer(
         _ run: Span<UInt8>, of stream: UInt64, group: GroupID, _ context: inout NodeContext
@@ -247,7 +247,7 @@ extension Groups {
                 let request = decoder.request(over: command.arguments)
                 var outcome = Replica.ReadOutcome.done
                 if command.kind == .step {
-                    replicas[group].read(
+                    outcome = replicas[group].read(
                         step: request[0], clock: time, limit: context.replyLimit,
                         into: &provisional.bytes)
                 } else if case .found(let spec) = CommandTable.resolve(request) {

@@ -90,6 +90,7 @@ extension Groups {
         let keyspace = Keyspace(
             ranges: slots.map { [$0] } ?? [], hash: seed, limits: EncodingLimits(),
             isOrdered: context.configuration.orderedIndex)
+        if group != .system { keyspace.tier = context.tier }
         add(
             core,
             ReplicatedState(

@@ -37,7 +37,7 @@ struct MemoryPressure {
     ) {
         let (now, process) = (context.now.boot, context.diagnostics.host.memoryBytes)
         let limit = min(
-            context.configuration.maxMemory,
+            context.hotBytesMax ?? context.configuration.maxMemory,
             process > 0 ? MemoryLimits.capacity(ofProcess: process) : .max)
         let excess = usedBytes - limit / 20 * 19
         mayEvict =

@@ -132,6 +132,8 @@ public final class SnapshotTaking {
     /// The number of chunks given to the host, and how many of them it has written.
     private(set) var given = 0
     public private(set) var written = 0
+    /// The image waits for a cold value.
+    var awaitsValue = false
     /// The group's `loggedBytes` when the last slice was written.
     private var loggedBefore = 0
 
@@ -174,6 +176,8 @@ public final class SnapshotTaking {
 
 /// A snapshot that is being loaded into its replica.
 final class SnapshotLoad {
+    /// The next chunk is not requested yet, because spilling lags.
+    var isHeld = false
     private static let tellInterval = Interval.seconds(1)
 
     let id: SnapshotID

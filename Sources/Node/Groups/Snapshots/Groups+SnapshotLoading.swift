@@ -5,6 +5,7 @@ internal import Peers
 internal import Raft
 internal import Replication
 internal import Snapshot
+internal import Tiering
 
 /// Loads snapshots into replicas: at the start, and when a leader has sent one.
 extension Groups {
@@ -28,7 +29,7 @@ extension Groups {
         guard let group = group(loading: id), let load = snapshots.groups[group].loading else {
             return
         }
-        if !isLast { snapshots.ask(.loadMore(id)) }
+        if !isLast { snapshots.loadMore(id, isHeld: context.tier?.holdsSnapshots == true) }
         do throws(SnapshotContentError) {
             try replicas[group].load(bytes.span, isLast: isLast)
             load.loaded(bytes.count)

@@ -403,7 +403,7 @@ extension Groups {
         else { return false }
         let logBytes = wal.distance(
             from: first, to: min(last, replicas[group].core.log.firstInMemory - 1), of: group)
-        guard logBytes > context.configuration.walMaxSize / 64 else { return false }
+        guard logBytes > context.walBytesMax / 64 else { return false }
         var keyBytes = 0
         for block in 0..<HashSlot.count / HashSlot.perBlock {
             keyBytes += replicas[group].state.context.keyspace.bytes(inBlock: block)

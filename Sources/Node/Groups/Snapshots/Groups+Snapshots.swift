@@ -80,7 +80,7 @@ extension Groups {
 
     /// Whether the WAL is near `wal-max-size` or the disk is nearly full. Idle groups may then have to free space too.
     func isLogPressed(_ context: borrowing NodeContext) -> Bool {
-        wal.heldBytes > context.configuration.walMaxSize / 4 * 3
+        wal.heldBytes > context.walBytesMax / 4 * 3
             || context.capacity.onDisk != .ample
     }
 
@@ -105,7 +105,7 @@ extension Groups {
     private func isDue(_ group: GroupID, _ context: borrowing NodeContext) -> Bool {
         let newest = snapshots.groups[group].newestIndex
         guard replicas[group].state.applied > newest else { return false }
-        if replicas[group].loggedBytes >= context.configuration.walMaxSize / 3 { return true }
+        if replicas[group].loggedBytes >= context.walBytesMax / 3 { return true }
         // Its first snapshot has failed. Until it has one, its parent can neither write nor receive any.
         if splits.unsaved[group] != nil, context.capacity.onDisk == .ample { return true }
         if waitsToCut(group) { return false }
@@ -117,7 +117,7 @@ extension Groups {
             let segment = WALLimits.segmentBytes(forLogOf: context.configuration.walMaxSize)
             return wal.bytesHeld(by: group) >= 2 * segment
         }
-        return wal.heldBytes > context.configuration.walMaxSize / 4 * 3
+        return wal.heldBytes > context.walBytesMax / 4 * 3
             && wal.oldestHolder == group
     }
 
@@ -210,6 +210,8 @@ extension Groups {
                 &taking.image, into: &taking.stream, budget: slice)
             budget -= max(taking.stream.count - before, 1024)
             snapshots.giveChunks(isOver: isOver)
+            taking.awaitsValue = replicas[group].state.context.keyspace.isImageAwaitingValue
+            if taking.awaitsValue { break }
         }
     }
 
@@ -221,7 +223,7 @@ extension Groups {
     func outrunsSnapshot(_ group: GroupID, _ context: borrowing NodeContext) -> Bool {
         guard let taking = snapshots.taking, taking.group == group else { return false }
         let written = taking.given * SnapshotLimits.chunkBytes
-        return replicas[group].loggedBytes > context.configuration.walMaxSize + written / 2
+        return replicas[group].loggedBytes > context.walBytesMax + written / 2
     }
 
     // MARK: Ending
@@ -313,9 +315,9 @@ extension Groups {
         wal.findOldestHolder()
         var target = durable.count > 1 ? durable[1].id.index : 0
         // A log beyond its limit is truncated to the newest snapshot. If that is damaged, the peers have the state.
-        let isLong = wal.heldBytes > context.configuration.walMaxSize
+        let isLong = wal.heldBytes > context.walBytesMax
         let isIdle =
-            wal.heldBytes > context.configuration.walMaxSize / 4 * 3
+            wal.heldBytes > context.walBytesMax / 4 * 3
             && wal.oldestHolder == group
             && replicas[group].state.applied == newest.index
         // The same applies when the disk is nearly full.
@@ -330,7 +332,7 @@ extension Groups {
                     // Keep the log after the snapshot that is being sent. Otherwise the follower
                     // would need another snapshot after this one, and so on. The larger the file,
                     // the longer it takes to send, and the longer the log may become meanwhile.
-                    if wal.heldBytes < 2 * context.configuration.walMaxSize + sending.fileBytes {
+                    if wal.heldBytes < 2 * context.walBytesMax + sending.fileBytes {
                         target = min(target, sending.id.index)
                     }
                 } else if !isLong, !isTight, follower.state == .replicate {
@@ -498,7 +500,7 @@ extension Groups {
             return cutLog(of: group, after: min(wanted, held.byAll), &context)
         }
         let isFull =
-            wal.bytesHeld(by: group) > context.configuration.walMaxSize
+            wal.bytesHeld(by: group) > context.walBytesMax
             || context.capacity.onDisk != .ample
         guard isFull, held.byLeader >= first else { return }
         context.log(

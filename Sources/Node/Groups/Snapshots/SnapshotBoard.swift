@@ -49,10 +49,23 @@ public struct SnapshotBoard: ~Copyable {
     }
 
     /// Whether the current snapshot needs another event loop turn.
-    var hasWork: Bool { taking?.hasCapacity ?? false }
+    var hasWork: Bool { taking.map { $0.hasCapacity && !$0.awaitsValue } ?? false }
 
     /// Whether replicas still load their snapshot after the start. Clients get -LOADING until then.
     public var isLoading: Bool { loadsAtStart > 0 }
+
+    /// Asks for the next chunk of a load, or leaves that to `resumeLoads` while spilling lags.
+    mutating func loadMore(_ id: SnapshotID, isHeld: Bool) {
+        if isHeld { groups[id.group].loading?.isHeld = true } else { ask(.loadMore(id)) }
+    }
+
+    mutating func resumeLoads() {
+        for group in groups.active {
+            guard let load = groups[group].loading, load.isHeld else { continue }
+            load.isHeld = false
+            ask(.loadMore(load.id))
+        }
+    }
 
     // MARK: Groups
 

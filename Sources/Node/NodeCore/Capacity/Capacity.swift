@@ -22,8 +22,10 @@ public struct Capacity {
     private static let transferTime = Interval.seconds(5)
     private static let transferInterval = Interval.seconds(1)
 
-    /// Free space on the WAL's disk.
+    /// Free space on the WAL's disk. It is at least low while the value store has none.
     public private(set) var onDisk = LogSpace.ample
+    private var forLog = LogSpace.ample
+    public private(set) var isStoreFull = false
     /// Why this node currently refuses, as leader, commands that add data; nil if it accepts them.
     public private(set) var refusal: GrowthRefusal?
     public var memory = MemoryLimits()
@@ -34,8 +36,20 @@ public struct Capacity {
     /// When to retry transferring leadership away because of low disk space.
     private var transferAt = Instant(nanoseconds: .min)
 
-    /// Records the disk space that the host reports. Returns whether it changed.
+    /// Records the disk space that the host reports. Returns whether `onDisk` changed.
     public mutating func changed(to space: LogSpace, now: Instant) -> Bool {
+        forLog = space
+        return combine(now: now)
+    }
+
+    /// The same for the value store.
+    public mutating func changed(isStoreFull: Bool, now: Instant) -> Bool {
+        self.isStoreFull = isStoreFull
+        return combine(now: now)
+    }
+
+    private mutating func combine(now: Instant) -> Bool {
+        let space = max(forLog, isStoreFull ? .low : .ample)
         guard space != onDisk else { return false }
         onDisk = space
         shortSince = space == .ample ? nil : shortSince ?? now

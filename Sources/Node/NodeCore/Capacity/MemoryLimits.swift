@@ -27,6 +27,7 @@ public struct MemoryLimits {
     private var freeBytes: Int?
     private var smallestProcessBytes = Int.max
     private var keyBytes = 0
+    private var coldBytes = 0
     private var pendingBytes = 0
     private var own = Node(processBytes: 0, maxMemory: 0)
 
@@ -42,10 +43,12 @@ public struct MemoryLimits {
 
     /// - Parameters:
     ///   - keyBytes: the size of this node's keys, without garbage.
+    ///   - coldBytes: the size of their values on disk, which a peer without tiering holds in memory.
     ///   - pendingBytes: the size of logged commands that its replicas have not executed yet.
-    public init(keyBytes: Int, pendingBytes: Int = 0, on node: Node) {
+    public init(keyBytes: Int, coldBytes: Int = 0, pendingBytes: Int = 0, on node: Node) {
         (self.keyBytes, self.pendingBytes, own) = (keyBytes, pendingBytes, node)
         add(Node(processBytes: node.processBytes, maxMemory: 0))
+        self.coldBytes = coldBytes
     }
 
     /// Accounts for a peer's memory. Placement gives all nodes about the same bytes, but none more than its
@@ -53,14 +56,14 @@ public struct MemoryLimits {
     public mutating func add(_ node: Node) {
         guard node.processBytes > 0 else { return }
         smallestProcessBytes = min(smallestProcessBytes, node.processBytes)
-        let held = node.maxMemory > 0 ? min(keyBytes, node.maxMemory) : keyBytes
+        let held = min(keyBytes + coldBytes, node.maxMemory > 0 ? node.maxMemory : .max)
         freeBytes = min(
             freeBytes ?? .max, Self.capacity(ofProcess: node.processBytes) - held - pendingBytes)
     }
 
     /// Divides the free memory among this node's groups, whose leaders all may use their shares at once.
     ///
-    /// - Parameter mayEvict: whether eviction will make up for what exceeds `maxmemory`.
+    /// - Parameter mayEvict: whether eviction or tiering will make up for what exceeds `maxmemory`.
     public mutating func divide(among groups: Int, mayEvict: Bool = false) {
         var belowMaxMemory = own.maxMemory > 0 ? own.maxMemory - keyBytes : nil
         if mayEvict { belowMaxMemory = belowMaxMemory.map { max($0, own.maxMemory / 2) } }

@@ -16,13 +16,22 @@ function verdict() {
 
 function nodes(report) {
   const loads = new Map(metrics.value?.nodes.map(node => [node.name, node]));
-  const usage = (used, total) => h("div.usage", `${size(used)} of ${size(total)}`, meter(used / total, used > 0.9 * total ? "bad" : ""));
+  // With tiering, memory is a cache, and is meant to be full.
+  const usage = (used, total, isCache) =>
+    h("div.usage", `${size(used)} of ${size(total)}`, meter(used / total, used > 0.9 * total && !isCache ? "bad" : ""));
   return table(["Node", "State", "Leads#", "Replicas#~", "Commands/s#", "p99#~", "CPU#~", "Keys in memory~", "Disk~"], report.nodes.map(node => {
     const load = loads.get(node.name);
     return [h("a", {href: `#topology/node/${node.number}`}, node.name), badge([node.state, ...node.flags].join(", "), tone(node.state)),
       node.leads ?? "–", node.replicas, count(load?.commands), latency(load?.p99), percent(load?.cpu_usec / 1e6),
-      load ? usage(load.dataset, load.capacity) : "–", load ? usage(load.disk_total - load.disk_free, load.disk_total) : "–"];
+      load ? usage(load.dataset, load.capacity, node.storage) : "–", load ? usage(load.disk_total - load.disk_free, load.disk_total) : "–"];
   }));
+}
+
+function storage(nodes) {
+  return card("Storage", {key: "storage", note: "since each node's start"},
+    table(["Node", "Engine~", "State", "On disk#", "Hit rate#", "Load p99#"], nodes.map(({name, storage}) => [
+      name, storage.engine, badge(storage.status, tone(storage.status === "ok" ? "healthy" : "degraded")), size(storage.cold_bytes), percent(storage.hits / (storage.hits + storage.misses)),
+      latency(storage.load_p99 || undefined)])));
 }
 
 function attention(groups) {
@@ -35,6 +44,7 @@ function attention(groups) {
 export function overview() {
   const samples = metrics.every(1000).value?.samples ?? [], report = status.value;
   const missing = metrics.value?.missing.length ? `without ${metrics.value.missing.join(", ")}` : undefined;
+  const tiered = report?.nodes.filter(node => node.storage) ?? [];
   return [
     verdict(),
     metrics.error?.status === 403 ? card("Load", shown(metrics)) : h("div.grid",
@@ -44,6 +54,7 @@ export function overview() {
       chart("Disk", samples, [["Used", sample => sample.disk_total - sample.disk_free], ["Free", sample => sample.disk_free]], size,
         {note: missing ?? "all nodes", top: 1e6})),
     card("Nodes", {key: "nodes", note: report && plural(report.group_count, "group")}, shown(status, nodes)),
+    tiered.length > 0 && storage(tiered),
     report?.groups_needing_attention.length > 0 && attention(report.groups_needing_attention),
   ];
 }

@@ -237,20 +237,26 @@ final class ImportTarget {
         let share = bytes * min(factor, holders.count) / max(1, holders.count)
         for node in holders {
             guard
-                let info = try?
-                    (node.link == "myself" ? member.connect() : member.connect(to: node))?.info(
-                        "memory"),
-                let limit = ["maxmemory", "dataset_capacity"].compactMap({
-                    info[$0].flatMap { Int($0) }
-                }).filter({ $0 > 0 }).min()
+                let connection = try? node.link == "myself"
+                    ? member.connect() : member.connect(to: node),
+                let memory = try? connection.info("memory"),
+                let storage = try? connection.info("storage")
             else { continue }
-            let free =
-                limit - (besideKeys ? info["used_memory_dataset"].flatMap { Int($0) } ?? 0 : 0)
+            let info = memory.merging(storage) { first, _ in first }.compactMapValues { Int($0) }
+            var limit = ["maxmemory", "dataset_capacity"].compactMap { info[$0] }.filter { $0 > 0 }
+                .min()
+            if let hot = info["storage_memory_limit"], let cold = info["storage_max_size"] {
+                limit = cold > 0 ? hot + cold : nil
+            }
+            guard let limit else { continue }
+            let used = (info["used_memory_dataset"] ?? 0) + (info["cold_bytes"] ?? 0)
+            let free = limit - (besideKeys ? used : 0)
             guard share > free else { continue }
             throw Refusal(
                 description:
                     "nothing was written: node \(node.name) would need about \(FileSize(share)) of memory, and has \(FileSize(max(0, free))). "
-                    + "Raise maxmemory, add memory or nodes, or say --skip-memory-check")
+                    + "Raise maxmemory or storage-max-size, set storage-engine, add memory or nodes, or say --skip-memory-check"
+            )
         }
     }
 }

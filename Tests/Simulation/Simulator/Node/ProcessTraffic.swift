@@ -2,6 +2,7 @@ internal import Bytes
 internal import Engine
 internal import NodeCore
 internal import Snapshot
+internal import Tiering
 internal import WAL
 
 /// Events that reach a process between two turns. The next turn handles them in order of arrival.
@@ -19,6 +20,7 @@ enum Inbound {
     case logSpace(LogSpace)
     case logRead(id: UInt64, bytes: [UInt8]?)
     case snapshot(SnapshotEvent)
+    case store(StoreEvent)
     /// A command from an operator.
     case operation(String)
 }
@@ -27,6 +29,7 @@ enum Inbound {
 struct Outbound {
     var batches: [LogBatch] = []
     var reads: [LogReadWish] = []
+    var storeCommands: [StoreCommand] = []
     /// Segments that the log no longer needs.
     var segmentsReleased: [UInt64] = []
     /// Nodes to connect to: the peer id that the engine uses, and the machine.

@@ -54,6 +54,9 @@ final class SimulatedNode {
     var diskSlowness: Int64 = 1
     /// Until then the disk has no space for a new segment and, if it copies on write, for any write.
     var diskFullUntil = Moment.zero
+    /// The same for the value store alone.
+    var storeFullUntil = Moment.zero
+    var damagesNextLoad = false
     var diskCopiesOnWrite = false
     /// Segments that still fit on a full disk: the preallocated one and the reserve.
     var segmentsLeft = SimulatedNode.segmentsAhead

@@ -6,6 +6,7 @@ internal import NodeCore
 internal import PeerProtocol
 internal import Raft
 internal import Snapshot
+internal import Tiering
 internal import WAL
 
 /// One run of the server on a simulated node. Only this part of the simulator runs the engine.
@@ -35,6 +36,8 @@ final class SimulatedProcess {
     var pingAt = Moment.zero
     var log = LogThread()
     var snapshots: SnapshotThread
+    /// Nil without tiering.
+    private(set) var store: SimulatedStore?
     /// The peer ids that this process is dialing, by connection.
     var dialing: [Int: Int] = [:]
     /// The newest batch that truncates the log of some group.
@@ -113,8 +116,17 @@ final class SimulatedProcess {
         let findings = Findings(
             damage: recovered.damage.map { "\($0)" }, cutsLog: recovered.repair != nil,
             damagedSnapshots: listing.damaged.count)
-        let configuration = try Configuration.simulated(
+        var configuration = try Configuration.simulated(
             node: node.number, joins: node.joins, options: options)
+        let store = SimulatedStore()
+        var tier: ColdTier?
+        if options.tiering.chance > 0, !configuration.witness,
+            let limits = options.tiering.limits(seed: node.random.next())
+        {
+            tier = ColdTier(store, limits: limits) { invariantFailed($0) }
+            configuration.storage.engine = .rocksdb
+            configuration.storage.maxBytes = options.tiering.maxBytes
+        }
         let liveness = PairLiveness(
             node: NodeID(0), boot: try Engine.nextBoot(after: recovered), peers: [],
             promise: configuration.electionTimeout,
@@ -123,10 +135,11 @@ final class SimulatedProcess {
         let engine = try Engine(
             configuration: configuration, recovered: recovered, snapshots: listing.snapshots,
             seed: node.random.next(), machine: node.machine, now: now, liveness: liveness,
-            limits: options.limits, versions: Hello.versions.lowerBound...node.version)
+            tier: tier, limits: options.limits, versions: Hello.versions.lowerBound...node.version)
         let process = SimulatedProcess(
             life: node.life, engine: engine, liveness: liveness, snapshots: snapshots)
         process.findings = findings
+        if tier != nil { process.store = store }
         return process
     }
 
@@ -178,6 +191,7 @@ final class SimulatedProcess {
             }
         case .operation(let text): operate(text, now: now)
         case .snapshot(let event): engine.snapshotMoved(event, now: now)
+        case .store(let event): engine.storeMoved(event, now: now)
         case .logSpace(let space): engine.logSpaceChanged(to: space, now: now)
         case .logProgress(let progress):
             engine.logDurable(written: progress.written, synced: progress.synced, now: now)
@@ -244,6 +258,7 @@ final class SimulatedProcess {
         engine.outbox.logReads.removeAll(keepingCapacity: true)
         outbound.segmentsReleased = engine.outbox.segmentsReleased
         engine.outbox.segmentsReleased.removeAll(keepingCapacity: true)
+        swap(&outbound.storeCommands, &engine.outbox.storeCommands)
         snapshots.add(engine.outbox.snapshotCommands)
         engine.outbox.snapshotCommands.removeAll(keepingCapacity: true)
     }

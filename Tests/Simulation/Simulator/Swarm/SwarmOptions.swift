@@ -58,6 +58,7 @@ public struct SwarmOptions: Sendable {
     var trackingStaleness = Interval.seconds(1)
     /// The engine's internal limits, in some runs so small that they are reached often.
     var limits = NodeLimits()
+    var tiering = TieringOptions()
     /// The nodes are upgraded to a simulated next version.
     public var mixesVersions = false
 
@@ -191,6 +192,7 @@ public struct SwarmOptions: Sendable {
             eviction = later.pick(MaxMemoryPolicy.allCases.filter { $0 != .noEviction })
         }
         if later.happens(0.5) { workloads.append(.changes) }
+        tiering = TieringOptions(seed: seed, hasFaults: !faults.disasters.isEmpty)
     }
 
     func zone(of node: Int) -> String { node <= zones.count ? zones[node - 1] : "" }
@@ -364,6 +366,7 @@ public struct SwarmOptions: Sendable {
             + (mixesVersions ? "upgrade " : "")
             + placeSummary
             + (maxMemory > 0 ? "maxmemory=\(maxMemory) \(eviction.rawValue) " : "")
+            + (tiering.chance > 0 ? "tiering=\(tiering.chance) " : "")
             + (clientMemory > 0 ? "clientmemory=\(clientMemory) " : "")
             + (limits == NodeLimits() ? "" : "limits=\(limits.summary) ")
             + "request=\(requestTimeout.milliseconds)ms election=\(electionTimeout.milliseconds)ms pipeline=\(client.pipelineMax) "

@@ -187,6 +187,7 @@ extension CommandContext {
         of pattern: SortPattern, _ element: Span<UInt8>, _ headroom: inout Int
     ) -> [UInt8]? {
         if pattern.isElement { return element.copied }
+        defer { keyspace.dropTransientValues() }
         guard let key = pattern.key(for: element),
             let handle = keyspace.locate(key.span, in: database), isAlive(handle)
         else { return nil }

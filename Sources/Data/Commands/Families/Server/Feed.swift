@@ -41,11 +41,40 @@ public enum Feed {
     public static let untimed = "untimed"
     /// A reply ends after the key with which it exceeds this.
     private static let pageBytes = 256 << 10
+    /// About the bytes of values that one DIGEST covers.
+    private static let digestBytes = 2 << 20
 
     /// The arguments of a request.
     public static func request(_ verb: Verb, _ words: String..., keys: [[UInt8]] = []) -> [[UInt8]]
     {
         (["SKEIN.FEED", verb.rawValue] + words).map { Array($0.utf8) } + keys
+    }
+
+    /// Like `CommandContext.requestValues`, for the values that a request will probably get to.
+    static func requestValues(
+        of request: Request, _ context: borrowing CommandContext, in database: Int
+    )
+        -> Int
+    {
+        var (awaited, bytes, keys) = (0, 0, 0)
+        let verb = Verb(rawValue: request[1].text)
+        func load(_ handle: KeyHandle) -> Bool {
+            awaited += context.keyspace.requestValue(of: handle)
+            (bytes, keys) = (bytes + context.keyspace.bytes(of: handle), keys + 1)
+            return keys < 2048 && bytes < (verb == .digest ? 2 * digestBytes : 2 * pageBytes)
+        }
+        if verb == .values, request.count > 3 {
+            for position in 3..<request.count {
+                if let handle = context.keyspace.locate(request[position], in: database),
+                    !load(handle)
+                {
+                    break
+                }
+            }
+        } else if verb == .scan || verb == .digest, request.count > 2 {
+            _ = page(context, in: database, from: request.integer(at: 2) ?? 0, load)
+        }
+        return awaited
     }
 
     @Sendable
@@ -139,7 +168,7 @@ public enum Feed {
 
     private static func largest(_ context: inout CommandContext, from cursor: Int64) {
         var (best, examined): ([(handle: KeyHandle, bytes: Int)], Int) = ([], 0)
-        let next = page(context, from: cursor) {
+        let next = page(context, in: context.database, from: cursor) {
             examined += 1
             let bytes = context.keyspace.bytes(of: $0)
             if best.count < 10 || bytes > best[9].bytes, !context.keyspace.isDead($0),
@@ -171,12 +200,13 @@ public enum Feed {
 
     /// Visits keys until `body` returns false, or the group has no more. Returns the next cursor.
     private static func page(
-        _ context: borrowing CommandContext, from raw: Int64, _ body: (KeyHandle) -> Bool
+        _ context: borrowing CommandContext, in database: Int, from raw: Int64,
+        _ body: (KeyHandle) -> Bool
     ) -> Int64 {
         var cursor = ScanCursor(raw: UInt64(bitPattern: raw))
         var hasSpace = true
         repeat {
-            cursor = context.keyspace.scan(from: cursor, in: context.database, atLeast: 1) {
+            cursor = context.keyspace.scan(from: cursor, in: database, atLeast: 1) {
                 if !body($0) { hasSpace = false }
             }
         } while hasSpace && context.keyspace.goesOn(cursor)
@@ -189,12 +219,14 @@ public enum Feed {
         var writer = DumpWriter(selecting: context.database)
         var (totals, visited) = (RDBTotals(), 0)
         var untimed: [[UInt8]] = []
-        let next = page(context, from: cursor) {
-            context.keyspace.appendRecord(of: $0, dialect, to: &writer, &totals)
-            if dialect == nil, hasFieldExpiries($0, context.keyspace),
-                context.keyspace.key(of: $0).count <= keyBytesMax
-            {
-                untimed.append(context.keyspace.key(of: $0).copied)
+        let next = page(context, in: context.database, from: cursor) {
+            context.keyspace.withoutWarming($0) { handle in
+                context.keyspace.appendRecord(of: handle, dialect, to: &writer, &totals)
+                if dialect == nil, hasFieldExpiries(handle, context.keyspace),
+                    context.keyspace.key(of: handle).count <= keyBytesMax
+                {
+                    untimed.append(context.keyspace.key(of: handle).copied)
+                }
             }
             visited += 1
             return writer.bytes.count < pageBytes && visited < 1000
@@ -233,6 +265,7 @@ public enum Feed {
                 context.reply.integer(expiry)
             }
             bytes += payload.count
+            context.keyspace.dropTransientValues()
         }
         context.reply.closeArray(list, count: position - 3)
     }
@@ -278,15 +311,16 @@ public enum Feed {
 
     private static func digest(_ context: inout CommandContext, from cursor: Int64) {
         var (sum, effort): (UInt64, Int) = (0, 0)
-        let next = page(context, from: cursor) {
-            effort += 16 + context.keyspace.copyingEffort($0)
-            if !context.keyspace.isDead($0) {
+        let next = page(context, in: context.database, from: cursor) {
+            context.keyspace.withoutWarming($0) { handle in
+                effort += 16 + context.keyspace.copyingEffort(handle)
+                guard !context.keyspace.isDead(handle) else { return }
                 var digest = StateHash(seed: UInt64(context.database))
-                digest.feed(context.keyspace.key(of: $0))
-                digest.feed(context.keyspace.checksum($0))
+                digest.feed(context.keyspace.key(of: handle))
+                digest.feed(context.keyspace.checksum(handle))
                 sum &+= digest.value
             }
-            return effort < 1 << 15
+            return effort < digestBytes / 64
         }
         context.reply.array(2)
         context.reply.integer(next)

@@ -27,6 +27,7 @@ enum Strings {
                 context.keyspace.kind(of: handle) == .string
             {
                 context.replyString(handle)
+                context.keyspace.dropTransientValues()
             } else {
                 context.reply.null()
             }
@@ -38,7 +39,7 @@ enum Strings {
     static func strlen(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
         switch context.find(request[1], .string) {
         case .found(let handle):
-            context.reply.integer(Int64(context.keyspace.string(handle).count))
+            context.reply.integer(Int64(context.keyspace.length(ofString: handle)))
         case .missing: context.reply.integer(0)
         case .refused: break
         }

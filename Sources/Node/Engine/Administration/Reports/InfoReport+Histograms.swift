@@ -5,6 +5,7 @@ internal import NodeCore
 internal import Peers
 internal import Raft
 internal import Replication
+internal import Tiering
 
 /// INFO histograms: latency buckets for monitoring systems, which can aggregate counts across nodes but not
 /// percentiles. docs/monitoring.md explains each histogram.
@@ -29,6 +30,9 @@ extension InfoReport {
             ("read_usec", reads), ("write_usec", writes),
             ("fsync_usec", engine.context.diagnostics.host.syncTimes),
         ]
+        if let tier = engine.context.tier {
+            all.append(("storage_load_usec", tier.statistics.loadTimes))
+        }
         for group in engine.groups.replicas.ids {
             let timeline = engine.groups.replicas[group].timeline
             all += [

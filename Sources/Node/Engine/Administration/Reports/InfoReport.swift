@@ -14,6 +14,7 @@ internal import Replication
 internal import Routing
 internal import Scripting
 internal import Store
+internal import Tiering
 
 /// INFO: the sections and fields of Redis that clients, exporters and people read, and sections of
 /// Skein's own.
@@ -21,7 +22,8 @@ enum InfoReport {
     /// All sections, in the order of the reply.
     private static let all = [
         "server", "clients", "memory", "persistence", "stats", "replication", "cpu", "modules",
-        "commandstats", "errorstats", "latencystats", "cluster", "keyspace", "once", "raft",
+        "commandstats", "errorstats", "latencystats", "cluster", "keyspace", "storage", "once",
+        "raft",
         "histograms",
     ]
     /// Sections that INFO without arguments omits.
@@ -57,6 +59,7 @@ enum InfoReport {
                 case "latencystats": latencies(engine)
                 case "cluster": ["cluster_enabled:\(inClusterMode ? 1 : 0)"]
                 case "keyspace": keyspace(engine)
+                case "storage": storage(engine)
                 case "once": once(engine)
                 case "histograms": histograms(engine)
                 default: raft(engine)
@@ -144,6 +147,31 @@ enum InfoReport {
         ] + scripts(engine)
     }
 
+    private static func storage(_ engine: borrowing Engine) -> [String] {
+        let directives = engine.context.configuration.storage
+        guard let tier = engine.context.tier else { return ["storage_engine:memory"] }
+        let counts = tier.statistics
+        let uses = counts.hits + counts.misses
+        return [
+            "storage_engine:\(directives.engine.rawValue)",
+            "storage_max_size:\(directives.maxBytes)",
+            "storage_memory_limit:\(engine.context.hotBytesMax ?? 0)",
+            "storage_status:\(engine.groups.spiller.status.rawValue)",
+            "storage_throttling_writes:\(tier.holdsSnapshots ? 1 : 0)",
+            "cold_values:\(tier.valueCount)", "cold_bytes:\(tier.storedBytes)",
+            "cold_bytes_human:\(human(tier.storedBytes))", "cold_cached_bytes:\(tier.cachedBytes)",
+            "storage_buffer_bytes:\(tier.bufferBytes)", "storage_hits:\(counts.hits)",
+            "storage_misses:\(counts.misses)",
+            "storage_hit_rate:\(uses == 0 ? "100.00" : ratio(Int(counts.hits) * 100, Int(uses)))",
+            "storage_spills:\(counts.spills)", "storage_loads:\(counts.loads)",
+            "storage_snapshot_loads:\(counts.backgroundLoads)",
+            "storage_blocking_loads:\(counts.blockingLoads)",
+            "storage_blocking_writes:\(counts.blockingWrites)",
+            "storage_load_p50_usec:\(Int(counts.loadTimes.percentile(0.5)))",
+            "storage_load_p99_usec:\(Int(counts.loadTimes.percentile(0.99)))",
+        ]
+    }
+
     private static func persistence(_ engine: borrowing Engine) -> [String] {
         let host = engine.context.diagnostics.host
         let written = engine.groups.snapshots.writtenCount
@@ -175,7 +203,7 @@ enum InfoReport {
             "disk_reserve_bytes:\(host.diskReserveBytes)",
             "wal_live_bytes:\(engine.groups.wal.liveBytes)",
             "wal_held_bytes:\(engine.groups.wal.heldBytes)",
-            "wal_max_size:\(engine.context.configuration.walMaxSize)",
+            "wal_max_size:\(engine.context.walBytesMax)",
             "wal_held_by_group:\(holder)",
             "wal_slowest_follower:\(lagging)",
             "wal_groups_under_repair:\(engine.groups.groupsUnderRepair.count)",

@@ -1,3 +1,4 @@
+internal import Bytes
 internal import Cluster
 internal import Configuration
 internal import Groups
@@ -6,6 +7,7 @@ internal import NodeCore
 internal import PeerProtocol
 internal import Raft
 internal import Replication
+internal import Tiering
 
 /// The reply to SKEIN.STATUS, which `NodeStatus` parses. It works even when no group is available, and separates what
 /// the node knows first-hand (`self`, `replica` and `notice` lines) from its possibly stale map (`member` and `group`
@@ -87,7 +89,7 @@ enum StatusReport {
                 ("state", state), ("reason", engine.context.whyNoMember ?? ""),
                 ("relayed", engine.context.diagnostics.host.relayedPeers.joined(separator: ",")),
                 ("file-differs", engine.membership.settings.differences.joined(separator: ",")),
-            ],
+            ] + storage(engine),
             numbers: [
                 ("number", Int(engine.membership.id.raw)), ("map-version", Int(clamping: changes)),
                 ("settings-version", Int(clamping: engine.membership.map?.settings.version ?? 0)),
@@ -148,5 +150,17 @@ enum StatusReport {
 
     private static func list(_ nodes: [UInt16]) -> String {
         nodes.map { "\($0)" }.joined(separator: ",")
+    }
+
+    /// The fields about tiering; none without it.
+    private static func storage(_ engine: borrowing Engine) -> [(String, String)] {
+        guard let tier = engine.context.tier else { return [] }
+        return [
+            ("storage-engine", engine.context.configuration.storage.engine.rawValue),
+            ("storage-status", engine.groups.spiller.status.rawValue),
+            ("cold-bytes", "\(tier.storedBytes)"), ("hits", "\(tier.statistics.hits)"),
+            ("misses", "\(tier.statistics.misses)"),
+            ("load-p99", "\(Int(tier.statistics.loadTimes.percentile(0.99)))"),
+        ]
     }
 }

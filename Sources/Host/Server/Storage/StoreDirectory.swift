@@ -1,0 +1,79 @@
+internal import Bytes
+internal import Configuration
+internal import Glibc
+internal import StorageEngines
+internal import Tiering
+
+/// The value store in the subdirectory `cold` of the data directory. It leaves part of the disk to the WAL and the
+/// snapshots, which hold the only durable copies.
+final class StoreDirectory: ValueStore {
+    static let name = "cold"
+    /// For an engine's files and connections.
+    static let descriptorsMax = RocksDBStore.openFilesMax + 16
+
+    private let path: String
+    private let engine: any ValueStore
+    /// Free space that puts leave alone. Deleting needs some, too, before it frees any.
+    private let reservedBytes: Int
+
+    /// Removes what an earlier process has left, and creates an empty store. Nil with `storage-engine memory`.
+    init?(in directory: DataDirectory, _ configuration: Configuration) throws(NodeStartError) {
+        let kind = configuration.witness ? .memory : configuration.storage.engine
+        let path = directory.path(of: Self.name)
+        do throws(FileError) {
+            try Self.empty(in: directory)
+            // The directory itself stays: it may be a mount point, or a link to another disk.
+            if kind != .memory, mkdir(path, 0o750) != 0, errno != EEXIST {
+                throw currentError("create", path)
+            }
+        } catch { throw NodeStartError("\(error)") }
+        let plain: any ValueStore
+        do throws(ValueStoreError) {
+            switch kind {
+            case .memory: return nil
+            case .rocksdb: plain = try RocksDBStore(directory: path)
+            case .sqlite: plain = try SQLiteStore(directory: path)
+            }
+        } catch {
+            throw NodeStartError("storage-engine \(kind.rawValue): \(error)")
+        }
+        self.path = path
+        engine = configuration.encryptionKeyFile.isEmpty ? plain : EncryptedStore(plain)
+        reservedBytes = min(256 << 20, (Self.space(at: path)?.total ?? .max) / 2)
+    }
+
+    /// Removes the files of any store.
+    static func empty(in directory: DataDirectory) throws(FileError) {
+        let path = directory.path(of: name)
+        guard access(path, F_OK) == 0 else { return }
+        for name in try DataDirectory.names(in: path) where name != "lost+found" {
+            if unlink("\(path)/\(name)") != 0 { throw currentError("remove", "\(path)/\(name)") }
+        }
+    }
+
+    private static func space(at path: String) -> (free: Int, total: Int)? {
+        var status = statvfs()
+        guard statvfs(path, &status) == 0 else { return nil }
+        // Some file systems do not say.
+        guard status.f_blocks > 0 else { return (.max, .max) }
+        return (
+            Int(status.f_bavail) * Int(status.f_frsize), Int(status.f_blocks) * Int(status.f_frsize)
+        )
+    }
+
+    func put(_ batch: ValueBatch) throws(ValueStoreError) {
+        guard let free = Self.space(at: path)?.free else {
+            throw .failed("\(currentError("examine", path))")
+        }
+        guard free > reservedBytes + batch.byteCount else { throw .full }
+        try engine.put(batch)
+    }
+
+    func get(_ id: ValueID, into bytes: inout ByteBuffer) throws(ValueStoreError) -> Bool {
+        try engine.get(id, into: &bytes)
+    }
+
+    func delete(_ ids: [ValueID]) throws(ValueStoreError) { try engine.delete(ids) }
+
+    func reclaimSpace() throws(ValueStoreError) { try engine.reclaimSpace() }
+}

@@ -1,0 +1,243 @@
+"""Real nodes whose data is larger than their memory, with RocksDB and with SQLite."""
+
+import functools
+import glob
+import json
+import os
+import random
+import shutil
+import signal
+import subprocess
+import time
+
+from . import SERVER, nodes, trials
+from .migration.support import Error, Load, Site, contents, fill, wait_until_equal
+from .trials import TOOL, run, same, trial, wait
+
+LIMIT = 8 << 20
+COUNT = 10000
+MARKER = b"MARKER-41c9e07a"
+
+
+def with_engines(function):
+    """Like `trial`, once for each storage engine."""
+    for engine in "rocksdb", "sqlite":
+        trials.TRIALS["tiering.%s_%s" % (function.__name__, engine)] = functools.partial(function, engine=engine)
+    return function
+
+
+def tiered(site, count, engine, *directives):
+    return site.skein(count, "storage-engine " + engine, "maxmemory %d" % LIMIT, "auto-split no", *directives)
+
+
+def value(number):
+    return MARKER + random.Random(number).randbytes(4000)
+
+
+def write(client, numbers):
+    """Returns the error replies."""
+    errors = []
+    for at in range(0, len(numbers), 100):
+        errors += [reply for reply in client.many([["SET", "k:%d" % n, value(n)] for n in numbers[at:at + 100]]) if reply != "OK"]
+    return errors
+
+
+def verify(client, numbers=range(COUNT)):
+    for at in range(0, len(numbers), 100):
+        part = numbers[at:at + 100]
+        same(client.many([["GET", "k:%d" % n] for n in part]), [value(n) for n in part], "from k:%d on" % part[0])
+
+
+def number(client, field):
+    return int(client.info("everything")[field])
+
+
+def save(client):
+    client("BGSAVE")
+    wait(lambda: number(client, "rdb_bgsave_in_progress") == 0, "the snapshots are written", seconds=60)
+
+
+def store_files(cluster, node=1):
+    return glob.glob("%s/node%d/cold/*" % (cluster.dir, node))
+
+
+def has_ended(pid):
+    try:
+        with open("/proc/%d/stat" % pid) as file:
+            return file.read().rsplit(") ", 1)[1][0] == "Z"
+    except OSError:
+        return True
+
+
+@with_engines
+def whole_life(site, engine):
+    """Five times the memory goes through a snapshot, a split, an export, a backup, a crash, an import and a restore."""
+    cluster = tiered(site, 1, engine, "initial-groups 2", "wal-max-size 16mb")
+    client = site.client(cluster.base)
+    same(write(client, range(COUNT)), [])
+    assert number(client, "used_memory_dataset") <= LIMIT and number(client, "cold_bytes") > 4 * LIMIT, client.info("storage")
+    save(client)
+    run(TOOL, "group", "split", 1, "-p", cluster.base)
+    run(TOOL, "export", site.path("export.rdb"), "-p", cluster.base)
+    run(TOOL, "backup", site.path("backups"), "-p", cluster.base)
+    same(number(client, "cold_cached_bytes"), 0, "values were warmed")
+    verify(client)
+    same(number(client, "storage_blocking_loads"), 0)
+    node, = json.loads(run(TOOL, "status", "-o", "json", "-p", cluster.base))["nodes"]
+    assert node["storage"]["misses"] > COUNT // 2 and node["storage"]["load_p99"] > 0, node
+    assert engine in run(TOOL, "status", "-p", cluster.base)
+
+    cluster.kill(1)
+    cluster.start()
+    client = site.client(cluster.base)
+    assert number(client, "used_memory_dataset") <= LIMIT
+    verify(client)
+    client("FLUSHALL")
+    wait(lambda: number(client, "cold_values") == 0, "the store is empty")
+    run(TOOL, "import", site.path("export.rdb"), "-p", cluster.base)
+    verify(client)
+
+    port = nodes.free_port()
+    with open(site.path("new.conf"), "w") as file:
+        file.write("port %d\ndir %s\nstorage-engine %s\nmaxmemory %d\n" % (port, site.path("new"), engine, LIMIT))
+    run(TOOL, "restore", site.path("backups"), "--config", site.path("new.conf"), "--groups", 5)
+    assert os.listdir(site.path("new/cold")) == []
+    nodes.spawn(site.cleanup, SERVER, site.path("new.conf"), stdout=subprocess.DEVNULL)
+    wait(lambda: nodes.call(port, "SKEIN.READY") == b"+OK", "the restored node serves")
+    verify(site.client(port))
+
+
+@with_engines
+def damage(site, engine):
+    cluster = tiered(site, 1, engine)
+    same(write(site.client(cluster.base), range(COUNT)), [])
+
+    def overwrite():
+        for path in store_files(cluster):
+            if path.endswith((".sst", ".db")):
+                with open(path, "r+b") as file:
+                    for offset in range(100000, os.path.getsize(path), 50000):
+                        file.seek(offset)
+                        file.write(b"damage")
+
+    # SORT cannot load ahead, so it meets the damage in a blocking load.
+    site.client(cluster.base)("RPUSH", "numbers", *range(COUNT))
+    for harm, use in ((overwrite, verify), (overwrite, lambda client: client("SORT numbers BY nosort GET k:*")),
+                      (lambda: shutil.rmtree(cluster.dir + "/node1/cold"), lambda client: write(client, range(COUNT)))):
+        pid, failures = cluster.pid(1), sum("the value store has failed" in line for line in cluster.log())
+        wait(lambda: any(path.endswith((".sst", ".db")) and os.path.getsize(path) > 1 << 20 for path in store_files(cluster)), "files are written")
+        harm()
+        try:
+            use(site.client(cluster.base))
+        except trials.GONE:
+            pass
+        wait(lambda: has_ended(pid), "the node stops")
+        assert sum("the value store has failed" in line for line in cluster.log()) > failures, cluster.log()[-3:]
+        cluster.start()
+        verify(site.client(cluster.base))
+
+
+@with_engines
+def full_disk(site, engine):
+    cluster = tiered(site, 1, engine)
+    cluster.kill(1)
+    cold = cluster.dir + "/node1/cold"
+    if subprocess.run(["mount", "-t", "tmpfs", "-o", "size=160m", "skein", cold], capture_output=True).returncode != 0:
+        assert not os.environ.get("SKEIN_REQUIRE_ALL"), "a small file system cannot be mounted"
+        return "skipped: a small file system cannot be mounted here"
+    site.cleanup.callback(subprocess.run, ["umount", "--lazy", cold])
+    cluster.start()
+    client, count = site.client(cluster.base), 0
+    while not (errors := write(client, range(count, count + 100))):
+        count += 100
+        assert count < 50000, "the disk never fills"
+    assert errors[0].startswith("MISCONF") and "No space left" in errors[0], errors[0]
+    same(client.info("storage")["storage_status"], "full")
+    assert number(client, "used_memory_dataset") < 1.5 * LIMIT
+    verify(client, range(count))
+    same(client("DEL", *["k:%d" % n for n in range(1000, count)]), count - 1000)
+    wait(lambda: client.info("storage")["storage_status"] == "ok", "deletions have freed space", seconds=40)
+    wait(lambda: not write(client, range(1000, 1001)), "writes resume")
+    same(write(client, range(1000, 5000)), [])
+    verify(client, range(5000))
+
+    # Somebody else takes even the reserve, and gives it back.
+    run("dd", "if=/dev/zero", "of=%s/filler" % cold, "bs=1M", code=1)
+    same(client("DEL", *["k:%d" % n for n in range(4000)]), 4000)
+    assert write(client, range(4000))[0].startswith("MISCONF")
+    os.remove(cold + "/filler")
+    wait(lambda: not write(client, range(4000)), "writes resume", seconds=40)
+    verify(client, range(5000))
+
+
+@trial
+def maximum_size(site):
+    client = site.client(tiered(site, 1, "sqlite", "storage-max-size 16mb").base)
+    errors = write(client, range(COUNT))
+    assert errors and all(isinstance(error, Error) and error.startswith("OOM") for error in errors), errors[:1]
+    assert 5000 < client("DBSIZE") < 6500
+    assert "storage-max-size is reached" in run(TOOL, "status", "-p", client.port)
+    client("CONFIG SET maxmemory-policy allkeys-lru")
+    same(write(client, range(COUNT)), [])
+    assert number(client, "evicted_keys") > 0 and number(client, "cold_bytes") < 17 << 20
+
+
+@trial
+def values_too_small(site):
+    cluster = tiered(site, 1, "sqlite")
+    client = site.client(cluster.base)
+    for start in range(0, 100000, 1000):
+        last = client.many([["SET", number, "x" * 100] for number in range(start, start + 1000)])[-1]
+    assert last.startswith("OOM"), last
+    same(client.info("storage")["storage_status"], "nothing-to-spill")
+    assert any("memory-full reason=nothing-to-spill" in line for line in cluster.log())
+    before = nodes.processor_seconds(cluster.pid(1))
+    time.sleep(1)
+    assert nodes.processor_seconds(cluster.pid(1)) < before + 0.3, "it keeps looking for values"
+
+
+@trial
+def rolling_switch(site):
+    """Each node gets another engine under a load of all types, and none of them loses the state."""
+    cluster = site.skein(3, "initial-groups 4", "debug-spill-everything yes")
+    fill(cluster.base)
+    load = Load(site, cluster.ports[2])
+    for node, engine in (1, "rocksdb"), (2, "sqlite"), (3, "rocksdb"), (1, "memory"):
+        cluster.send_signal(node, signal.SIGTERM)
+        wait(lambda: has_ended(cluster.pid(node)), "the node stops")
+        with open("%s/node%d.conf" % (cluster.dir, node), "a") as file:
+            file.write("storage-engine %s\n" % engine)
+        cluster.start_node(node)
+        wait(lambda: nodes.call(cluster.ports[node - 1], "PING") == b"+PONG", "the node serves")
+        run(TOOL, "status", "--wait", "-p", cluster.ports[node - 1])
+        load.write_more()
+        same(site.client(cluster.ports[node - 1]).info("storage")["storage_engine"], engine)
+    load.stop()
+    same(store_files(cluster, 1), [])
+    for port in cluster.ports:
+        site.client(port)("CONFIG SET follower-reads yes")
+    for port in cluster.ports[1:]:
+        wait_until_equal(lambda: contents(cluster.base), lambda: contents(port))
+        assert number(site.client(port), "storage_loads") > 100
+    assert not [line for line in cluster.log() if "diverge" in line]
+
+
+@with_engines
+def encryption(site, engine):
+    def plaintext(cluster):
+        same(write(site.client(cluster.base), range(COUNT)), [])
+        verify(site.client(cluster.base))
+        cluster.kill(1)
+        found = 0
+        for path in store_files(cluster):
+            with open(path, "rb") as file:
+                found += file.read().count(MARKER)
+        return found
+
+    run(TOOL, "secret", "new", site.path("data.key"))
+    assert plaintext(tiered(site, 1, engine)) > 0
+    same(plaintext(tiered(site, 1, engine, "encryption-key-file " + site.path("data.key"))), 0)
+
+
+def main():
+    return trials.main("tiering", __doc__, Site, jobs=2)
