@@ -23,9 +23,10 @@ extension Keyspace {
     public func stream(_ handle: KeyHandle) -> StreamValue { StreamValue(place(handle, .stream)) }
 
     private func place(_ handle: KeyHandle, _ kind: ValueKind) -> CollectionPlace {
-        let item = item(of: handle)
-        invariant(value(of: handle).kind == kind, "another type of value than expected")
-        return CollectionPlace(CollectionPlace.Home(core: core, item: item, site: handle.site))
+        let loaded = value(of: handle)
+        invariant(loaded.kind == kind, "another type of value than expected")
+        return CollectionPlace(
+            CollectionPlace.Home(core: core, item: handle.item, site: handle.site))
     }
 
     /// Sets `key` to a list, replacing any value and removing the expiry. All other handles are

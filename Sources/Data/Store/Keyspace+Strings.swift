@@ -94,7 +94,8 @@ extension Keyspace {
 
     /// Sets a string key to an integer, in place; the expiry stays.
     public mutating func setInteger(_ handle: KeyHandle, to number: Int64) {
-        invariant(value(of: handle).kind == .string, "not a string")
+        let loaded = value(of: handle)
+        invariant(loaded.kind == .string, "not a string")
         core.change(handle.item, at: handle.site) { $0.setInteger(number) }
     }
 
@@ -156,7 +157,8 @@ extension Keyspace {
     /// must not depend on whether an image has turned a buffer into a slice.
     private mutating func grow(_ handle: KeyHandle, by extra: Int) -> Item {
         let item = item(of: handle)
-        invariant(value(of: handle).kind == .string, "not a string")
+        let loaded = value(of: handle)
+        invariant(loaded.kind == .string, "not a string")
         core.state.version &+= 1
         // This comes first, because an image in progress may turn the buffer into a shared slice.
         let form = core.change(item, at: handle.site) { open in

@@ -2,7 +2,7 @@ public import Bytes
 internal import Glibc
 public import Tiering
 
-/// A `ValueStore` in RocksDB 6.11 or later, through its C API.
+/// A `ValueStore` in RocksDB, through its C API. It is tested with version 7.8.
 ///
 /// Keys are the ids in big-endian order, so new values always sort last, and compaction moves their files down without
 /// rewriting them. RocksDB's own log is off. Its memory is fixed at about 50 MB, whatever the size of the data: the indexes

@@ -291,7 +291,7 @@ extension Engine {
         let processBytes = context.diagnostics.host.memoryBytes
         // Copies of cold values can be dropped at any time.
         let usedBytes = max(0, keyBytes - garbage - images - (context.tier?.cachedBytes ?? 0))
-        let limit = context.hotBytesMax ?? context.configuration.maxMemory
+        let limit = context.keyBytesMax
         var memory = MemoryLimits(
             keyBytes: usedBytes, coldBytes: context.tier?.storedBytes ?? 0, pendingBytes: pending,
             on: .init(processBytes: processBytes, maxMemory: limit))

@@ -188,7 +188,7 @@ public struct Engine: ~Copyable {
         clients.closeIdle(context)
         clients.watchLogins(&context)
         clients.secondPassed(&context)
-        let limit = context.hotBytesMax ?? context.configuration.maxMemory
+        let limit = context.keyBytesMax
         context.diagnostics.sample(
             groups.replicas, crossGroup: router.coordinated.coordinator?.counts.commands ?? 0,
             gauges: [

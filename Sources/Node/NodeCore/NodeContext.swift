@@ -160,6 +160,9 @@ public struct NodeContext: ~Copyable {
             ? min(configuration.maxMemory, capacity / 4 * 3) : capacity / 2
     }
 
+    /// The bytes of keys in memory beyond which they are evicted, or new data is refused; 0 for no limit.
+    public var keyBytesMax: Int { hotBytesMax ?? configuration.maxMemory }
+
     /// The most data that this node holds, in memory and in the cold tier together; 0 for no limit.
     public var dataBytesMax: Int {
         guard let hot = hotBytesMax else { return configuration.maxMemory }

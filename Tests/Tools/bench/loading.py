@@ -89,6 +89,13 @@ def placed(words):
     return before, after
 
 
+def random_values(count, size, chance):
+    """SETs of the keys big:0 and so on to incompressible values of `size` bytes."""
+    before, after = placed([b"SET", b"big:@", b"$" * size])
+    head, tail = after.split(b"$" * size)
+    return (before + b"%012d" % number + head + chance.randbytes(size) + tail for number in range(count))
+
+
 def strings(first, last, *more):
     return numbered(first, last, b"SET", b"key:@", b"x" * 64, *more)
 

@@ -7,17 +7,14 @@ import time
 
 from ..nodes import resident
 from ..resp import ConnectionLost, call, info
-from .loading import benchmark, load, numbered, placed, save, skein
+from .loading import benchmark, load, numbered, random_values, save, skein
 from .stalls import Pacer, quantile
 
 VALUE_BYTES = 1000
 
 
 def fill(port, megabytes, chance):
-    before, after = placed([b"SET", b"big:@", b"$" * VALUE_BYTES])
-    head, tail = after.split(b"$" * VALUE_BYTES)
-    load(port, (before + b"%012d" % number + head + chance.randbytes(VALUE_BYTES) + tail
-                for number in range(megabytes * 1000)))
+    load(port, random_values(megabytes * 1000, VALUE_BYTES, chance))
 
 
 def under_load(options):

@@ -20,16 +20,14 @@ import time
 from .. import ROOT, nodes
 from ..resp import call, info
 from ..trials import TOOL, run, wait
-from .loading import load, placed, save
+from .loading import load, random_values, save
 
 KEYLOAD = os.path.join(ROOT, ".build", "keyload")
 
 
 def fill(port, count, size):
-    before, after = placed([b"SET", b"big:@", b"$" * size])
-    head, tail = after.split(b"$" * size)
-    chance, begun = random.Random(1), time.monotonic()
-    load(port, (before + b"%012d" % number + head + chance.randbytes(size) + tail for number in range(count)), window=4)
+    begun = time.monotonic()
+    load(port, random_values(count, size, random.Random(1)), window=4)
     return time.monotonic() - begun
 
 

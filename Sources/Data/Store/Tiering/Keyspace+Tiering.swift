@@ -33,8 +33,7 @@ extension Keyspace {
     /// Starts to load a key's value if using it would block. Returns the bytes that are awaited then, and otherwise 0.
     public func requestValue(of key: Span<UInt8>, in database: Int) -> Int {
         let site = site(of: key, in: database)
-        guard let item = core.state.databases[database].find(key, slot: site.slot, hash: site.hash)
-        else { return 0 }
+        guard let item = core.find(key, at: site) else { return 0 }
         return requestValue(of: KeyHandle(item: item, site: site, version: core.state.version))
     }
 

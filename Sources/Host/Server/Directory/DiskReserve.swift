@@ -111,16 +111,20 @@ public final class DiskReserve: Sendable {
 
 extension DataDirectory {
     /// Bytes that this user can still allocate; nil if the file system does not say.
-    var freeBytes: Int? {
-        var status = statvfs()
-        guard statvfs(path, &status) == 0 else { return nil }
-        return Int(status.f_bavail) * Int(status.f_frsize)
-    }
+    var freeBytes: Int? { diskSpace(at: path)?.free }
 
     /// The size of the file system in bytes; nil if it does not say.
-    var totalBytes: Int? {
-        var status = statvfs()
-        guard statvfs(path, &status) == 0, status.f_blocks > 0 else { return nil }
-        return Int(status.f_blocks) * Int(status.f_frsize)
-    }
+    var totalBytes: Int? { diskSpace(at: path)?.total }
+}
+
+/// The bytes that this user can still allocate on a path's file system, and its size unless it does not say. Nil, with
+/// `errno` set, if the path cannot be examined.
+func diskSpace(at path: String) -> (free: Int, total: Int?)? {
+    var status = statvfs()
+    guard statvfs(path, &status) == 0 else { return nil }
+    let blockBytes = Int(status.f_frsize)
+    return (
+        Int(status.f_bavail) * blockBytes,
+        status.f_blocks > 0 ? Int(status.f_blocks) * blockBytes : nil
+    )
 }

@@ -39,7 +39,7 @@ final class StoreDirectory: ValueStore {
         }
         self.path = path
         engine = configuration.encryptionKeyFile.isEmpty ? plain : EncryptedStore(plain)
-        reservedBytes = min(256 << 20, (Self.space(at: path)?.total ?? .max) / 2)
+        reservedBytes = min(256 << 20, (diskSpace(at: path)?.total ?? .max) / 2)
     }
 
     /// Removes the files of any store.
@@ -51,21 +51,14 @@ final class StoreDirectory: ValueStore {
         }
     }
 
-    private static func space(at path: String) -> (free: Int, total: Int)? {
-        var status = statvfs()
-        guard statvfs(path, &status) == 0 else { return nil }
-        // Some file systems do not say.
-        guard status.f_blocks > 0 else { return (.max, .max) }
-        return (
-            Int(status.f_bavail) * Int(status.f_frsize), Int(status.f_blocks) * Int(status.f_frsize)
-        )
-    }
-
     func put(_ batch: ValueBatch) throws(ValueStoreError) {
-        guard let free = Self.space(at: path)?.free else {
+        guard let space = diskSpace(at: path) else {
             throw .failed("\(currentError("examine", path))")
         }
-        guard free > reservedBytes + batch.byteCount else { throw .full }
+        // A file system that does not tell its size does not tell its free space either.
+        guard space.total == nil || space.free > reservedBytes + batch.byteCount else {
+            throw .full
+        }
         try engine.put(batch)
     }
 

@@ -37,7 +37,7 @@ struct MemoryPressure {
     ) {
         let (now, process) = (context.now.boot, context.diagnostics.host.memoryBytes)
         let limit = min(
-            context.hotBytesMax ?? context.configuration.maxMemory,
+            context.keyBytesMax,
             process > 0 ? MemoryLimits.capacity(ofProcess: process) : .max)
         let excess = usedBytes - limit / 20 * 19
         mayEvict =
