@@ -164,11 +164,16 @@ extension Scenario {
             stage.pass(.milliseconds(20))
             let moving = stage.placements.count { $0.contains(" to ") }
             let listed = try stage.call(1, ClientCommand("SKEIN.BALANCE"))
-            try stage.expect(moving <= 2, "\(moving) replicas leave one node at once")
+            // The map still lists a move for a moment after its group has arrived.
+            let leaving = (1...16 as ClosedRange<UInt32>).count { group in
+                stage.reading(4, group)?.isLeader == true
+                    && stage.placements.contains { $0.hasPrefix("g\(group) on [4] to ") }
+            }
+            try stage.expect(leaving <= 2, "\(leaving) replicas leave one node at once")
             try stage.expect(
                 moving == 0 || listed != .array([]) || !stage.placements.joined().contains(" to "),
                 "SKEIN.BALANCE hides moves under way")
-            stage.met("moments with two moves", times: moving / 2)
+            stage.met("moments with two moves", times: leaving / 2)
         }
         try stage.awaitBalance()
         try stage.drain(4, "OFF")

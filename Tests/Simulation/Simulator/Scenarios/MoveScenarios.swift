@@ -61,6 +61,12 @@ extension Scenario {
     private static func keepSource(_ stage: Stage) throws(ScenarioError) {
         let leader = try stage.waitForLeader()
         let source = leader == 3 ? 2 : 3
+        // The stash must not hold back the map, too.
+        let third = 6 - leader - source
+        try stage.call(1, to: third, ClientCommand("SKEIN.TRANSFER", "0", "\(third)"))
+        try stage.wait("node \(third) to lead group 0") {
+            stage.reading(third, 0)?.isLeader == true
+        }
         stage.simulation.network.stash(.appends, from: leader, to: 4)
         try stage.drain(source)
         try stage.wait("node 4 to be chosen") { stage.reading(4) != nil }

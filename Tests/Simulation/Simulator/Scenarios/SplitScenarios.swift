@@ -446,26 +446,27 @@ extension Scenario {
         let leader = try stage.waitForLeader()
         let victim = stage.others(than: leader)[0]
         try stage.connect(1, to: leader)
-        try split(stage, 1, at: 4, through: leader)
-        try awaitGroup(stage, 2)
-        // Entries behind the split that take the victim several turns to apply. They must be quick: once the victim has a
-        // snapshot of the new group, it forgets nothing.
         let value = String(repeating: "x", count: 30_000)
-        stage.send(1, (0..<40).map { ClientCommand("SET", key("filler:\($0)", in: $0 % 4), value) })
-        _ = try stage.awaitReplies(1)
-        stage.kill(victim, powerCut: true)
-        stage.start(victim)
-        try stage.expect(stage.lacksEntries(victim), "the node believes that it has everything")
-        try stage.require(stage.reading(victim, 2) == nil, "the split was not forgotten")
-        var isWhole = false
-        while !isWhole {
-            stage.pass(.microseconds(100))
-            isWhole = !stage.lacksEntries(victim)
+        // Once the victim has a snapshot of the new group, it forgets nothing. If that wins the race, another split follows.
+        for (group, eighth) in zip(UInt32(2)..., [4, 3, 2, 1]) {
+            try split(stage, 1, at: eighth, through: leader)
+            try awaitGroup(stage, group)
+            // Entries behind the split that take the victim several turns to apply.
+            stage.send(
+                1,
+                (0..<40).map { ClientCommand("SET", key("filler:\($0)", in: $0 % eighth), value) })
+            _ = try stage.awaitReplies(1)
+            stage.kill(victim, powerCut: true)
+            stage.start(victim)
+            try stage.expect(stage.lacksEntries(victim), "the node believes that it has everything")
+            let hasForgotten = stage.reading(victim, group) == nil
+            while stage.lacksEntries(victim) { stage.pass(.microseconds(100)) }
             try stage.expect(
-                !isWhole || stage.reading(victim, 2) != nil,
+                stage.reading(victim, group) != nil,
                 "the node votes again, and has not heard of the new group")
+            if hasForgotten { return stage.met("machines that forgot a split") }
         }
-        stage.met("machines that forgot a split")
+        try stage.require(false, "no split was forgotten")
     }
 
     private static func splitWhileRelaxedPowerFails(_ stage: Stage) throws(ScenarioError) {
