@@ -32,6 +32,8 @@ extension Engine {
         clients.noteRequeued(&router)
         // The lease check is over: replies from here on must not rely on a lease.
         settle(mayRead: false)
+        // The sessions that have just continued may have run administrative commands.
+        followMembership()
         // Not before the lease check, which the reads of this turn need.
         removeGroups()
         clients.feedChanges(&router, groups.replicas, &context)

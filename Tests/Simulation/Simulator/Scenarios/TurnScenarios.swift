@@ -1,5 +1,6 @@
 internal import Bytes
 internal import DequeModule
+internal import NodeCore
 internal import PeerProtocol
 internal import RESP
 
@@ -20,7 +21,31 @@ extension Scenario {
             "link-opened-then-closed",
             "a link opens and closes while a loop is stalled: one turn delivers both, and no link stays",
             play: linkOpenedThenClosed),
+        Scenario(
+            "administration-ends-turn",
+            "a command that changes the membership is the last thing that a turn does",
+            options: {
+                var options = threeNodes()
+                options.limits.sessionBytesPerTurn = 100
+                return options
+            }, play: administerLast),
     ]
+
+    /// The pipeline is longer than a session's share of a turn, so it is resumed at every opportunity, also the last one.
+    private static func administerLast(_ stage: Stage) throws(ScenarioError) {
+        try stage.connect(1, to: try stage.waitForLeader())
+        // Only the commands that `Dispatcher` ends by itself count towards the share.
+        let filler = ClientCommand("UNKNOWN", String(repeating: "x", count: 200))
+        stage.send(
+            1,
+            (1...50).flatMap {
+                [
+                    filler,
+                    ClientCommand("CONFIG", "SET", "replication-factor", $0 % 2 == 1 ? "5" : "3"),
+                ]
+            })
+        stage.met("changes", times: try stage.awaitReplies(1).count { $0 == .simple("OK") })
+    }
 
     private static func linkOpenedThenClosed(_ stage: Stage) throws(ScenarioError) {
         guard let process = stage.simulation.nodes[3].process else { throw .broken("no node 3") }
