@@ -170,6 +170,25 @@ def full_disk(site, engine):
     verify(client, range(5000))
 
 
+@with_engines
+def few_descriptors(site, engine):
+    """The usual limit of 1024 open files leaves most of them to the clients."""
+    port = nodes.free_port()
+    # Root could raise the hard limit again.
+    unprivileged = ["setpriv", "--bounding-set", "-sys_resource"] if os.getuid() == 0 else []
+    nodes.spawn(site.cleanup, "prlimit", "--nofile=1024", *unprivileged, SERVER, "--port", str(port), "--dir", site.path("node"),
+                "--storage-engine", engine, "--maxmemory", str(LIMIT), stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+    wait(lambda: nodes.call(port, "SKEIN.READY") == b"+OK", "the node serves")
+    client = site.client(port)
+    allowed = number(client, "maxclients")
+    assert 700 < allowed < 1000, allowed
+    # These take the descriptors that the store must do without.
+    for _ in range(allowed - 2):
+        same(site.client(port)("PING"), "PONG")
+    same(write(client, range(COUNT)), [])
+    verify(client)
+
+
 @trial
 def maximum_size(site):
     client = site.client(tiered(site, 1, "sqlite", "storage-max-size 16mb").base)

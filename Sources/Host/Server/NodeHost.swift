@@ -297,7 +297,7 @@ public final class NodeHost {
         links.probeDirectPaths()
         var facts = facts.reading()
         facts.clientsMax = DescriptorLimit.clientsMax(
-            ioThreads: engine.configuration.ioThreads, hasStore: storeThreads != nil)
+            ioThreads: engine.configuration.ioThreads, engine: engine.configuration.storage.engine)
         facts.diskFreeBytes = directory.freeBytes ?? 0
         facts.diskTotalBytes = directory.totalBytes ?? 0
         facts.diskReserveBytes = reserve.heldBytes

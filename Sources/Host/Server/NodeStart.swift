@@ -246,17 +246,17 @@ extension NodeHost {
         var configuration = configuration
         switch DescriptorLimit.ensureCapacity(
             forClients: configuration.maxclients, ioThreads: configuration.ioThreads,
-            hasStore: configuration.storage.engine != .memory)
+            engine: configuration.storage.engine)
         {
         case .sufficient: break
         case .raised(let files): log.info("open-files-raised limit=\(files)")
         case .insufficient(let files, let clients):
             log.warning(
                 """
-                open-files-limited limit=\(files) maxclients=\(max(1, clients)) \
+                open-files-limited limit=\(files) maxclients=\(clients) \
                 wanted=\(configuration.maxclients) advice="raise 'ulimit -n'"
                 """)
-            configuration.maxclients = max(1, clients)
+            configuration.maxclients = clients
         }
         return configuration
     }

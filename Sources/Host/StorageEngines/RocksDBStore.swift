@@ -8,9 +8,6 @@ public import Tiering
 /// rewriting them. RocksDB's own log is off. Its memory is fixed at about 50 MB, whatever the size of the data: the indexes
 /// are partitioned, and live in the block cache.
 public final class RocksDBStore: ValueStore, @unchecked Sendable {
-    /// The most table files that are open at once.
-    public static let openFilesMax = 1000
-
     private typealias Object = OpaquePointer
     private typealias Failure = UnsafeMutablePointer<UnsafeMutablePointer<CChar>?>
 
@@ -103,7 +100,9 @@ public final class RocksDBStore: ValueStore, @unchecked Sendable {
     private let writing: Object
 
     /// Creates a database in an empty directory.
-    public init(directory: String) throws(ValueStoreError) {
+    ///
+    /// - Parameter openFiles: how many table files stay open. Reading from another one reopens it.
+    public init(directory: String, openFiles: Int) throws(ValueStoreError) {
         // Distributions put the minor version into the library's name, and only the -dev package has the plain one.
         let versions = (6...11).reversed().flatMap { major in
             ["\(major)"] + (0...29).reversed().map { "\(major).\($0)" }
@@ -112,7 +111,7 @@ public final class RocksDBStore: ValueStore, @unchecked Sendable {
             "RocksDB", files: ["librocksdb.so"] + versions.map { "librocksdb.so." + $0 },
             package: "librocksdb-dev")
         let api = try API(library)
-        let options = try Self.options(library)
+        let options = try Self.options(library, openFiles: openFiles)
         let open: @convention(c) (Object, UnsafePointer<CChar>, Failure) -> Object? =
             try library.function("rocksdb_open")
         let opened = try api.checked { open(options.object, directory, $0) }
@@ -128,7 +127,9 @@ public final class RocksDBStore: ValueStore, @unchecked Sendable {
         )
     }
 
-    private static func options(_ library: SharedLibrary) throws(ValueStoreError) -> Options {
+    private static func options(_ library: SharedLibrary, openFiles: Int) throws(ValueStoreError)
+        -> Options
+    {
         let cache = try library.function(
             "rocksdb_cache_create_lru", as: (@convention(c) (Int) -> Object).self)(16 << 20)
         let table = try Options("rocksdb_block_based_options", library)
@@ -147,7 +148,7 @@ public final class RocksDBStore: ValueStore, @unchecked Sendable {
         try options.set("set_write_buffer_size", size: 16 << 20)
         try options.set("set_max_write_buffer_number", int: 2)
         try options.set("set_level_compaction_dynamic_level_bytes", flag: true)
-        try options.set("set_max_open_files", int: Int32(openFilesMax))
+        try options.set("set_max_open_files", int: Int32(openFiles))
         // A compaction needs this much free space, also when it is to free some.
         try options.set("set_max_compaction_bytes", size: 128 << 20)
         // kLZ4Compression

@@ -10,6 +10,8 @@ internal import UV
 public final class SQLiteStore: ValueStore {
     /// Enough for the host's reading threads and the loop.
     static let readerCount = 8
+    /// The database and its log for each connection, and the log's index.
+    public static let openFiles = 2 * (readerCount + 1) + 1
     /// Readers can keep the automatic checkpoints from ever resetting the log. Beyond this size the writer waits for them.
     private static let logBytesMax = 64 << 20
 

@@ -24,7 +24,7 @@ import Tiering
                 at: folder.url, withIntermediateDirectories: true)
             return switch self {
             case .simulated: SimulatedStore()
-            case .rocksdb: try RocksDBStore(directory: folder.url.path)
+            case .rocksdb: try RocksDBStore(directory: folder.url.path, openFiles: 64)
             case .sqlite: try SQLiteStore(directory: folder.url.path)
             case .encrypted: EncryptedStore(try SQLiteStore(directory: folder.url.path))
             }

@@ -1,3 +1,4 @@
+internal import Configuration
 internal import Glibc
 
 /// Raises the process's limit of open files to what `maxclients` needs.
@@ -12,40 +13,39 @@ enum DescriptorLimit {
     /// Frees space for `clients` clients and the process's own files. Raises the soft limit to the
     /// hard one, so that CONFIG SET maxclients has space too, and the hard limit if necessary and
     /// permitted.
-    static func ensureCapacity(forClients clients: Int, ioThreads: Int = 1, hasStore: Bool = false)
-        -> Outcome
-    {
-        let reserved = reserved(ioThreads: ioThreads, hasStore: hasStore)
-        let wanted = clients + reserved
+    static func ensureCapacity(
+        forClients clients: Int, ioThreads: Int = 1, engine: StorageEngine = .memory
+    ) -> Outcome {
+        let before = current
+        let wanted = clients + reserved(ioThreads: ioThreads, engine: engine, limit: .max)
         var limit = rlimit()
-        guard getrlimit(resource, &limit) == 0 else {
-            return .insufficient(files: 1024, clients: 1024 - reserved)
+        if getrlimit(resource, &limit) == 0 {
+            let hard = limit.rlim_max
+            for attempt in [max(rlim_t(wanted), hard), hard] where limit.rlim_cur < attempt {
+                var raised = rlimit(rlim_cur: attempt, rlim_max: attempt)
+                if setrlimit(resource, &raised) == 0 { break }
+            }
         }
-        let hard = limit.rlim_max
-        let wasSufficient = limit.rlim_cur >= rlim_t(wanted)
-        for attempt in [max(rlim_t(wanted), hard), hard] where limit.rlim_cur < attempt {
-            limit.rlim_cur = attempt
-            limit.rlim_max = attempt
-            if setrlimit(resource, &limit) == 0 { break }
-            getrlimit(resource, &limit)
-        }
-        if wasSufficient { return .sufficient }
-        let files = Int(clamping: limit.rlim_cur)
-        if files >= wanted { return .raised(to: files) }
-        return .insufficient(files: files, clients: files - reserved)
+        let (files, allowed) = (current, clientsMax(ioThreads: ioThreads, engine: engine))
+        if allowed < clients { return .insufficient(files: files, clients: allowed) }
+        return before >= min(wanted, files) ? .sufficient : .raised(to: files)
     }
 
-    /// The number of clients that the current limit allows.
-    static func clientsMax(ioThreads: Int, hasStore: Bool = false) -> Int {
+    /// The soft limit.
+    static var current: Int {
         var limit = rlimit()
-        guard getrlimit(resource, &limit) == 0 else { return 0 }
-        return max(
-            1, Int(clamping: limit.rlim_cur) - reserved(ioThreads: ioThreads, hasStore: hasStore))
+        return getrlimit(resource, &limit) == 0 ? Int(clamping: limit.rlim_cur) : 1024
     }
 
-    private static func reserved(ioThreads: Int, hasStore: Bool) -> Int {
+    /// The number of clients that the current limit allows; at least 1.
+    static func clientsMax(ioThreads: Int, engine: StorageEngine = .memory) -> Int {
+        let limit = current
+        return max(1, limit - reserved(ioThreads: ioThreads, engine: engine, limit: limit))
+    }
+
+    private static func reserved(ioThreads: Int, engine: StorageEngine, limit: Int) -> Int {
         ServerLimits.reservedDescriptors + (ioThreads - 1) * ServerLimits.ioThreadDescriptors
-            + (hasStore ? StoreDirectory.descriptorsMax : 0)
+            + StoreDirectory.descriptors(for: engine, limit: limit)
     }
 
     private static var resource: __rlimit_resource_t { __rlimit_resource_t(RLIMIT_NOFILE.rawValue) }

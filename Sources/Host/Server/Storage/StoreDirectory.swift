@@ -8,8 +8,18 @@ internal import Tiering
 /// snapshots, which hold the only durable copies.
 final class StoreDirectory: ValueStore {
     static let name = "cold"
-    /// For an engine's files and connections.
-    static let descriptorsMax = RocksDBStore.openFilesMax + 16
+
+    /// The file descriptors that an engine needs in a process that may open `limit` files.
+    static func descriptors(for engine: StorageEngine, limit: Int) -> Int {
+        switch engine {
+        case .memory: 0
+        // Flushes, compactions and the manifest come on top.
+        case .rocksdb: tableFiles(limit: limit) + 16
+        case .sqlite: SQLiteStore.openFiles
+        }
+    }
+
+    private static func tableFiles(limit: Int) -> Int { min(max(limit / 4, 32), 1000) }
 
     private let path: String
     private let engine: any ValueStore
@@ -31,7 +41,9 @@ final class StoreDirectory: ValueStore {
         do throws(ValueStoreError) {
             switch kind {
             case .memory: return nil
-            case .rocksdb: plain = try RocksDBStore(directory: path)
+            case .rocksdb:
+                plain = try RocksDBStore(
+                    directory: path, openFiles: Self.tableFiles(limit: DescriptorLimit.current))
             case .sqlite: plain = try SQLiteStore(directory: path)
             }
         } catch {
