@@ -35,6 +35,8 @@ public enum ReplicationLimits {
     /// Bytes that an entry takes in the log besides its payload: headers, and its share of a
     /// sector.
     public static let entryLogOverhead = 320
+    /// Reads of committed entries from the WAL that may fail in a row before the node stops.
+    static let fetchAttemptsMax = 16
     /// Instructions of Lua that scripts may execute in one turn: a few milliseconds. Longer scripts span
     /// several turns, so that the node's other groups and its links go on.
     public static let scriptInstructionsPerTurn = 300_000

@@ -439,9 +439,9 @@ extension OpenItem {
             // Otherwise the rollback would leave the value on disk, just before the log needs it.
             let tier = unsafe item.cold.pointee.tier
             guard let loaded = unsafe source.item.cold.pointee.loaded,
-                tier.warmingAllowance >= loaded.heapBytes
+                tier.pressure.warmingAllowance >= loaded.heapBytes
             else { return 0 }
-            tier.warmingAllowance -= loaded.heapBytes
+            tier.pressure.warmingAllowance -= loaded.heapBytes
             let copy = OpenItem(key: Span(), headroom: 0, hasExpiry: false)
             copy.copyValue(of: loaded)
             unsafe item.cold.pointee.cache(copy)

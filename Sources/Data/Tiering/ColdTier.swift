@@ -33,6 +33,24 @@ public final class ColdTier {
         }
     }
 
+    /// How short memory is. Whoever spills sets it once per turn; the keyspaces and the replicas obey it.
+    public struct Pressure: Sendable {
+        /// Bytes that loads may add to the keyspaces in this turn. Later ones are undone after their command.
+        public var warmingAllowance = Int.max
+        /// Spilling lags, so no data may be added: nothing is proposed, applied or loaded from a snapshot.
+        public var holdsWrites = false
+        /// The store is full, and memory too. Followers fall behind. Leaders refuse new data, and must go on to apply
+        /// deletions.
+        public var holdsFollowers = false
+        /// Sweeps find no value to spill. A keyspace resets this when it gets one.
+        public var lacksCandidates = false
+        /// Bytes of loaded values that may wait for their command, if that is more than `Limits` says.
+        public var readBufferBytes = 0
+
+        /// Whether the loading of snapshots must pause.
+        public var holdsSnapshots: Bool { holdsWrites || holdsFollowers }
+    }
+
     /// Counts since the start of the process.
     public struct Statistics: Sendable {
         /// Uses of keys whose value was in memory, and of those whose value had to be loaded.
@@ -58,16 +76,7 @@ public final class ColdTier {
     public private(set) var storedBytes = 0
     /// Heap bytes of loaded values that are unchanged, so that dropping them takes no write. The keyspaces keep count.
     public var cachedBytes = 0
-    /// Bytes that loads may add to the keyspaces in this turn. Later ones are undone after their command.
-    public var warmingAllowance = Int.max
-    /// Spilling lags, so no data may be added: nothing is proposed, applied or loaded from a snapshot.
-    public var holdsWrites = false
-    /// The store is full, and memory too. Followers fall behind. Leaders refuse new data, and must go on to apply deletions.
-    public var holdsFollowers = false
-    /// Sweeps find no value to spill. A keyspace resets this when it gets one.
-    public var lacksCandidates = false
-    /// Bytes of loaded values that may wait for their command, if that is more than `limits` says.
-    public var readBufferBytes = 0
+    public var pressure = Pressure()
 
     private let store: any ValueStore
     private let abort: (String) -> Never
@@ -94,8 +103,10 @@ public final class ColdTier {
     /// Since when the store has had no space; nil if it has.
     public var fullSince: Instant? { writes.fullSince }
 
-    /// Whether the loading of snapshots must pause.
-    public var holdsSnapshots: Bool { holdsWrites || holdsFollowers }
+    /// Whether a value that was just loaded may stay in memory.
+    public var keepsLoadedValues: Bool {
+        pressure.warmingAllowance >= 0 && !limits.spillsEverything
+    }
 
     // MARK: Ownership
 
@@ -205,7 +216,7 @@ public final class ColdTier {
                 statistics.loadTimes.record(now - done.issuedAt, times: results.count)
             }
             if let error = loads.finish(
-                done, results, keeping: max(readBufferBytes, limits.readBufferBytes))
+                done, results, keeping: max(pressure.readBufferBytes, limits.readBufferBytes))
             {
                 throw error
             }

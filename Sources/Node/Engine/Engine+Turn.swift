@@ -297,7 +297,12 @@ extension Engine {
         var memory = MemoryLimits(
             keyBytes: usedBytes, coldBytes: context.tier?.storedBytes ?? 0, pendingBytes: pending,
             on: .init(processBytes: processBytes, maxMemory: limit))
-        for at in peers.indices { memory.add(peers.memory(of: at)) }
+        for at in peers.indices {
+            memory.add(
+                peers.memory(of: at),
+                sharedBytes: peers.isTiered(at) ? 0 : groups.dataBytes(sharedWith: peers.all[at].id)
+            )
+        }
         memory.divide(
             among: groups.replicas.ids.count - 1,
             mayEvict: groups.relieveMemory(usedBytes: usedBytes, &peers, context))

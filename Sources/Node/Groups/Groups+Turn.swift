@@ -223,7 +223,7 @@ extension Groups {
         guard let tier = context.tier else { return }
         let (garbage, images, _) = transientBytes
         spiller.spill(usedBytes: keyBytes() - garbage, imageBytes: images, &replicas, &context)
-        if !tier.holdsSnapshots { snapshots.resumeLoads() }
+        if !tier.pressure.holdsSnapshots { snapshots.resumeLoads() }
     }
 
     /// Has keys evicted while they take more than `maxmemory` allows, unless spilling helps. Returns whether either can

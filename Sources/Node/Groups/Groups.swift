@@ -185,7 +185,7 @@ public struct Groups: ~Copyable {
 
     /// Whether writes must wait until eviction or spilling has freed memory.
     func awaitsMemory(_ context: borrowing NodeContext) -> Bool {
-        pressure.holdsWrites || context.tier?.holdsWrites == true
+        pressure.holdsWrites || context.tier?.pressure.holdsWrites == true
     }
 
     // MARK: Peers
@@ -221,6 +221,16 @@ public struct Groups: ~Copyable {
 
     /// Memory used by the keys of all groups, in bytes, including garbage and values retained for snapshots.
     public func keyBytes() -> Int { quiescence.keyBytes(replicas) }
+
+    /// The size of the groups that a peer replicates too, with their cold values. O(groups).
+    public func dataBytes(sharedWith peer: NodeID) -> Int {
+        var bytes = 0
+        for group in replicas.ids.data where replicas[group].core.members.contains(peer) {
+            bytes += replicas[group].state.context.keyspace.memoryBytes
+            bytes += replicas[group].state.context.keyspace.coldBytes
+        }
+        return bytes
+    }
 
     /// Bytes of keys that are held only for a snapshot in progress.
     public var imageBytes: Int {

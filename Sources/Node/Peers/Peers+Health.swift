@@ -62,6 +62,9 @@ extension Peers {
         return all[at].unlinkedSince + time <= context.now.boot
     }
 
+    /// Whether a peer moves cold values to disk, as of its last hello.
+    public func isTiered(_ at: Int) -> Bool { all[at].hello?.hotBytes ?? 0 > 0 }
+
     /// A peer's memory, as of its last hello.
     public func memory(of at: Int) -> MemoryLimits.Node {
         let hotBytes = all[at].hello?.hotBytes ?? 0

@@ -71,12 +71,15 @@ import Tiering
             case "t":
                 [
                     ["SADD", key] + many, ["SADD", key, text], ["SINTERSTORE", key, key, other],
-                    ["SMEMBERS", key],
+                    ["SMEMBERS", key], ["SDIFF", key, other, "t0", other],
+                    ["SUNION", key, other], ["SINTER", key, other, "t1"],
                 ]
             default:
                 [
                     ["ZADD", key] + many, ["ZADD", key, "-0", text], ["ZPOPMIN", key, "20"],
                     ["ZRANGE", key, "0", "-1", "WITHSCORES"],
+                    ["ZINTER", "3", key, other, "t0", "WEIGHTS", "0.1", "1e16", "3", "WITHSCORES"],
+                    ["ZDIFF", "3", key, "t1", other, "WITHSCORES"],
                 ]
             }
         let common = [
@@ -161,7 +164,7 @@ import Tiering
     @Test func `without spare memory, commands leave their values cold`() throws {
         let replica = coldReplica(keys: 100)
         let before = replica.context.keyspace.memoryBytes
-        replica.tier?.warmingAllowance = 0
+        replica.tier?.pressure.warmingAllowance = 0
         replica.run(["MGET"] + (0..<100).map { "\($0)" })
         for key in 0..<100 { replica.run(["APPEND", "\(key)", "x"]) }
         #expect(replica.context.keyspace.memoryBytes == before)
@@ -177,13 +180,41 @@ import Tiering
         let (before, hash) = (
             replica.context.keyspace.memoryBytes, replica.context.keyspace.stateHash()
         )
-        replica.tier?.warmingAllowance = 0
+        replica.tier?.pressure.warmingAllowance = 0
         replica.context.keyspace.beginSpeculation()
         for key in 0..<50 { replica.run(["SADD", "\(key)", "new"]) }
         let growth = replica.context.keyspace.memoryBytes - before
         replica.context.keyspace.endSpeculation()
         let isRestored = replica.context.keyspace.stateHash() == hash
         #expect(growth < 100_000 && isRestored && replica.tier?.valueCount == 50)
+    }
+
+    @Test(arguments: [
+        "SUNION", "SINTER", "SDIFF t", "SINTERCARD 40", "SUNIONSTORE x", "ZUNION 40",
+        "ZINTERSTORE x 40", "ZDIFF 41 t", "BITOP OR x", "PFCOUNT", "PFMERGE x",
+    ])
+    func `a command that combines many cold values holds two at a time`(command: String) throws {
+        let (plain, tiered) = (Replica(nil), Replica(ColdTier.Limits()))
+        let keys = (0..<40).map { "\($0)" }
+        for each in [plain, tiered] {
+            each.run(["SADD", "t", "member 0", "member 600", "in no other"])
+            for (start, key) in keys.enumerated() {
+                let members = (start..<start + 1000).map { "member \($0)" }
+                each.run(
+                    [command.first == "S" || command.first == "Z" ? "SADD" : "PFADD", key] + members
+                )
+            }
+        }
+        tiered.sweep(visits: .max)
+        let tier = try #require(tiered.tier)
+        tier.pressure.warmingAllowance = 0
+        var (peak, loads) = (0, 0)
+        tiered.store.onGet = { (peak, loads) = (max(peak, tier.cachedBytes), loads + 1) }
+        let words = command.split(separator: " ").map(String.init) + keys
+        let isEqual = plain.run(words) == tiered.run(words)
+        let valueBytes = plain.context.keyspace.memoryBytes / keys.count
+        #expect(isEqual && plain.run(["DUMP", "x"]) == tiered.run(["DUMP", "x"]))
+        #expect(loads >= keys.count && peak < 2 * valueBytes)
     }
 
     @Test func `a scan does not displace keys that are used often`() throws {

@@ -44,7 +44,7 @@ struct LoadAhead {
     /// Whether the first entry that is not applied must wait.
     func holds(_ index: LogIndex, _ tier: ColdTier, isLeader: Bool) -> Bool {
         let ticket = !entries.isEmpty && entries[0].index == index ? entries[0].ticket : 0
-        return tier.holdsWrites || tier.holdsFollowers && !isLeader
+        return tier.pressure.holdsWrites || tier.pressure.holdsFollowers && !isLeader
             || max(ticket, placedTicket) > tier.completedTicket
     }
 }

@@ -56,6 +56,8 @@ public struct Replica: ~Copyable {
     var pausesForImage = false
     /// Committed entries are being read back from disk.
     var isFetching = false
+    /// How often that has failed in a row.
+    private var failedFetches = 0
     /// More entries are committed than one turn may apply.
     public internal(set) var hasMoreToApply = false
     /// The backlog has reads that can be answered in the next turn.
@@ -194,8 +196,12 @@ public struct Replica: ~Copyable {
         guard let records else {
             // A snapshot was installed in the meantime and covers these entries.
             if fetch.from < core.log.firstIndex { return nil }
+            // The next `applyCommitted` requests them again.
+            failedFetches += 1
+            guard failedFetches >= ReplicationLimits.fetchAttemptsMax else { return nil }
             return "committed entries of \(group) cannot be read back"
         }
+        failedFetches = 0
         return applyFetched(records)
     }
 

@@ -52,26 +52,7 @@ extension Keyspace {
     @inline(__always)
     func value(of handle: KeyHandle) -> Item {
         let item = item(of: handle)
-        return item.form == .cold ? load(item, at: handle.site) : item
-    }
-
-    @inline(never)
-    private func load(_ item: Item, at site: Site) -> Item {
-        if let loaded = unsafe item.cold.pointee.loaded { return loaded }
-        let (tier, tag, count) = unsafe (
-            item.cold.pointee.tier, item.cold.pointee.tag, item.cold.pointee.elementCount
-        )
-        let value = unsafe tier.withBytes(of: item.cold.pointee.stored) { [order] in
-            KeyspaceLoader.value(tag, count: count, from: $0, order: order)
-        }
-        value.isRaw = item.isRaw
-        unsafe item.cold.pointee.cache(value)
-        core.state.databases[site.database].charge(value.item.heapBytes, slot: site.slot)
-        tier.warmingAllowance -= value.item.heapBytes
-        if tier.warmingAllowance < 0 || tier.limits.spillsEverything {
-            core.state.tiering.transient.append((item.key.copied, site))
-        }
-        return value.item
+        return item.form == .cold ? core.load(item, at: handle.site, order: order) : item
     }
 
     /// Runs `body`, which may read the key's value, and leaves the value cold if it was. For exports and scans.
@@ -128,6 +109,26 @@ extension KeyspaceCore {
         state.databases[site.database].find(key, slot: site.slot, hash: site.hash)
     }
 
+    /// Returns the decoded copy of a cold value, which it makes if there is none.
+    @inline(never)
+    func load(_ item: Item, at site: Keyspace.Site, order: SipHash) -> Item {
+        if let loaded = unsafe item.cold.pointee.loaded { return loaded }
+        let (tier, tag, count) = unsafe (
+            item.cold.pointee.tier, item.cold.pointee.tag, item.cold.pointee.elementCount
+        )
+        let value = unsafe tier.withBytes(of: item.cold.pointee.stored) {
+            KeyspaceLoader.value(tag, count: count, from: $0, order: order)
+        }
+        value.isRaw = item.isRaw
+        unsafe item.cold.pointee.cache(value)
+        state.databases[site.database].charge(value.item.heapBytes, slot: site.slot)
+        tier.pressure.warmingAllowance -= value.item.heapBytes
+        if !tier.keepsLoadedValues {
+            state.tiering.transient.append((item.key.copied, site))
+        }
+        return value.item
+    }
+
     func maySpill(_ item: Item, to tier: ColdTier) -> Bool {
         item.isSpillable(within: tier.limits.valueBytes) && !state.image.writer.isWithin(item)
     }
@@ -147,8 +148,10 @@ extension KeyspaceCore {
     /// Tells a tier that has run out of values to spill that there is one again.
     @inline(__always)
     func noteCandidate(_ item: Item) {
-        guard let tier = state.tiering.tier, tier.lacksCandidates else { return }
-        if item.isSpillable(within: tier.limits.valueBytes) { tier.lacksCandidates = false }
+        guard let tier = state.tiering.tier, tier.pressure.lacksCandidates else { return }
+        if item.isSpillable(within: tier.limits.valueBytes) {
+            tier.pressure.lacksCandidates = false
+        }
     }
 
     /// Counts a use of a key for the clock, and for the hit rate unless it only replaces the value.

@@ -55,10 +55,10 @@ public struct Spiller {
     ) {
         guard let tier = context.tier, let limit = context.hotBytesMax else { return }
         // One entry or one read may need many values at once. Those that wait for it displace others.
-        tier.readBufferBytes = limit / 16
+        tier.pressure.readBufferBytes = limit / 16
         let excess = usedBytes + min(tier.arrivedBytes, limit / 16) - limit / 10 * 9
         let storeBytes = tier.fullSince == nil ? Self.storeBytesLeft(replicas, context) : 0
-        if excess <= 0 || lapsWithoutCandidate >= 2 && !tier.lacksCandidates {
+        if excess <= 0 || lapsWithoutCandidate >= 2 && !tier.pressure.lacksCandidates {
             (lapsWithoutCandidate, lapsWithoutProgress) = (0, 0)
         }
         var sweep = Sweep(
@@ -76,13 +76,13 @@ public struct Spiller {
         let isBrieflyFull = tier.fullSince != nil && !context.capacity.isStoreFull
         mayRelieve = (storeBytes > 0 || isBrieflyFull) && lapsWithoutCandidate < 2
         let pinned = usedBytes - freed - imageBytes - tier.cachedBytes
-        tier.lacksCandidates = lapsWithoutCandidate >= 2
-        tier.holdsWrites = mayRelieve && pinned > limit
+        tier.pressure.lacksCandidates = lapsWithoutCandidate >= 2
+        tier.pressure.holdsWrites = mayRelieve && pinned > limit
         // A leader with more space may go on adding data. This node then falls behind instead of running out of memory.
-        tier.holdsFollowers =
+        tier.pressure.holdsFollowers =
             context.capacity.isStoreFull && !context.cluster.peers.isEmpty && pinned > limit / 4 * 5
-        tier.warmingAllowance = max(Self.bytesPerTurn, limit - usedBytes + freed)
-        if usedBytes - freed > limit / 10 * 11 { tier.warmingAllowance = 0 }
+        tier.pressure.warmingAllowance = max(Self.bytesPerTurn, limit - usedBytes + freed)
+        if usedBytes - freed > limit / 10 * 11 { tier.pressure.warmingAllowance = 0 }
         status =
             if context.capacity.isStoreFull {
                 .full

@@ -29,7 +29,7 @@ extension Groups {
         guard let group = group(loading: id), let load = snapshots.groups[group].loading else {
             return
         }
-        if !isLast { snapshots.loadMore(id, isHeld: context.tier?.holdsSnapshots == true) }
+        if !isLast { snapshots.loadMore(id, isHeld: context.tier?.pressure.holdsSnapshots == true) }
         do throws(SnapshotContentError) {
             try replicas[group].load(bytes.span, isLast: isLast)
             load.loaded(bytes.count)

@@ -53,10 +53,16 @@ public struct MemoryLimits {
 
     /// Accounts for a peer's memory. Placement gives all nodes about the same bytes, but none more than its
     /// `maxmemory`. So this node's own keys tell how full the peer is, or will be once it has caught up.
-    public mutating func add(_ node: Node) {
+    ///
+    /// - Parameter sharedBytes: what the peer must hold regardless of its `maxmemory`, because it replicates the same
+    ///   groups. Evaluated only if it can matter.
+    public mutating func add(_ node: Node, sharedBytes: @autoclosure () -> Int = 0) {
         guard node.processBytes > 0 else { return }
         smallestProcessBytes = min(smallestProcessBytes, node.processBytes)
-        let held = min(keyBytes + coldBytes, node.maxMemory > 0 ? node.maxMemory : .max)
+        var held = keyBytes + coldBytes
+        if node.maxMemory > 0, held > node.maxMemory {
+            held = min(held, max(node.maxMemory, sharedBytes()))
+        }
         freeBytes = min(
             freeBytes ?? .max, Self.capacity(ofProcess: node.processBytes) - held - pendingBytes)
     }

@@ -13,6 +13,8 @@ public final class SimulatedStore: ValueStore, @unchecked Sendable {
     public var nextDamage: Damage?
     /// Whether `nextDamage` has struck.
     public private(set) var hasDamaged = false
+    /// Called at the start of each `get`.
+    public var onGet = {}
     private var values: [ValueID: [UInt8]] = [:]
 
     public init() {}
@@ -27,6 +29,7 @@ public final class SimulatedStore: ValueStore, @unchecked Sendable {
     }
 
     public func get(_ id: ValueID, into bytes: inout ByteBuffer) throws(ValueStoreError) -> Bool {
+        onGet()
         guard var value = values[id] else { return false }
         if nextDamage != nil { hasDamaged = true }
         switch nextDamage.take() {

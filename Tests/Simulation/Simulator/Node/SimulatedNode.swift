@@ -57,6 +57,8 @@ final class SimulatedNode {
     /// The same for the value store alone.
     var storeFullUntil = Moment.zero
     var damagesNextLoad = false
+    /// Whether its next process may get a value store.
+    var mayTier = true
     var diskCopiesOnWrite = false
     /// Segments that still fit on a full disk: the preallocated one and the reserve.
     var segmentsLeft = SimulatedNode.segmentsAhead

@@ -120,7 +120,7 @@ final class SimulatedProcess {
             node: node.number, joins: node.joins, options: options)
         let store = SimulatedStore()
         var tier: ColdTier?
-        if options.tiering.chance > 0, !configuration.witness,
+        if options.tiering.chance > 0, node.mayTier, !configuration.witness,
             let limits = options.tiering.limits(seed: node.random.next())
         {
             tier = ColdTier(store, limits: limits) { invariantFailed($0) }

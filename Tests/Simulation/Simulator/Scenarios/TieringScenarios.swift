@@ -16,6 +16,18 @@ extension Scenario {
                 return options
             }, play: loadFasterThanStore),
         Scenario(
+            "tiering-unreadable-log",
+            "a follower that applies entries from its WAL survives reads that fail",
+            options: {
+                var options = tiered()
+                (options.logCacheBytes, options.disk.readFailure) = (100_000, 0.3)
+                return options
+            }, play: applyFromUnreliableLog),
+        Scenario(
+            "tiering-mixed-engines",
+            "a tiered leader does not give a follower without tiering more than its memory",
+            options: { tiered() }, play: outgrowFollower),
+        Scenario(
             "tiering-load-ahead",
             "reads, writes, transactions and scripts on cold values block no loop, and delay no hot read",
             options: { tiered(latency: .milliseconds(50)) }, play: loadAhead),
@@ -144,6 +156,43 @@ extension Scenario {
         }
         stage.compareStates()
         try expectValues(stage, 0..<600)
+    }
+
+    private static func applyFromUnreliableLog(_ stage: Stage) throws(ScenarioError) {
+        let leader = try prepare(stage)
+        let follower = stage.others(than: leader)[0]
+        for _ in 0..<5 {
+            stage.simulation.nodes[follower].storeFullUntil = .never
+            try fill(stage, 0..<600)
+            let before = stage.simulation.counts[.readFailed]
+            stage.simulation.nodes[follower].storeFullUntil = .zero
+            try stage.wait("the follower to catch up") {
+                stage.reading(follower)?.applied == stage.reading(leader)?.applied
+            }
+            stage.met("failed reads", times: stage.simulation.counts[.readFailed] - before)
+        }
+        stage.compareStates()
+    }
+
+    private static func outgrowFollower(_ stage: Stage) throws(ScenarioError) {
+        let leader = try prepare(stage, count: 200)
+        let follower = stage.others(than: leader)[0]
+        stage.kill(follower)
+        stage.simulation.nodes[follower].mayTier = false
+        stage.start(follower)
+        var facts = HostFacts()
+        facts.memoryBytes = 24 << 20
+        stage.simulation.nodes[follower].process?.newFacts = facts
+        stage.pass(.seconds(2))
+        try stage.require(try stage.waitForLeader() == leader, "the leader has changed")
+        for start in stride(from: 200, to: 1200, by: 10) {
+            stage.send(1, (start..<start + 10).map { ClientCommand("SET", name($0), value($0)) })
+            stage.met("refusals", times: try stage.awaitReplies(1).count(where: \.isError))
+        }
+        let used = try stage.info("used_memory_dataset", of: follower)
+        try stage.expect(
+            used < MemoryLimits.capacity(ofProcess: facts.memoryBytes) + limit,
+            "the follower holds \(used) bytes")
     }
 
     private static func loadAhead(_ stage: Stage) throws(ScenarioError) {

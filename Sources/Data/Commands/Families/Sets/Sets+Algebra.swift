@@ -81,7 +81,7 @@ extension Sets {
         }
         guard let sets = context.sets(request, 2..<options, .intersection) else { return .done }
         var count = 0
-        intersect(sets) { _ in
+        run(.intersection, sets) { _ in
             count += 1
             return count != limit
         }
@@ -135,65 +135,44 @@ extension Sets {
     /// Calls `body` with the members of the result, in the order of one of the sets, until it
     /// returns false. A union repeats members that several sets have.
     fileprivate static func run(
-        _ operation: Operation, _ sets: [SetValue?], _ body: (Span<UInt8>) -> Bool
+        _ operation: Operation, _ sets: [SetOperand], _ body: (Span<UInt8>) -> Bool
     ) {
         switch operation {
-        case .intersection: intersect(sets, body)
-        case .difference: subtract(sets, body)
+        case .intersection:
+            var sets = sets
+            sets.swapAt(0, sets.indices.min { sets[$0].count < sets[$1].count } ?? 0)
+            sets.intersect { member, _ in body(member) }
+        case .difference: sets.subtract { member, _ in body(member) }
         case .union:
-            for case let set? in sets { set.forEach(body) }
-        }
-    }
-
-    /// Iterates over the smallest set and looks up each member in the others.
-    private static func intersect(_ sets: [SetValue?], _ body: (Span<UInt8>) -> Bool) {
-        var smallest = 0
-        for (index, set) in sets.enumerated() {
-            guard let set else { return }
-            if set.count < sets[smallest]?.count ?? 0 { smallest = index }
-        }
-        sets[smallest]?.forEach { member in
-            for (index, set) in sets.enumerated() where index != smallest {
-                guard let set, set.contains(member) else { return true }
-            }
-            return body(member)
-        }
-    }
-
-    /// Iterates over the first set and looks up each member in the others.
-    private static func subtract(_ sets: [SetValue?], _ body: (Span<UInt8>) -> Bool) {
-        sets[0]?.forEach { member in
-            for set in sets.dropFirst() {
-                if let set, set.contains(member) { return true }
-            }
-            return body(member)
+            for set in sets where !set.forEach({ member, _ in body(member) }) { return }
         }
     }
 }
 
 extension CommandContext {
-    /// The sets of the keys at `positions`, with nil for a missing key. If a key has another type
+    /// The sets of the keys at `positions`. If a key has another type
     /// or the sets are too large together, writes the error reply and returns nil.
     fileprivate mutating func sets(
         _ request: borrowing Request, _ positions: Range<Int>, _ operation: Sets.Operation
-    ) -> [SetValue?]? {
-        var sets: [SetValue?] = []
+    ) -> [SetOperand]? {
+        var sets: [SetOperand] = []
         sets.reserveCapacity(positions.count)
         for position in positions {
             switch find(request[position], .set) {
-            case .found(let handle): sets.append(keyspace.set(handle))
-            case .missing: sets.append(nil)
+            case .found(let handle): sets.append(SetOperand(handle, in: keyspace))
+            case .missing: sets.append(.missing)
             case .refused: return nil
             }
         }
-        guard mayLookAt(sets.reduce(0) { $0 + ($1?.count ?? 0) }) else { return nil }
+        guard mayLookAt(sets.reduce(0) { $0 + $1.count }) else { return nil }
         // A difference looks up each member of the first set in all others.
-        if operation == .difference, !mayLookAt((sets[0]?.count ?? 0) * sets.count) { return nil }
+        if operation == .difference, !mayLookAt(sets[0].count * sets.count) { return nil }
         return sets
     }
 
     /// The result as a new set. If it is too large, writes the error reply and returns nil.
-    fileprivate mutating func result(of sets: [SetValue?], _ operation: Sets.Operation) -> SetValue?
+    fileprivate mutating func result(of sets: [SetOperand], _ operation: Sets.Operation)
+        -> SetValue?
     {
         let result = SetValue(order: keyspace.order)
         var meter = ResultMeter(self)

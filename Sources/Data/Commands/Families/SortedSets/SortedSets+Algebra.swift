@@ -111,7 +111,8 @@ private struct AlgebraQuery {
     }
 
     private let operation: SortedSets.Operation
-    private var inputs: [Input] = []
+    private var inputs: [SetOperand] = []
+    private var weights: [Double] = []
     private var aggregate = Aggregate.sum
     private(set) var withScores = false
     /// The number of members after which ZINTERCARD stops; 0 for all.
@@ -139,25 +140,26 @@ private struct AlgebraQuery {
         }
         let options = countPosition + 1 + Int(count)
         for position in countPosition + 1..<options {
-            guard let members = context.scoredMembers(request[position]) else { return nil }
-            inputs.append(Input(members: members))
+            guard let input = context.scoredMembers(request[position]) else { return nil }
+            inputs.append(input)
+            weights.append(1)
         }
         guard parseOptions(&context, request, from: options, purpose) else { return nil }
         // A union changes two trees for each member, and looks up the old score before.
         let effort = operation == .union ? 4 : 1
-        guard context.mayLookAt(inputs.reduce(0) { $0 + $1.members.count } * effort) else {
+        guard context.mayLookAt(inputs.reduce(0) { $0 + $1.count } * effort) else {
             return nil
         }
         // A difference looks up each member of the first input in all others.
-        if operation == .difference, !context.mayLookAt(inputs[0].members.count * inputs.count) {
+        if operation == .difference, !context.mayLookAt(inputs[0].count * inputs.count) {
             return nil
         }
         // Sums of floating-point numbers depend on the order: Redis goes from the smallest input to
         // the largest.
         if operation != .difference {
-            inputs = inputs.enumerated().sorted {
-                ($0.element.members.count, $0.offset) < ($1.element.members.count, $1.offset)
-            }.map(\.element)
+            let counts = inputs.map(\.count)
+            let order = counts.indices.sorted { (counts[$0], $0) < (counts[$1], $1) }
+            (inputs, weights) = (order.map { inputs[$0] }, order.map { weights[$0] })
         }
     }
 
@@ -176,7 +178,7 @@ private struct AlgebraQuery {
                         context.reply.error("ERR weight value is not a float")
                         return false
                     }
-                    inputs[index].weight = weight
+                    weights[index] = weight
                 }
             } else if hasScores, values >= 1, request.matches(position, "aggregate"),
                 let given = Aggregate(request, position + 1)
@@ -212,11 +214,11 @@ private struct AlgebraQuery {
         }
         switch operation {
         case .intersection: intersect(insert)
-        case .difference: subtract(insert)
+        case .difference: inputs.subtract(insert)
         case .union:
-            for input in inputs {
-                input.members.forEach { member, score in
-                    let score = input.weighted(score)
+            for at in inputs.indices where !meter.isExceeded {
+                inputs[at].forEach { member, score in
+                    let score = weighted(score, ofInput: at)
                     guard let old = result.score(of: member) else { return insert(member, score) }
                     let sum = aggregate.combine(old, score)
                     // `set` takes 0 and -0 for the same score.
@@ -231,34 +233,15 @@ private struct AlgebraQuery {
 
     /// Calls `body` with the members of the intersection and their scores until it returns false.
     func intersect(_ body: (Span<UInt8>, Double) -> Bool) {
-        inputs[0].members.forEach { member, score in
-            var sum = inputs[0].weighted(score)
-            for input in inputs.dropFirst() {
-                guard let other = input.members.score(of: member) else { return true }
-                // A product that is not a number is left to `combine`, as in Redis.
-                sum = aggregate.combine(sum, other * input.weight)
-            }
-            return body(member, sum)
-        }
+        inputs.intersect(
+            start: { weighted($0, ofInput: 0) },
+            // A product that is not a number is left to `combine`, as in Redis.
+            combine: { aggregate.combine($0, $2 * weights[$1]) }, body)
     }
-
-    private func subtract(_ body: (Span<UInt8>, Double) -> Bool) {
-        inputs[0].members.forEach { member, score in
-            for input in inputs.dropFirst() where input.members.score(of: member) != nil {
-                return true
-            }
-            return body(member, score)
-        }
-    }
-}
-
-private struct Input {
-    let members: ScoredMembers
-    var weight = 1.0
 
     /// The score times the weight; 0 for infinity times zero.
-    func weighted(_ score: Double) -> Double {
-        let product = weight * score
+    private func weighted(_ score: Double, ofInput at: Int) -> Double {
+        let product = weights[at] * score
         return product.isNaN ? 0 : product
     }
 }
@@ -288,44 +271,12 @@ extension AlgebraQuery.Aggregate {
     }
 }
 
-/// The members of a key that holds a set or a sorted set, or does not exist.
-private enum ScoredMembers {
-    case none
-    case set(SetValue)
-    case sortedSet(SortedSetValue)
-
-    var count: Int {
-        switch self {
-        case .none: 0
-        case .set(let set): set.count
-        case .sortedSet(let set): set.count
-        }
-    }
-
-    func score(of member: Span<UInt8>) -> Double? {
-        switch self {
-        case .none: nil
-        case .set(let set): set.contains(member) ? 1 : nil
-        case .sortedSet(let set): set.score(of: member)
-        }
-    }
-
-    func forEach(_ body: (Span<UInt8>, Double) -> Bool) {
-        switch self {
-        case .none: break
-        case .set(let set): set.forEach { body($0, 1) }
-        case .sortedSet(let set): set.forEach(in: 0..<set.count, body)
-        }
-    }
-}
-
 extension CommandContext {
     /// Writes the error reply and returns nil if the key has another type.
-    fileprivate mutating func scoredMembers(_ key: Span<UInt8>) -> ScoredMembers? {
-        guard let handle = find(key) else { return ScoredMembers.none }
+    fileprivate mutating func scoredMembers(_ key: Span<UInt8>) -> SetOperand? {
+        guard let handle = find(key) else { return .missing }
         switch keyspace.kind(of: handle) {
-        case .set: return .set(keyspace.set(handle))
-        case .sortedSet: return .sortedSet(keyspace.sortedSet(handle))
+        case .set, .sortedSet: return SetOperand(handle, in: keyspace)
         default:
             reply.error(ErrorText.wrongType)
             return nil

@@ -137,6 +137,7 @@ enum Bitmaps {
                 }
             }
             if let source { context.keyspace.withBytes(of: source, add) } else { add(Span()) }
+            context.keyspace.dropTransientValues()
         }
         if operation == nil { Bits.invert(&result) }
         let count = result.count

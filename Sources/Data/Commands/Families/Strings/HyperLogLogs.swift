@@ -94,6 +94,7 @@ extension CommandContext {
                 isDense = isDense || HyperLogLog.isDense($0)
                 return HyperLogLog.merge($0, into: &registers)
             }
+            keyspace.dropTransientValues()
             guard let isSound else {
                 notAHyperLogLog()
                 return nil

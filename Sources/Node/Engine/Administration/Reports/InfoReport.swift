@@ -157,7 +157,7 @@ enum InfoReport {
             "storage_max_size:\(directives.maxBytes)",
             "storage_memory_limit:\(engine.context.hotBytesMax ?? 0)",
             "storage_status:\(engine.groups.spiller.status.rawValue)",
-            "storage_throttling_writes:\(tier.holdsSnapshots ? 1 : 0)",
+            "storage_throttling_writes:\(tier.pressure.holdsSnapshots ? 1 : 0)",
             "cold_values:\(tier.valueCount)", "cold_bytes:\(tier.storedBytes)",
             "cold_bytes_human:\(human(tier.storedBytes))", "cold_cached_bytes:\(tier.cachedBytes)",
             "storage_buffer_bytes:\(tier.bufferBytes)", "storage_hits:\(counts.hits)",
