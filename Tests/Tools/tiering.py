@@ -137,17 +137,52 @@ def damage(site, engine):
         verify(site.client(cluster.base))
 
 
-@with_engines
-def full_disk(site, engine):
-    cluster = tiered(site, 1, engine)
+def on_small_disk(site, engine, megabytes, *directives):
+    """A node whose store has a file system of its own; None if none can be mounted."""
+    cluster = tiered(site, 1, engine, *directives)
     cluster.kill(1)
     cold = cluster.dir + "/node1/cold"
-    if subprocess.run(["mount", "-t", "tmpfs", "-o", "size=160m", "skein", cold], capture_output=True).returncode != 0:
+    if subprocess.run(["mount", "-t", "tmpfs", "-o", "size=%dm" % megabytes, "skein", cold], capture_output=True).returncode != 0:
         assert not os.environ.get("SKEIN_REQUIRE_ALL"), "a small file system cannot be mounted"
-        return "skipped: a small file system cannot be mounted here"
+        return None
     site.cleanup.callback(subprocess.run, ["umount", "--lazy", cold])
     cluster.start()
+    return cluster
+
+
+@with_engines
+def shrinking_on_full_disk(site, engine):
+    """Each LPOP is accepted, and makes a new version of a whole list that must go somewhere."""
+    if not (cluster := on_small_disk(site, engine, 400, "request-timeout 60000")):
+        return "skipped: a small file system cannot be mounted here"
     client, count = site.client(cluster.base), 0
+    while client.many([["RPUSH", count, "a", "b", *map(value, range(100))]]) == [102]:
+        count += 1
+        assert count < 1000, "the disk never fills"
+    for element in b"a", b"b":
+        same(client.many([["LPOP", key] for key in range(count)]), [element] * count)
+        assert number(client, "storage_buffer_bytes") < 40 << 20, client.info("storage")
+    same(client.many([["LINDEX", key, 99] for key in range(count)]), [value(99)] * count)
+
+
+@trial
+def values_outgrow_the_bound(site):
+    """Strings just below the size that may be spilled get a few bytes each."""
+    cluster, start = tiered(site, 1, "sqlite", "request-timeout 60000"), random.randbytes(1114000)
+    client, keys = site.client(cluster.base), range(60)
+    for key in keys:
+        client("SET", key, start)
+    same(client.many([["APPEND", key, "x" * 200] for key in keys]), [len(start) + 200] * len(keys))
+    assert number(client, "used_memory_dataset") < 2 * LIMIT, client.info("memory")
+    save(client)
+    assert all(client("GET", key) == start + b"x" * 200 for key in keys)
+
+
+@with_engines
+def full_disk(site, engine):
+    if not (cluster := on_small_disk(site, engine, 160)):
+        return "skipped: a small file system cannot be mounted here"
+    client, count, cold = site.client(cluster.base), 0, cluster.dir + "/node1/cold"
     while not (errors := write(client, range(count, count + 100))):
         count += 100
         assert count < 50000, "the disk never fills"

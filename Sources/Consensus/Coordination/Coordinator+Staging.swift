@@ -145,8 +145,8 @@ extension Coordinator {
             guard isCurrent(attempt, of: job) else { return }
             if !waits { attempt.rounds += 1 }
             attempt.replyBytes += responses.reduce(0) { $0 + $1.byteCount }
-            guard attempt.replyBytes <= StepReply.bytesMax else {
-                return failed(job, attempt, [.tooLong])
+            if let refusal = environment.refusal(ofReplyBytes: attempt.replyBytes) {
+                return failed(job, attempt, [refusal])
             }
             var replies = [Reply?](repeating: nil, count: calls.count)
             for (response, own) in zip(responses, positions) {

@@ -37,20 +37,28 @@ public final class Coordinator {
         let timeout: Interval
         /// Groups without a majority, as far as this node knows.
         let unavailableGroups: [GroupID]
+        /// The bytes of replies that the node has memory for in one transaction.
+        let replyBytesMax: Int
 
         /// - Parameters:
         ///   - slotsEnds: each group's last slot plus one.
         ///   - timeout: `request-timeout`.
         public init(
             origin: Origin, map: ClusterMap, slotsEnds: [GroupID: UInt16], now: Instant,
-            date: Int64, timeout: Interval, unavailableGroups: [GroupID]
+            date: Int64, timeout: Interval, unavailableGroups: [GroupID], replyBytesMax: Int
         ) {
-            self.unavailableGroups = unavailableGroups
+            (self.unavailableGroups, self.replyBytesMax) = (unavailableGroups, replyBytesMax)
             (self.origin, self.map, self.slotsEnds) = (origin, map, slotsEnds)
             (self.now, self.date, self.timeout) = (now, date, timeout)
         }
 
         func group(of key: Word) -> GroupID { GroupID(map.group(for: HashSlot.of(key: key.span))) }
+
+        /// The error for a transaction whose replies take so many bytes together; nil if they fit.
+        func refusal(ofReplyBytes bytes: Int) -> StepReply? {
+            bytes > StepReply.bytesMax ? .tooLong : bytes > replyBytesMax ? .outOfMemory : nil
+        }
+
         var groups: [GroupID] { map.groups.map { GroupID($0.id) }.sorted() }
     }
 
@@ -183,7 +191,8 @@ public final class Coordinator {
             invariantFailed("\(group) answered a step twice, or was not asked")
         }
         round.byteCount += reply.byteCount
-        round.replies[at] = round.byteCount > StepReply.bytesMax && !round.isPop ? .tooLong : reply
+        round.replies[at] =
+            round.isPop ? reply : environment.refusal(ofReplyBytes: round.byteCount) ?? reply
         round.missing -= 1
         guard round.missing == 0 else { return }
         rounds[number] = nil

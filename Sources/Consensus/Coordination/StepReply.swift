@@ -1,4 +1,5 @@
 internal import Bytes
+internal import Commands
 public import Replication
 
 /// What became of a step.
@@ -14,6 +15,7 @@ public enum StepReply: Equatable {
     static let bytesMax = 512 << 20
     static let tooLongError = "ERR The answer is too long for keys of several groups"
     public static var tooLong: StepReply { .error(.error(tooLongError)) }
+    public static var outOfMemory: StepReply { .error(.error("\(AllocationBudget.error)")) }
 
     var byteCount: Int {
         if case .replies(let replies) = self { replies.reduce(0) { $0 + $1.count } } else { 0 }

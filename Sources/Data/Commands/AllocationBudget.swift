@@ -135,6 +135,24 @@ extension CommandContext {
         return true
     }
 
+    /// The same for a hash that may get its first field expiry. It never leaves memory then, and replicas cannot know
+    /// whether one of them has it on disk, so all charge for its size. `maxmemory` does not stop that.
+    mutating func mayPin(_ found: Found) -> Bool {
+        guard allocation.ceilings != nil, case .found(let handle) = found else { return true }
+        let hash = keyspace.hash(handle)
+        guard !hash.isTimed else { return true }
+        // Larger hashes are in memory anyway, and walking them would take long.
+        let (fieldsMax, bytesMax) = (1 << 16, 2 << 20)
+        let bytes = hash.count > fieldsMax ? bytesMax : min(hash.logicalBytes, bytesMax)
+        guard mayLookAt(hash.count > fieldsMax ? 0 : hash.count) else { return false }
+        guard bytes <= allocation.available else {
+            refuseAllocation()
+            return false
+        }
+        allocation.count += bytes
+        return true
+    }
+
     /// The same for a value that will replace that of a key.
     ///
     /// - Parameter bytes: evaluated only if needed, because it may walk a collection.
@@ -209,6 +227,6 @@ extension CommandSpec {
         "setrange", "setbit", "bitfield", "bitop", "pfmerge", "copy", "restore", "sort",
         "sinterstore", "sunionstore", "sdiffstore", "zinterstore", "zunionstore", "zdiffstore",
         "zrangestore", "georadius", "georadiusbymember", "geosearchstore", "xreadgroup", "xclaim",
-        "xautoclaim",
+        "xautoclaim", "hexpire", "hpexpire", "hexpireat", "hpexpireat", "hgetex", "hsetex",
     ]
 }

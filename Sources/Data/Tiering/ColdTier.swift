@@ -12,6 +12,9 @@ public final class ColdTier {
         /// The heap bytes of values that may be spilled. A smaller one would free little more than its stub takes, and
         /// a larger one would stall the loop whenever it is encoded or decoded.
         public var valueBytes = 128...(1 << 20) + (1 << 16)
+        /// The upper bound for a value that a command has just loaded and changed while memory is short. If it were the
+        /// same, a few bytes for each of many values just below it would bring all of them into memory for good.
+        public var returningBytesMax = 4 << 20
         /// Bytes of spilled values that may wait for the store.
         public var writeBufferBytes = 8 << 20
         /// Bytes of loaded values that may wait for their command.
@@ -29,6 +32,7 @@ public final class ColdTier {
         public static var spillingEverything: Limits {
             var limits = Limits()
             (limits.valueBytes, limits.spillsEverything) = (1...limits.valueBytes.upperBound, true)
+            limits.returningBytesMax = limits.valueBytes.upperBound
             return limits
         }
     }
@@ -141,11 +145,13 @@ public final class ColdTier {
         (writes.wantsReclaim, releasedBytes) = (true, 0)
     }
 
-    /// Empties the write buffer if it is overfull. Blocks then.
-    public func boundWriteBuffer() {
-        guard writes.byteCount > 2 * limits.writeBufferBytes, fullSince == nil else { return }
+    /// Empties the write buffer if it is overfull, even if the store counts as full. Blocks then. Returns false if it
+    /// was overfull and the disk is short of space.
+    @discardableResult
+    public func boundWriteBuffer() -> Bool {
+        guard writes.byteCount > 2 * limits.writeBufferBytes else { return true }
         statistics.blockingWrites += 1
-        writes.flush(to: store)
+        return writes.flush(to: store) && fullSince == nil
     }
 
     // MARK: Reading

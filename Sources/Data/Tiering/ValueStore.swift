@@ -39,9 +39,11 @@ public enum ValueStoreError: Error, Equatable, Sendable, CustomStringConvertible
     }
 }
 
-/// Values with consecutive ids. Immutable once a store has it.
+/// Values with consecutive ids. They are immutable once a store has seen them.
 public final class ValueBatch: @unchecked Sendable {
     public let firstID: ValueID
+    /// The node has no memory to keep it any longer, so a store may use disk space that it otherwise leaves free.
+    public internal(set) var isUrgent = false
     var bytes = ByteBuffer()
     private var ends: [Int] = []
 

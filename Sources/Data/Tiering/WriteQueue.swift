@@ -95,14 +95,20 @@ struct WriteQueue {
         deleteAt = now + Self.retryTime
     }
 
-    /// Writes the batches that are not in flight. Blocks. What cannot be written stays, and its next put reports why.
-    mutating func flush(to store: any ValueStore) {
-        let first = isPutting ? 1 : 0
-        while batches.count > first, fullSince == nil {
+    /// Writes the batches that are not in flight, as urgent ones. Blocks. What cannot be written stays, and its next put
+    /// reports why; the result is false then.
+    mutating func flush(to store: any ValueStore) -> Bool {
+        // The earlier versions of these values free about as much space as they need.
+        if !deletions.isEmpty, (try? store.delete(deletions)) != nil { deletions = [] }
+        // On a full disk the first one stays, because its retries tell when there is space again.
+        let first = isPutting || fullSince != nil ? 1 : 0
+        while batches.count > first {
             sealedCount = max(sealedCount, first + 1)
-            do { try store.put(batches[first]) } catch { return }
+            batches[first].isUrgent = true
+            do { try store.put(batches[first]) } catch { return false }
             removeBatch(at: first)
         }
+        return true
     }
 
     private mutating func removeBatch(at index: Int) {

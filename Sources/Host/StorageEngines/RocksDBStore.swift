@@ -149,8 +149,12 @@ public final class RocksDBStore: ValueStore, @unchecked Sendable {
         try options.set("set_max_write_buffer_number", int: 2)
         try options.set("set_level_compaction_dynamic_level_bytes", flag: true)
         try options.set("set_max_open_files", int: Int32(openFiles))
-        // A compaction needs this much free space, also when it is to free some.
-        try options.set("set_max_compaction_bytes", size: 128 << 20)
+        // A compaction needs free space for all that it rewrites, also when it is to free some. One from level 0 rewrites
+        // the whole next level, because its files span old ids, which were deleted, and new ones. These keep it below 100 MB.
+        try options.set("set_max_bytes_for_level_base", size: 32 << 20)
+        try options.set("set_target_file_size_base", size: 16 << 20)
+        try options.set("set_max_compaction_bytes", size: 32 << 20)
+        try options.set("set_level0_file_num_compaction_trigger", int: 2)
         // kLZ4Compression
         try options.set("set_compression", int: 4)
         // Bursts of writeback would delay the WAL's syncs.

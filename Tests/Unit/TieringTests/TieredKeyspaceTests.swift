@@ -217,6 +217,23 @@ import Tiering
         #expect(loads >= keys.count && peak < 2 * valueBytes)
     }
 
+    @Test(arguments: [
+        ["APPEND", "0", "x"], ["SETBIT", "0", "1", "1"], ["SETRANGE", "0", "1", "x"],
+    ])
+    func `a short string that was cold can be changed while an image shares it`(command: [String]) {
+        let (plain, tiered) = (Replica(nil), Replica(ColdTier.Limits()))
+        for each in [plain, tiered] {
+            each.run(["SET", "0", String(repeating: "v", count: 130)])
+            each.sweep(visits: .max)
+            each.run(command)
+            each.context.keyspace.beginImage()
+            each.run(command)
+            each.context.keyspace.abandonImage()
+        }
+        #expect(tiered.tier?.statistics.spills == 1)
+        #expect(plain.run(["GET", "0"]) == tiered.run(["GET", "0"]))
+    }
+
     @Test func `a scan does not displace keys that are used often`() throws {
         let replica = coldReplica(keys: 100)
         let tier = try #require(replica.tier)

@@ -19,8 +19,6 @@ internal import Replication
 // not examined at one moment: a push to an earlier key that is concurrent with the command may be overtaken.
 extension Coordinator {
     static let unlockedAttemptsMax = 3
-    /// Bytes of all replies to an attempt. Beyond it the job takes locks, where more is allowed.
-    private static let unlockedReplyBytesMax = 32 << 20
 
     func attemptUnlocked(_ job: Job) {
         let attempt = Attempt(nextNumber(), at: job, environment)
@@ -57,7 +55,8 @@ extension Coordinator {
             let round = ReadRound(count: calls.count) { [unowned self] round in
                 guard isCurrent(attempt, of: job) else { return }
                 attempt.replyBytes += round.replyBytes
-                let isLong = attempt.replyBytes > Self.unlockedReplyBytesMax
+                let isLong =
+                    attempt.replyBytes > min(ReadRound.replyBytesMax, environment.replyBytesMax)
                 guard round.verdict == .done, !isLong else {
                     return retry(job, attempt, after: isLong ? .unavailable : round.verdict)
                 }

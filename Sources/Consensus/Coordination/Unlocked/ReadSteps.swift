@@ -8,6 +8,9 @@ public typealias LocalRead =
 
 /// Requests of one transaction that are sent together, and their results.
 final class ReadRound {
+    /// Bytes of all replies to an attempt. Beyond it the job takes locks, where more is allowed.
+    static let replyBytesMax = 32 << 20
+
     /// `done` if all requests were; otherwise what stands most in the way of another try.
     fileprivate(set) var verdict = StepVerdict.done
     fileprivate(set) var replies: [Reply]
@@ -137,8 +140,11 @@ final class ReadSteps {
             let (round, position) = receivers[next]
             next += 1
             if !stamp.isEmpty { round.keep(stamp: stamp, of: step.group) }
-            if position < round.replies.count { round.replies[position] = reply.copied }
             round.replyBytes += reply.count
+            guard round.replyBytes <= ReadRound.replyBytesMax else {
+                return finish(round, .unavailable)
+            }
+            if position < round.replies.count { round.replies[position] = reply.copied }
             finish(round, verdict)
         }
         for (round, _) in receivers[next...] { finish(round, otherwise) }

@@ -3,7 +3,8 @@ public import Bytes
 // Fields that expire; see `TimedHash`. Fields that have expired by `now` are treated as absent, until
 // `Keyspace.expire` removes them.
 extension HashValue {
-    var isTimed: Bool { item.form == .timedHash }
+    /// Whether it is encoded with times. Such a hash cannot move to the cold tier.
+    public var isTimed: Bool { item.form == .timedHash }
 
     /// The hash without its times.
     var fields: HashValue {

@@ -89,16 +89,18 @@ extension Keyspace {
         let keys = exchange(&core.state.tiering.transient, with: [])
         core.state.tiering.droppedCount = 0
         guard let tier else { return }
+        let sizes = tier.limits.valueBytes.lowerBound...tier.limits.returningBytesMax
         for (key, site) in keys {
             guard let item = core.find(key.span, at: site) else { continue }
             if item.form == .cold {
                 core.dropLoaded(item, at: site)
-            } else if core.maySpill(item, to: tier) {
+            } else if core.maySpill(item, within: sizes) {
                 let bytes = item.heapBytes
                 core.spill(item, at: site, to: tier)
                 // Garbage is otherwise freed only between turns.
                 reclaim(bytes: 2 * bytes)
-                tier.boundWriteBuffer()
+                // The old versions that an image keeps would take the space that the new ones need.
+                if !tier.boundWriteBuffer(), isImaging { limitImage(toBytes: -1) }
             }
         }
     }
@@ -129,8 +131,8 @@ extension KeyspaceCore {
         return value.item
     }
 
-    func maySpill(_ item: Item, to tier: ColdTier) -> Bool {
-        item.isSpillable(within: tier.limits.valueBytes) && !state.image.writer.isWithin(item)
+    func maySpill(_ item: Item, within bytes: ClosedRange<Int>) -> Bool {
+        item.isSpillable(within: bytes) && !state.image.writer.isWithin(item)
     }
 
     /// Frees the decoded copy of a cold value, if there is one. Returns its heap bytes.

@@ -90,7 +90,9 @@ extension Keyspace {
 
     private func take(_ item: Item, at site: Site, _ tier: ColdTier, _ sweep: inout Sweep) {
         guard item.form != .cold else { return sweep.bytes -= core.dropLoaded(item, at: site) }
-        guard sweep.storeBytes > 0, tier.acceptsValues, core.maySpill(item, to: tier) else {
+        guard sweep.storeBytes > 0, tier.acceptsValues,
+            core.maySpill(item, within: tier.limits.valueBytes)
+        else {
             return
         }
         let before = item.heapBytes

@@ -3,6 +3,7 @@ internal import Configuration
 internal import Glibc
 internal import StorageEngines
 internal import Tiering
+internal import UV
 
 /// The value store in the subdirectory `cold` of the data directory. It leaves part of the disk to the WAL and the
 /// snapshots, which hold the only durable copies.
@@ -23,8 +24,10 @@ final class StoreDirectory: ValueStore {
 
     private let path: String
     private let engine: any ValueStore
-    /// Free space that puts leave alone. Deleting needs some, too, before it frees any.
+    /// Free space that puts leave alone; urgent ones may take a quarter. Deleting needs some, too, before it frees any.
     private let reservedBytes: Int
+    /// Whether values were deleted since space was last reclaimed.
+    private let hasGarbage = Monitor(false)
 
     /// Removes what an earlier process has left, and creates an empty store. Nil with `storage-engine memory`.
     init?(in directory: DataDirectory, _ configuration: Configuration) throws(NodeStartError) {
@@ -64,21 +67,36 @@ final class StoreDirectory: ValueStore {
     }
 
     func put(_ batch: ValueBatch) throws(ValueStoreError) {
+        let needed = (batch.isUrgent ? reservedBytes / 4 * 3 : reservedBytes) + batch.byteCount
+        var free = try freeBytes()
+        // Not with less: the loop may be waiting, and RocksDB retries a compaction until it has space.
+        if batch.isUrgent, free <= needed, free > reservedBytes / 2, hasGarbage.withLock({ $0 }) {
+            try reclaimSpace()
+            free = try freeBytes()
+        }
+        guard free > needed else { throw .full }
+        try engine.put(batch)
+    }
+
+    private func freeBytes() throws(ValueStoreError) -> Int {
         guard let space = diskSpace(at: path) else {
             throw .failed("\(currentError("examine", path))")
         }
         // A file system that does not tell its size does not tell its free space either.
-        guard space.total == nil || space.free > reservedBytes + batch.byteCount else {
-            throw .full
-        }
-        try engine.put(batch)
+        return space.total == nil ? .max : space.free
     }
 
     func get(_ id: ValueID, into bytes: inout ByteBuffer) throws(ValueStoreError) -> Bool {
         try engine.get(id, into: &bytes)
     }
 
-    func delete(_ ids: [ValueID]) throws(ValueStoreError) { try engine.delete(ids) }
+    func delete(_ ids: [ValueID]) throws(ValueStoreError) {
+        try engine.delete(ids)
+        hasGarbage.withLock { $0 = true }
+    }
 
-    func reclaimSpace() throws(ValueStoreError) { try engine.reclaimSpace() }
+    func reclaimSpace() throws(ValueStoreError) {
+        hasGarbage.withLock { $0 = false }
+        try engine.reclaimSpace()
+    }
 }

@@ -24,7 +24,8 @@ extension Router {
             now: context.now.boot,
             date: context.clusterTime.map { $0 - context.cluster.ahead } ?? context.now.wall,
             timeout: context.configuration.requestTimeout,
-            unavailableGroups: coordinated.unavailableGroups)
+            unavailableGroups: coordinated.unavailableGroups,
+            replyBytesMax: context.capacity.memory.largeCommandBytes)
         let coordinator =
             coordinated.coordinator
             ?? Coordinator(
@@ -197,7 +198,7 @@ extension Router {
             return .error(Array("-ERR The command is too large\r\n".utf8))
         }
         if locks, bytes.count > context.capacity.memory.largeCommandBytes {
-            return Self.outOfMemory
+            return .outOfMemory
         }
         if locks, let refusal = context.diskRefusal(adds: false, in: group) {
             return .error(Array("-\(refusal.error)\r\n".utf8))
@@ -214,10 +215,6 @@ extension Router {
             return false
         }
         return routes[group].byteCount < context.limits.queueBytes
-    }
-
-    private static var outOfMemory: StepReply {
-        .error(Array("-\(AllocationBudget.error)\r\n".utf8))
     }
 
     private mutating func queue(
@@ -260,7 +257,7 @@ extension Router {
         case (.pop, .moved), (.pop, .returned): response = .verdict(.unavailable)
         case (.step, .complete):
             let fits = reply.count <= context.capacity.memory.largeCommandBytes
-            response = fits ? StepReply(reply) : Self.outOfMemory
+            response = fits ? StepReply(reply) : .outOfMemory
         case (_, .tooLong): response = .tooLong
         default: response = .unknown
         }

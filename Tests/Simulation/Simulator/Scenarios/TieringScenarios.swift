@@ -28,6 +28,18 @@ extension Scenario {
             "a tiered leader does not give a follower without tiering more than its memory",
             options: { tiered() }, play: outgrowFollower),
         Scenario(
+            "tiering-field-expiry",
+            "field expiries keep cold hashes in memory, and are refused before it runs out",
+            options: { tiered() }, play: pinHashes),
+        Scenario(
+            "tiering-across-groups",
+            "a command is refused if the values that it gathers from all groups exceed memory together",
+            options: {
+                var options = tiered()
+                (options.groups, options.maxMemory) = (4, 2 * limit)
+                return options
+            }, play: gatherTooMuch),
+        Scenario(
             "tiering-load-ahead",
             "reads, writes, transactions and scripts on cold values block no loop, and delay no hot read",
             options: { tiered(latency: .milliseconds(50)) }, play: loadAhead),
@@ -180,19 +192,55 @@ extension Scenario {
         stage.kill(follower)
         stage.simulation.nodes[follower].mayTier = false
         stage.start(follower)
-        var facts = HostFacts()
-        facts.memoryBytes = 24 << 20
-        stage.simulation.nodes[follower].process?.newFacts = facts
-        stage.pass(.seconds(2))
+        let capacity = shrinkMemory(of: [follower], stage)
         try stage.require(try stage.waitForLeader() == leader, "the leader has changed")
         for start in stride(from: 200, to: 1200, by: 10) {
             stage.send(1, (start..<start + 10).map { ClientCommand("SET", name($0), value($0)) })
             stage.met("refusals", times: try stage.awaitReplies(1).count(where: \.isError))
         }
         let used = try stage.info("used_memory_dataset", of: follower)
-        try stage.expect(
-            used < MemoryLimits.capacity(ofProcess: facts.memoryBytes) + limit,
-            "the follower holds \(used) bytes")
+        try stage.expect(used < capacity + limit, "the follower holds \(used) bytes")
+    }
+
+    /// Gives these nodes 24 MB, and returns how much of that keys may fill.
+    @discardableResult
+    private static func shrinkMemory(of nodes: [Int], _ stage: Stage) -> Int {
+        var facts = HostFacts()
+        facts.memoryBytes = 24 << 20
+        for node in nodes { stage.simulation.nodes[node].process?.newFacts = facts }
+        stage.pass(.seconds(2))
+        return MemoryLimits.capacity(ofProcess: facts.memoryBytes)
+    }
+
+    private static func pinHashes(_ stage: Stage) throws(ScenarioError) {
+        let leader = try prepare(stage, count: 200)
+        let keys = (0..<500).map { "hash:\($0)" }
+        for key in keys {
+            try stage.call(1, ClientCommand("HSET", key, "f", value(0), "g", value(1)))
+        }
+        let capacity = shrinkMemory(of: Array(stage.nodes), stage)
+        for form in [
+            ["HEXPIRE", "1000", "FIELDS", "1", "f"], ["HGETEX", "EX", "1000", "FIELDS", "1", "f"],
+            ["HSETEX", "EX", "1000", "FIELDS", "1", "h", "x"],
+        ] {
+            stage.send(1, keys.map { ClientCommand([form[0], $0] + form.dropFirst()) })
+            stage.met("refusals", times: try stage.awaitReplies(1).count(where: \.isError))
+            let used = try stage.info("used_memory_dataset", of: leader)
+            try stage.expect(used < capacity + limit / 2, "\(form[0]) has pinned \(used) bytes")
+        }
+        stage.compareStates()
+    }
+
+    private static func gatherTooMuch(_ stage: Stage) throws(ScenarioError) {
+        for number in 0..<600 {
+            try stage.call(1, to: 1, ClientCommand("SADD", name(number), value(0)))
+        }
+        shrinkMemory(of: Array(stage.nodes), stage)
+        let few = try stage.call(1, ClientCommand(["SINTERCARD", "100"] + (0..<100).map(name)))
+        try stage.expect(few.number == 1, "1 MB of sets: \(few.summary)")
+        let all = try stage.call(1, ClientCommand(["SINTERCARD", "600"] + (0..<600).map(name)))
+        try stage.expect("\(all)".contains("OOM"), "6 MB of sets: \(all.summary)")
+        stage.met("refusals")
     }
 
     private static func loadAhead(_ stage: Stage) throws(ScenarioError) {

@@ -27,7 +27,9 @@ extension FieldExpiry {
         let persists = option == nil && request.matches(2, "persist")
         let start = option != nil ? 4 : persists ? 3 : 2
         guard start + 1 < request.count else { return context.wrongArity("hgetex") }
-        guard let fields = context.fields(request, from: start) else { return .done }
+        guard let fields = context.fields(request, from: start),
+            time == nil || context.mayPin(found)
+        else { return .done }
         return context.replyValues(request, fields, found) { changes, field, hash, now in
             if let time {
                 _ = changes.expire(field, of: hash, at: time, now: now)
@@ -40,7 +42,8 @@ extension FieldExpiry {
     @Sendable
     static func hsetex(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
         guard let options = SetFieldsOptions(&context, request) else { return .done }
-        switch context.find(request[1], .hash) {
+        let found = context.find(request[1], .hash)
+        switch found {
         case .refused: return .done
         case .missing where options.existence == .all:
             context.reply.integer(0)
@@ -55,7 +58,8 @@ extension FieldExpiry {
                 }
             }
         }
-        guard let hash = context.hashOrNew(request[1]) else { return .done }
+        guard options.time == nil || context.mayPin(found), let hash = context.hashOrNew(request[1])
+        else { return .done }
         var changes = FieldChanges()
         for position in options.fields {
             _ = hash.set(

@@ -43,6 +43,7 @@ enum FieldExpiry {
         else { return .done }
         guard case .found(let handle) = found else { return context.replyToEach(fields, -2) }
         let hash = context.keyspace.hash(handle)
+        guard context.mayPin(found) else { return .done }
         var changes = FieldChanges()
         context.reply.array(fields.count)
         for position in fields {
