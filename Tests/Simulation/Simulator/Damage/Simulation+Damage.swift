@@ -1,4 +1,5 @@
 internal import Bytes
+internal import Cluster
 internal import WAL
 
 /// Damage to a node's disk that is not repaired yet.
@@ -18,7 +19,7 @@ struct NodeDamage {
 
 /// Injects disk damage and checks from outside that:
 ///
-/// 1. at most a minority of the nodes is damaged, or lacks data because of damage, at a time;
+/// 1. at most a minority of each group is damaged, or lacks data because of damage, at a time;
 /// 2. a node with a damaged log starts, unless it is
 ///    alone, and an undamaged node reports no damage;
 /// 3. a node does not lead a group whose log was truncated until the log is complete again;
@@ -30,7 +31,9 @@ extension Simulation {
     func rot(_ wanted: Int, _ downtime: Interval) {
         for number in nodeNumbers { considerWhole(number) }
         let damaged = nodeNumbers.filter { nodes[$0].damage != nil }
-        let isFree = damaged.count < (options.nodes - 1) / 2 && !absent.contains(wanted)
+        // The system group may have fewer voters than the data groups.
+        let voters = min(options.nodes, ClusterMap.systemVotersMax)
+        let isFree = damaged.count < (voters - 1) / 2 && !absent.contains(wanted)
         guard isFree || !damaged.isEmpty else { return }
         let number = isFree || damaged.contains(wanted) ? wanted : faultRandom.pick(damaged)
         let node = nodes[number]
