@@ -171,7 +171,7 @@ extension Keyspace {
         let digits = DecimalText(form == .integer ? item.integer : 0)
         let count = form == .integer ? digits.span.count : item.stringBytes.count
         let wanted = count + extra
-        // A short string is in a slice if it was cold, and an image or a copy has shared it since.
+        // A short string is in a slice if it was cold, and an image has shared it since.
         guard wanted > Item.embeddedBytesMax || form == .shared else {
             let headroom = min(wanted + wanted / 2, Item.embeddedBytesMax)
             let fits = wanted <= item.capacity
