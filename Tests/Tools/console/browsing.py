@@ -149,8 +149,15 @@ def failures(site):
     killed = kill(cluster, 2)
     browser.see("n2", ".node.bad")
     delay = time.monotonic() - killed
-    wait(lambda: len(browser.texts("[data-leads]")) == 6 and not browser.texts("[data-leads=n2]"), "the leaderships have moved")
-    assert any(event.startswith(("n1 leads", "n3 leads")) for event in browser.texts(".event")[:8])
+
+    def events_after_elections():
+        # One script, so that the picture and the events are from the same frame.
+        leaders, events = browser.script("""return [[...document.querySelectorAll("[data-leads]")].map(chip => chip.dataset.leads),
+            [...document.querySelectorAll(".event span")].map(event => event.textContent)]""")
+        return len(leaders) == 6 and "n2" not in leaders and events
+    elections = [event.split(" leads ") for event in wait(events_after_elections, "the leaderships have moved") if " leads " in event]
+    latest = {group: node for node, group in reversed(elections)}
+    assert latest and "n2" not in latest.values(), elections
 
     kill(cluster, 3)
     browser.go("overview")

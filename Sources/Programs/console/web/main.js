@@ -75,10 +75,11 @@ function lostConnection() {
 function frame() {
   const [name, ...rest] = location.hash.slice(1).split("/");
   const [title, page] = PAGES.find(([title]) => title.toLowerCase() === name) ?? PAGES[0];
+  // Before the page is drawn, so that its events are as recent as its picture.
+  noteChanges(status.value);
   const contents = page(rest), report = status.every(1000).value, isLost = status.error && status.error.status !== 403;
   const busy = running()[0];
   followOperations();
-  noteChanges(report);
   document.title = `${title} · ${report && report.verdict !== "healthy" ? `${report.verdict} · ` : ""}Skein`;
   return [
     h("nav", {"aria-label": "Pages"}, brand(), PAGES.map(([each, , path], at) =>
