@@ -53,7 +53,8 @@ struct ImageState: ~Copyable {
     var sharedStringBytes = 0
     /// The most that `bytes` and `sharedStringBytes` may be together.
     var bytesMax = Int.max
-    /// The image has exceeded `bytesMax`. It keeps nothing any more, and can only be abandoned.
+    /// The image has exceeded `bytesMax`, or its cold values fill the store. It keeps nothing any more, and can only be
+    /// abandoned.
     private(set) var isOverLimit = false
 
     /// Whether the next key's value is being loaded from the cold tier.
@@ -137,6 +138,9 @@ struct ImageState: ~Copyable {
         if bytes + sharedStringBytes + more > bytesMax { isOverLimit = true }
         return !isOverLimit
     }
+
+    /// Puts the image over its limit, whatever it holds.
+    mutating func exceedLimit() { isOverLimit = true }
 
     private mutating func insert(_ site: Keyspace.Site, _ value: Span<UInt8>) {
         let before = kept.bytes

@@ -100,7 +100,7 @@ extension Keyspace {
                 // Garbage is otherwise freed only between turns.
                 reclaim(bytes: 2 * bytes)
                 // The old versions that an image keeps would take the space that the new ones need.
-                if !tier.boundWriteBuffer(), isImaging { limitImage(toBytes: -1) }
+                if !tier.boundWriteBuffer(), isImaging { core.state.image.exceedLimit() }
             }
         }
     }

@@ -433,7 +433,8 @@ extension Groups {
             }
             abandonSnapshot(
                 of: group,
-                reason: "there is no memory for the values that have changed since it began",
+                reason:
+                    "the values that have changed since it began do not fit in memory or in the store",
                 &peers, &context)
         }
     }
