@@ -126,26 +126,30 @@ extension CommandContext {
         guard mode == .apply, allocation.ceilings != nil else { return true }
         // An entry is in the trees by id and by consumer.
         let bytes = name.count + entries * 128
-        guard bytes <= (entries > 1000 ? allocation.available : allocation.availableWithReserve)
-        else {
-            refuseAllocation()
-            return false
-        }
-        allocation.count += bytes
-        return true
+        return charge(
+            bytes, upTo: entries > 1000 ? allocation.available : allocation.availableWithReserve)
     }
 
-    /// The same for a hash that may get its first field expiry. It never leaves memory then, and replicas cannot know
+    /// The same for a hash that gets its first field expiry. It never leaves memory then, and replicas cannot know
     /// whether one of them has it on disk, so all charge for its size. `maxmemory` does not stop that.
-    mutating func mayPin(_ found: Found) -> Bool {
-        guard allocation.ceilings != nil, case .found(let handle) = found else { return true }
+    ///
+    /// - Parameter setsAny: whether the command gives `time` to any field of the hash, in which none expires yet.
+    mutating func mayPin(_ found: Found, until time: Int64?, setsAny: (HashValue) -> Bool) -> Bool {
+        guard allocation.ceilings != nil, let time, time > expiryTime,
+            case .found(let handle) = found
+        else { return true }
         let hash = keyspace.hash(handle)
-        guard !hash.isTimed else { return true }
+        guard !hash.isTimed, setsAny(hash) else { return true }
         // Larger hashes are in memory anyway, and walking them would take long.
         let (fieldsMax, bytesMax) = (1 << 16, 2 << 20)
         let bytes = hash.count > fieldsMax ? bytesMax : min(hash.logicalBytes, bytesMax)
-        guard mayLookAt(hash.count > fieldsMax ? 0 : hash.count) else { return false }
-        guard bytes <= allocation.available else {
+        return mayLookAt(hash.count > fieldsMax ? 0 : hash.count)
+            && charge(bytes, upTo: allocation.available)
+    }
+
+    /// Counts an allocation that only the hard ceiling stops, or writes the error reply.
+    private mutating func charge(_ bytes: Int, upTo available: Int) -> Bool {
+        guard bytes <= available else {
             refuseAllocation()
             return false
         }

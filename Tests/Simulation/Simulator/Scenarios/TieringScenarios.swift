@@ -219,12 +219,25 @@ extension Scenario {
             try stage.call(1, ClientCommand("HSET", key, "f", value(0), "g", value(1)))
         }
         let capacity = shrinkMemory(of: Array(stage.nodes), stage)
+        func refusals(of form: [String]) throws(ScenarioError) -> Int {
+            stage.send(1, keys.map { ClientCommand([form[0], $0] + form.dropFirst()) })
+            return try stage.awaitReplies(1).count(where: \.isError)
+        }
+        // These leave no expiry behind, so they pin nothing.
+        for form in [
+            ["HEXPIRE", "1000", "FIELDS", "1", "absent"],
+            ["HEXPIRE", "1000", "XX", "FIELDS", "1", "f"],
+            ["HGETEX", "EX", "1000", "FIELDS", "1", "absent"],
+            ["HSETEX", "EXAT", "1", "FIELDS", "1", "h", "x"],
+        ] {
+            let count = try refusals(of: form)
+            try stage.expect(count == 0, "\(form) was refused \(count) times")
+        }
         for form in [
             ["HEXPIRE", "1000", "FIELDS", "1", "f"], ["HGETEX", "EX", "1000", "FIELDS", "1", "f"],
             ["HSETEX", "EX", "1000", "FIELDS", "1", "h", "x"],
         ] {
-            stage.send(1, keys.map { ClientCommand([form[0], $0] + form.dropFirst()) })
-            stage.met("refusals", times: try stage.awaitReplies(1).count(where: \.isError))
+            stage.met("refusals", times: try refusals(of: form))
             let used = try stage.info("used_memory_dataset", of: leader)
             try stage.expect(used < capacity + limit / 2, "\(form[0]) has pinned \(used) bytes")
         }

@@ -27,9 +27,11 @@ extension FieldExpiry {
         let persists = option == nil && request.matches(2, "persist")
         let start = option != nil ? 4 : persists ? 3 : 2
         guard start + 1 < request.count else { return context.wrongArity("hgetex") }
-        guard let fields = context.fields(request, from: start),
-            time == nil || context.mayPin(found)
-        else { return .done }
+        guard let fields = context.fields(request, from: start) else { return .done }
+        let isAdmitted = context.mayPin(found, until: time) { hash in
+            fields.contains { hash.contains(request[$0]) }
+        }
+        guard isAdmitted else { return .done }
         return context.replyValues(request, fields, found) { changes, field, hash, now in
             if let time {
                 _ = changes.expire(field, of: hash, at: time, now: now)
@@ -58,7 +60,8 @@ extension FieldExpiry {
                 }
             }
         }
-        guard options.time == nil || context.mayPin(found), let hash = context.hashOrNew(request[1])
+        guard context.mayPin(found, until: options.time, setsAny: { _ in true }),
+            let hash = context.hashOrNew(request[1])
         else { return .done }
         var changes = FieldChanges()
         for position in options.fields {

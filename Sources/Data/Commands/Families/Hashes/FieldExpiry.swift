@@ -43,7 +43,10 @@ enum FieldExpiry {
         else { return .done }
         guard case .found(let handle) = found else { return context.replyToEach(fields, -2) }
         let hash = context.keyspace.hash(handle)
-        guard context.mayPin(found) else { return .done }
+        let isAdmitted = context.mayPin(found, until: time) { hash in
+            (conditions?.allow(nil, time) ?? true) && fields.contains { hash.contains(request[$0]) }
+        }
+        guard isAdmitted else { return .done }
         var changes = FieldChanges()
         context.reply.array(fields.count)
         for position in fields {
