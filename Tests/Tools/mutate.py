@@ -3,8 +3,8 @@
 A mutation is a patch in Tests/Simulation/Mutations. The lines above its first `---` say what it is:
 
     What: one sentence, in words of the rule that it breaks
-    Covers: S4c S9 effect:io ...   (scenarios of the list in docs/testing.md, fields of RaftEffects)
-    Try: 1 --scenario NAME ...     (not always: arguments of the simulator that are played before all else)
+    Covers: S4c S9 effect:io ...   (optional: scenarios of the list in docs/testing.md, fields of RaftEffects)
+    Try: 1 --scenario NAME ...     (optional: arguments of the simulator that are played before all else)
 
 The copy lies in .build/mutations and keeps its release build, so that a mutation costs one module and a link.
 """
@@ -52,7 +52,7 @@ class Mutation:
             text = file.read()
         head = text.split("\n--- ", 1)[0]
         self.what = self.field(head, "What")
-        self.covers = self.field(head, "Covers").split()
+        self.covers = " ".join(re.findall(r"^Covers: (.+)$", head, re.M)).split()
         self.first = re.findall(r"^Try: (.+)$", head, re.M)
         self.files = re.findall(r"^\+\+\+ b/(\S+)", text, re.M)
 
@@ -281,18 +281,13 @@ def main():
         for each in chosen:
             print("%-32s %s  [%s]" % (each.name, each.what, " ".join(each.covers)))
         return
+    if options.check:
+        stale = [each.name for each in chosen if subprocess.run(["git", "apply", "--check", each.path], cwd=ROOT).returncode]
+        sys.exit("mutate: these do not apply: %s" % " ".join(stale) if stale else 0)
     # At low priority, but once: whoever called may have thought of it.
     os.nice(max(0, 10 - os.nice(0)))
     synchronise()
     failures = []
-    if options.check:
-        for each in chosen:
-            originals = Originals(each)
-            if not apply(each):
-                failures.append(each.name)
-            originals.put_back()
-        sys.exit("do not apply: %s" % " ".join(failures) if failures else 0)
-
     before = judged(options.into)
     chosen = [each for each in chosen if each.name not in before]
     print("| mutation | covers | caught by | seeds | s | how |")
