@@ -299,10 +299,11 @@ extension Scenario {
             try stage.call(1, ClientCommand("SET", name(number), "new"))
             stage.met(
                 "writes during the snapshot",
-                times: try stage.info("snapshots_written", of: leader) == 0 ? 1 : 0)
+                times: Int(try stage.info("rdb_bgsave_in_progress", of: leader)))
         }
         stage.pass(.seconds(5))
-        try stage.expect(try stage.info("snapshots_written", of: leader) > 0, "no snapshot")
+        // One is the system group's.
+        try stage.expect(try stage.info("snapshots_written", of: leader) >= 2, "no snapshot")
         try stage.expect(try stage.info("cold_cached_bytes", of: leader) == 0, "values were warmed")
         try stage.expect(try stage.info("storage_blocking_loads", of: leader) == 0, "it blocked")
         let stored = stage.simulation.nodes[leader].process?.store?.count ?? 0
