@@ -206,6 +206,26 @@ def full_disk(site, engine):
 
 
 @with_engines
+def disk_taken_by_others(site, engine):
+    """Without a single free block, even the engine's housekeeping fails, again and again."""
+    if not (cluster := on_small_disk(site, engine, 160)):
+        return "skipped: a small file system cannot be mounted here"
+    client, cold = site.client(cluster.base), cluster.dir + "/node1/cold"
+    same(write(client, range(5000)), [])
+    run("dd", "if=/dev/zero", "of=%s/filler" % cold, "bs=1M", code=1)
+    wait(lambda: write(client, range(5000, 5500)), "writes are refused")
+    for key in range(60):
+        same(client("DEL", "k:%d" % key), 1)
+        time.sleep(0.1)
+    verify(client, range(60, 5000))
+    # RocksDB aborts after a line of its info log has failed, which takes a full last block. So it must write none.
+    assert not os.path.exists(cold + "/LOG") or os.path.getsize(cold + "/LOG") == 0
+    os.remove(cold + "/filler")
+    wait(lambda: not write(client, range(500)), "writes resume", seconds=40)
+    verify(client, range(5000))
+
+
+@with_engines
 def few_descriptors(site, engine):
     """The usual limit of 1024 open files leaves most of them to the clients."""
     port = nodes.free_port()

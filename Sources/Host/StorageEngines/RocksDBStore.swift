@@ -5,7 +5,7 @@ public import Tiering
 /// A `ValueStore` in RocksDB, through its C API. It is tested with version 7.8.
 ///
 /// Keys are the ids in big-endian order, so new values always sort last, and compaction moves their files down without
-/// rewriting them. RocksDB's own log is off. Its memory is fixed at about 50 MB, whatever the size of the data: the indexes
+/// rewriting them. RocksDB's own WAL is off. Its memory is fixed at about 50 MB, whatever the size of the data: the indexes
 /// are partitioned, and live in the block cache.
 public final class RocksDBStore: ValueStore, @unchecked Sendable {
     private typealias Object = OpaquePointer
@@ -159,10 +159,9 @@ public final class RocksDBStore: ValueStore, @unchecked Sendable {
         try options.set("set_compression", int: 4)
         // Bursts of writeback would delay the WAL's syncs.
         try options.set("set_bytes_per_sync", size: 1 << 20)
-        // WARN_LEVEL
-        try options.set("set_info_log_level", int: 2)
-        try options.set("set_max_log_file_size", size: 1 << 20)
-        try options.set("set_keep_log_file_num", size: 2)
+        // NUM_INFO_LOG_LEVELS, which is above every level. Debian's build keeps its assertions, and aborts when it logs a line
+        // after one that did not fit on the disk. Errors reach our log through the calls that fail.
+        try options.set("set_info_log_level", int: 6)
         return options
     }
 
