@@ -19,6 +19,13 @@ extension Scenario {
             Scenario(
                 "eviction-late-report", "a report of excess memory that was delayed evicts nothing",
                 options: { evicting(.allKeysLRU) }, play: delayReports),
+            Scenario(
+                "eviction-repeated-report", "an excess that is reported many times is evicted once",
+                options: {
+                    var options = evicting(.allKeysLRU)
+                    options.groups = 1
+                    return options
+                }, play: repeatReports),
         ]
         + [(nodes: 1, groups: 1), (3, 1), (3, 16)].flatMap { nodes, groups in
             let options: @Sendable () -> SwarmOptions = {
@@ -161,9 +168,17 @@ extension Scenario {
         try write(100, value, stage)
         let leader = try stage.waitForLeader()
         let follower = stage.others(than: leader)[0]
-        stage.simulation.network.stash(.kinds([.excessMemory]), from: follower, to: leader)
         let led = (1...4).filter { stage.leader(of: $0) == leader }
+        func evictions() -> [UInt64] { led.map { stage.reading(leader, $0)?.lastEviction ?? 0 } }
+        // A leader that has never evicted would reject the reports for their index, whatever their age.
         try stage.call(2, to: follower, ClientCommand("CONFIG", "SET", "maxmemory", "1000"))
+        try stage.wait("eviction to begin") { !evictions().contains(0) }
+        try stage.call(2, ClientCommand("CONFIG", "SET", "maxmemory", "0"))
+        stage.pass(.seconds(2))
+        try write(100, value, stage)
+        let before = evictions()
+        stage.simulation.network.stash(.kinds([.excessMemory]), from: follower, to: leader)
+        try stage.call(2, ClientCommand("CONFIG", "SET", "maxmemory", "1000"))
         stage.pass(.milliseconds(50))
         try stage.call(2, ClientCommand("CONFIG", "SET", "maxmemory", "0"))
         stage.pass(.seconds(3))
@@ -171,8 +186,30 @@ extension Scenario {
             "late reports", times: stage.simulation.network.stashed(from: follower, to: leader))
         releaseStashes(stage)
         stage.pass(.seconds(1))
-        try stage.expect(
-            led.allSatisfy { stage.reading(leader, $0)?.lastEviction == 0 }, "keys were evicted")
+        try stage.expect(evictions() == before, "keys were evicted")
+    }
+
+    private static func repeatReports(_ stage: Stage) throws(ScenarioError) {
+        try stage.connect(1, to: 1)
+        try write(100, value, stage)
+        let leader = try stage.waitForLeader()
+        let follower = stage.others(than: leader)[0]
+        stage.pass(.milliseconds(100))
+        // Eviction begins at 95 % of the limit, so the excess is about six keys.
+        let used = try stage.info("used_memory_dataset", of: follower)
+        stage.simulation.network.stash(.kinds([.excessMemory]), from: follower, to: leader)
+        try stage.call(2, to: follower, ClientCommand("CONFIG", "SET", "maxmemory", "\(used)"))
+        stage.pass(.milliseconds(200))
+        let reports = min(20, stage.simulation.network.stashed(from: follower, to: leader))
+        stage.met("repeated reports", times: max(0, reports - 1))
+        // Each arrives after the eviction for the one before it.
+        for _ in 0..<reports {
+            stage.simulation.network.releaseStash(
+                from: follower, to: leader, first: 1, now: stage.simulation.now)
+            stage.pass(.milliseconds(20))
+        }
+        let left = try keyCount(stage)
+        try stage.expect((85..<100).contains(left), "\(left) of 100 keys are left")
     }
 
     private static func persistVictims(_ stage: Stage) throws(ScenarioError) {
