@@ -180,6 +180,14 @@ def shrinking_on_full_disk(site, engine):
         assert number(client, "storage_buffer_bytes") < 40 << 20, client.info("storage")
     same(client.many([["LINDEX", key, 99] for key in range(count)]), [value(99)] * count)
 
+    # Somebody else takes even the reserve. The new versions have nowhere to go, and must not pile up.
+    run("dd", "if=/dev/zero", "of=%s/node1/cold/filler" % cluster.dir, "bs=1M", code=1)
+    keys = range(80)
+    same(client.many([["LPOP", key] for _ in range(3) for key in keys]), [value(n) for n in range(3) for _ in keys])
+    assert number(client, "storage_buffer_bytes") < 40 << 20, client.info("storage")
+    os.remove(cluster.dir + "/node1/cold/filler")
+    wait(lambda: number(client, "used_memory_dataset") < 1.5 * LIMIT, "the values have left memory", seconds=40)
+
 
 @trial
 def values_outgrow_the_bound(site):

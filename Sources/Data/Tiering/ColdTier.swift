@@ -145,11 +145,14 @@ public final class ColdTier {
         (writes.wantsReclaim, releasedBytes) = (true, 0)
     }
 
+    /// Whether the write buffer has more than twice its limit, which only commands that change cold values can cause.
+    public var isWriteBufferOverfull: Bool { writes.byteCount > 2 * limits.writeBufferBytes }
+
     /// Empties the write buffer if it is overfull, even if the store counts as full. Blocks then. Returns false if it
     /// was overfull and the disk is short of space.
     @discardableResult
     public func boundWriteBuffer() -> Bool {
-        guard writes.byteCount > 2 * limits.writeBufferBytes else { return true }
+        guard isWriteBufferOverfull else { return true }
         statistics.blockingWrites += 1
         return writes.flush(to: store) && fullSince == nil
     }

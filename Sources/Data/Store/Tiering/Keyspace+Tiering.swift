@@ -95,12 +95,14 @@ extension Keyspace {
             if item.form == .cold {
                 core.dropLoaded(item, at: site)
             } else if core.maySpill(item, within: sizes) {
+                // The old versions that an image keeps would take the space that the new ones need.
+                if !tier.boundWriteBuffer(), isImaging { core.state.image.exceedLimit() }
+                // The store takes nothing. In memory the value is counted once; the buffer would get each version of it.
+                if tier.isWriteBufferOverfull { continue }
                 let bytes = item.heapBytes
                 core.spill(item, at: site, to: tier)
                 // Garbage is otherwise freed only between turns.
                 reclaim(bytes: 2 * bytes)
-                // The old versions that an image keeps would take the space that the new ones need.
-                if !tier.boundWriteBuffer(), isImaging { core.state.image.exceedLimit() }
             }
         }
     }

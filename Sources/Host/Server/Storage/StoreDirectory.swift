@@ -9,6 +9,7 @@ internal import UV
 /// snapshots, which hold the only durable copies.
 final class StoreDirectory: ValueStore {
     static let name = "cold"
+    private static let compactionWaitMilliseconds = 3000
 
     /// The file descriptors that an engine needs in a process that may open `limit` files.
     static func descriptors(for engine: StorageEngine, limit: Int) -> Int {
@@ -28,6 +29,8 @@ final class StoreDirectory: ValueStore {
     private let reservedBytes: Int
     /// Whether values were deleted since space was last reclaimed.
     private let hasGarbage = Monitor(false)
+    /// Whether a put has waited for space in vain, and none has succeeded since.
+    private let isExhausted = Monitor(false)
 
     /// Removes what an earlier process has left, and creates an empty store. Nil with `storage-engine memory`.
     init?(in directory: DataDirectory, _ configuration: Configuration) throws(NodeStartError) {
@@ -69,6 +72,7 @@ final class StoreDirectory: ValueStore {
     func put(_ batch: ValueBatch) throws(ValueStoreError) {
         let needed = (batch.isUrgent ? reservedBytes / 4 * 3 : reservedBytes) + batch.byteCount
         var free = try freeBytes()
+        if batch.isUrgent, free <= reservedBytes / 2 { free = try awaitCompaction() }
         // Not with less: the loop may be waiting, and RocksDB retries a compaction until it has space.
         if batch.isUrgent, free <= needed, free > reservedBytes / 2, hasGarbage.withLock({ $0 }) {
             try reclaimSpace()
@@ -76,6 +80,20 @@ final class StoreDirectory: ValueStore {
         }
         guard free > needed else { throw .full }
         try engine.put(batch)
+        isExhausted.withLock { $0 = false }
+    }
+
+    /// Waits until half of the reserve is free: a compaction borrows much of it for a moment, during which one log entry
+    /// could load any number of values. Returns the free bytes. On a disk that stays full, only the first call waits.
+    private func awaitCompaction() throws(ValueStoreError) -> Int {
+        guard !isExhausted.withLock({ $0 }) else { return try freeBytes() }
+        for _ in 0..<Self.compactionWaitMilliseconds / 10 {
+            usleep(10_000)
+            let free = try freeBytes()
+            if free > reservedBytes / 2 { return free }
+        }
+        isExhausted.withLock { $0 = true }
+        return try freeBytes()
     }
 
     private func freeBytes() throws(ValueStoreError) -> Int {
