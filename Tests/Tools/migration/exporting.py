@@ -319,6 +319,35 @@ def cut_over_behind_a_frozen_node(site):
 
 
 @trial
+def cut_overs_at_once(site):
+    """The one that loses must not reopen the cluster behind the other."""
+    skein, replica = site.skein(1), site.redis("redis7")
+    ours, theirs = site.client(skein.base), site.client(replica.port)
+    fill(skein.base, count=500, fields_expire=False)
+    theirs("REPLICAOF", "127.0.0.1", skein.base)
+    wait_until_sent(ours)
+    command = ["export", "redis://127.0.0.1:%d" % replica.port, "--cut-over", "-p", skein.base]
+    first = site.tool(*command)
+    first.wait_for("stopping the cluster's writes")
+    second = site.tool(*command)
+    assert 0 in [first.process.wait(), second.process.wait()], first.output() + second.output()
+    same(theirs.info("replication")["role"], "master")
+    assert ours("SET k v").startswith("READONLY")
+
+
+@trial
+def cut_over_during_an_import(site):
+    """It is refused, and the import goes on."""
+    skein, source, replica = site.skein(1), site.redis("redis7"), site.redis("redis7")
+    ours = site.client(skein.base)
+    site.tool("import", "redis://127.0.0.1:%d" % source.port, "-p", skein.base).wait_for("in sync")
+    site.client(replica.port)("REPLICAOF", "127.0.0.1", skein.base)
+    assert "not finished" in run(TOOL, "export", "redis://127.0.0.1:%d" % replica.port, "--cut-over", "-p", skein.base, code=1)
+    site.client(source.port)("SET later 1")
+    wait(lambda: ours("GET later") == b"1", "the importer goes on")
+
+
+@trial
 def replica_of_a_revoked_user(site):
     skein, replica = site.skein(1), site.redis("redis7", "--masteruser", "copier", "--masterauth", "secret")
     ours = site.client(skein.base)

@@ -49,6 +49,13 @@ struct ExportCutOver {
                     + "Otherwise send it REPLICAOF with a node's address first, which replaces its data"
             )
         }
+        // Taking the importer's id would end it.
+        guard try cluster.state() == nil else {
+            throw Refusal(
+                description:
+                    "an import into this cluster is not finished: complete it, or give it up with `skein import --abort`"
+            )
+        }
         try Comparison(server, cluster).checkPermissions()
         _ = try wait(for: "the replica to be online") { $0["state"] == "online" }
         try cluster.begin()
@@ -127,9 +134,7 @@ struct ExportCutOver {
             guard before == position else { continue }
             let differing = comparison.suspects.union(comparison.unsupported)
             if differing.isEmpty { return (position, comparison.comparedCount) }
-            let names = differing.prefix(5).map {
-                "'\(String(decoding: $0.name.prefix(80), as: UTF8.self))'"
-            }
+            let names = differing.prefix(5).map { quoted(key: $0.name) }
             throw Refusal(
                 description:
                     "\(differing.count) keys differ, such as \(names.joined(separator: ", "))")

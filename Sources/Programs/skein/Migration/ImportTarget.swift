@@ -58,6 +58,9 @@ enum ImportState: Equatable {
     }
 }
 
+/// A key's name for a message, cut to 80 bytes.
+func quoted(key: [UInt8]) -> String { "'\(String(decoding: key.prefix(80), as: UTF8.self))'" }
+
 /// The cluster that an import writes to, through any node that works.
 final class ImportTarget {
     /// An error that another attempt would meet again.

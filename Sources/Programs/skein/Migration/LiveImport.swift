@@ -541,9 +541,8 @@ final class LiveImport {
         if isFenced { try? control(source, ["CLIENT", "UNPAUSE"]) }
         releaseBlockedClients(of: source)
         if isFenced, !command.live.writersStopped { fenceReplicas(of: source) }
-        let differing = comparison.suspects.prefix(5).map {
-            "'\(String(decoding: $0.name.prefix(80), as: UTF8.self))'"
-        }.joined(separator: ", ")
+        let differing = comparison.suspects.prefix(5).map { quoted(key: $0.name) }.joined(
+            separator: ", ")
         tell(
             "compared \(comparison.comparedCount) keys"
                 + (comparison.unsupported.isEmpty

@@ -195,7 +195,7 @@ final class Loader {
         else { return }
         throw ImportTarget.Refusal(
             description:
-                "the key '\(String(decoding: key.name.prefix(80), as: UTF8.self))' was evicted or changed while it was loaded, and is incomplete. "
+                "the key \(quoted(key: key.name)) was evicted or changed while it was loaded, and is incomplete. "
                 + "Give the nodes more memory, and run the import again")
     }
 }
