@@ -395,8 +395,6 @@ def blocked(generator, rng):
          [b"BLMPOP", b"1", b"2", keys[1], keys[0], b"LEFT", b"COUNT", b"2"]] if family == "lists" else
         [[b"BZPOPMIN"] + keys + [b"1"], [b"BZPOPMAX", keys[0], b"1"], [b"BZMPOP", b"1", b"1", keys[0], b"MIN"]])
     waiting = [pick(rng, forms) for _ in range(between(rng, 1, 3))]
-    if any(argv[0] == b"BLMOVE" for argv in waiting):  # Redis would serve BLMPOP from the target (docs/compatibility.md).
-        waiting = [argv for argv in waiting if argv[0] != b"BLMPOP"]
     write = [b"RPUSH", keys[0], b"1", b"2"] if family == "lists" else [b"ZADD", keys[0], b"1", b"a", b"2", b"b"]
     writes = [generator.command(pick(rng, (family, family, "keys"))) for _ in range(between(rng, 0, 4))] + [write]
     if values.has_groups:  # those who wait for several groups are served a moment later, and in any order
@@ -405,10 +403,9 @@ def blocked(generator, rng):
 
 
 def blocked_reader(generator, rng):
-    """Names no stream twice: Redis would reply with both (docs/compatibility.md)."""
     keys = [values.x(rng) for _ in range(2)]
     forms = [[b"XREAD", b"BLOCK", b"1000", b"STREAMS", keys[0], b"$"],
-             [b"XREAD", b"COUNT", b"1", b"BLOCK", b"1000", b"STREAMS"] + (keys + [b"0", b"$"] if keys[0] != keys[1] else [keys[0], b"0"]),
+             [b"XREAD", b"COUNT", b"1", b"BLOCK", b"1000", b"STREAMS"] + keys + [b"0", b"$"],
              [b"XREAD", b"BLOCK", b"1000", b"STREAMS", keys[0], b"9"]]
     waiting = [pick(rng, forms) for _ in range(between(rng, 1, 3))]
     writes = [[b"XADD", pick(rng, keys), b"9-*", b"a", b"%d" % at] for at in range(between(rng, 0, 2))]

@@ -153,14 +153,27 @@ import Testing
         #expect(cluster.output(client).hasPrefix("*3\r\n$1\r\nk\r\n$1\r\nm\r\n"))
     }
 
-    @Test func `the key that a transaction filled first is served`() throws {
+    @Test func `a client takes from the first of its keys that a transaction has filled`() throws {
+        let cluster = try EngineCluster.formed()
+        let clients = try (0..<2).map { _ in try cluster.open(cluster.follower()) }
+        block("BLPOP high low 0", clients[0], cluster)
+        block("BLPOP low 0", clients[1], cluster)
+        let writer = try cluster.open(0)
+        // The second client is served before anybody else can see its element.
+        let commands = "MULTI\r\nRPUSH low 1\r\nRPUSH high 2\r\nEXEC\r\nLPOP low\r\n"
+        #expect(cluster.ask(commands, writer, milliseconds: 100).hasSuffix("$-1\r\n"))
+        #expect(cluster.output(clients[0]) == Self.popped("high", "2"))
+        #expect(cluster.output(clients[1]) == Self.popped("low", "1"))
+    }
+
+    @Test func `a reader gets every stream that a transaction has written`() throws {
         let cluster = try EngineCluster.formed()
         let client = try cluster.open(cluster.follower())
-        block("BLPOP a b 0", client, cluster)
-        let writer = try cluster.open(0)
-        _ = cluster.ask("MULTI\r\nRPUSH b 1\r\nRPUSH a 2\r\nRPUSH b 3\r\nEXEC\r\n", writer)
-        #expect(cluster.output(client) == Self.popped("b", "1"))
-        #expect(cluster.expect(":1\r\n:1\r\n", to: "LLEN a\r\nLLEN b\r\n", writer) == nil)
+        block("XREAD BLOCK 0 STREAMS a b $ $", client, cluster)
+        let commands = "MULTI\r\nXADD b 1-1 f v\r\nXADD a 2-2 f v\r\nEXEC\r\n"
+        _ = cluster.ask(commands, try cluster.open(0), milliseconds: 100)
+        let reply = cluster.output(client)
+        #expect(reply.hasPrefix("*2\r\n") && reply.contains("1-1") && reply.contains("2-2"))
     }
 
     @Test func `an element wanders through BLMOVE to the client at the end`() throws {

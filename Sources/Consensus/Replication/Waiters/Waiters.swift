@@ -414,12 +414,20 @@ struct Waiters: ~Copyable {
         queue.added.append((index, count))
         queues[name]?.added = queue.added
         checks.append(Check(index: index, subject: .queue(name)))
+        var addedElsewhere = wanted.reduce(0) { $1.queue == name ? $0 : Self.sum($0, $1.count) }
         for (_, id) in queue.waiters {
             guard left > 0 else { return }
             guard let waiter = waiters[id], isEligible(id) else { continue }
             guard waiter.named == index || fits(id, behind: bytes, limit: limit) else { return }
             // Another key may serve it first. Then the next one gets this key's element.
-            let isElsewhere = waiter.named > applied && waiter.namedFor != name
+            var isElsewhere = waiter.named > applied && waiter.namedFor != name
+            // It takes from the first of its keys that has an element, whichever was written first.
+            if !isElsewhere, addedElsewhere > 0,
+                waiter.queues.contains(where: { $0 != name && isFilled($0) })
+            {
+                isElsewhere = true
+                addedElsewhere -= 1
+            }
             self.name(id, for: name, in: index, &chosen, &bytes)
             if !isElsewhere { left -= 1 }
         }

@@ -6,9 +6,9 @@ public import Store
 public struct BlockingAttempt: Sendable {
     /// What `$` meant when XREAD was first tried, for each of its streams; empty for other commands.
     public var lastIDs: [StreamID] = []
-    /// The position of the only key to look at, which was just written; 0 for all keys.
+    /// The position of the key that was just written; 0 if any may have been. A pop is repeated only if that key has elements.
     public var key = 0
-    /// The client has waited before. A key of another type counts as missing then.
+    /// The client has waited before, so a key of another type does not wake it.
     public var isLater = false
     /// Nothing was there, so the client waits. There is no reply.
     public internal(set) var mustWait = false
@@ -186,18 +186,27 @@ extension CommandContext {
             reply.error(error)
             return nil
         }
+        // The other keys are left to those who have waited longer for them.
+        if let written = attempt?.key, written > 0, !holds(kind, request[written]) {
+            attempt?.mustWait = true
+            return nil
+        }
         for position in keys {
-            if let attempt, attempt.key > 0, attempt.key != position { continue }
             guard let handle = lookUp(request[position]) else { continue }
             if keyspace.kind(of: handle) == kind {
                 return mode == .apply ? (position, handle) : nil
             }
-            if attempt?.isLater == true { continue }
+            if let attempt, attempt.isLater, attempt.key == 0 { continue }
             reply.error(ErrorText.wrongType)
             return nil
         }
         if attempt == nil { missing(&self) } else { attempt?.mustWait = true }
         return nil
+    }
+
+    private mutating func holds(_ kind: ValueKind, _ key: Span<UInt8>) -> Bool {
+        guard let handle = keyspace.locate(key, in: database) else { return false }
+        return isAlive(handle) && keyspace.kind(of: handle) == kind
     }
 
     mutating func lookUp(_ key: Span<UInt8>) -> KeyHandle? {

@@ -162,7 +162,7 @@ extension Streams {
         var count = 0
         for index in 0..<options.keys.count {
             let position = options.keys.lowerBound + index
-            guard let stream = context.awaitedStream(request, position),
+            guard let stream = context.streamIfAny(request[position]),
                 let last = stream.lastEntryID, last > ids[index], let first = ids[index].next
             else { continue }
             count += 1
@@ -184,7 +184,7 @@ extension Streams {
         var count = 0
         for index in 0..<options.keys.count {
             let position = options.keys.lowerBound + index
-            guard let stream = context.awaitedStream(request, position),
+            guard let stream = context.streamIfAny(request[position]),
                 let group = stream.group(request[name])
             else { continue }
             // The greatest id stands for `>`.
@@ -235,15 +235,7 @@ extension CommandContext {
         attempt?.isLater == true && options.limit == .max ? 1000 : options.limit
     }
 
-    /// The stream of a key, unless another key was written and the client waits for both.
-    fileprivate mutating func awaitedStream(
-        _ request: borrowing Request, _ position: Int
-    ) -> StreamValue? {
-        if let attempt, attempt.key > 0, attempt.key != position { return nil }
-        return streamIfAny(request[position])
-    }
-
-    private mutating func streamIfAny(_ key: Span<UInt8>) -> StreamValue? {
+    fileprivate mutating func streamIfAny(_ key: Span<UInt8>) -> StreamValue? {
         guard let handle = asksOnly ? lookUp(key) : find(key),
             keyspace.kind(of: handle) == .stream
         else { return nil }
