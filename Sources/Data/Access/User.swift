@@ -159,6 +159,24 @@ public final class User: Sendable {
 }
 
 extension User {
+    /// A user of the same name who may do nothing.
+    public var withoutPermissions: User { User(name, Rules(hasAllChannels: false)) }
+
+    /// Whether this user may read every key that `other` may. Patterns are compared literally, so it errs toward false.
+    public func mayReadAllKeys(of other: User) -> Bool {
+        let own = readPatterns
+        return own.contains([UInt8(ascii: "*")]) || own.isSuperset(of: other.readPatterns)
+    }
+
+    private var readPatterns: Set<Word> {
+        var patterns: Set<Word> = []
+        for selector in rules.selectors {
+            if selector.hasAllKeys { patterns.insert([UInt8(ascii: "*")]) }
+            for pattern in selector.keys where pattern.reads { patterns.insert(pattern.text) }
+        }
+        return patterns
+    }
+
     /// Whether some selector lets the user read a key, and so know its name.
     public func mayRead(_ key: Span<UInt8>) -> Bool {
         for selector in rules.selectors {

@@ -271,6 +271,7 @@ public struct Clients: ~Copyable {
         into outbox: inout Outbox, _ peers: inout Peers, _ context: inout NodeContext
     ) {
         dismissClients(context)
+        expireUsers(&context)
         invariant(dispatcher.waiting.leaseReaders.isEmpty, "a lease read after the end of the turn")
         dispatcher.bus.releaseMessages(&context)
         pushTraces(&context)
@@ -326,7 +327,7 @@ public struct Clients: ~Copyable {
     public func nextDeadline(_ context: borrowing NodeContext) -> Instant {
         min(
             min(dispatcher.waiting.deadline, dispatcher.bus.nextDeadline(context)),
-            min(dispatcher.pause.deadline, dispatcher.feeds.deadline))
+            min(dispatcher.pause.deadline, min(dispatcher.feeds.deadline, usersDeadline(context))))
     }
 
     /// - Parameter isExporting: whether the host is reading a piece of a snapshot for a session.

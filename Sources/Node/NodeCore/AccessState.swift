@@ -13,7 +13,7 @@ public struct AccessState {
     /// False from the start until this node has compared its settings with its peers', and while it knows of newer ones.
     /// Commands on keys wait meanwhile: a password may have been set while the node was down.
     public var isCurrent = false
-    /// When this node last reached a majority of the members while `isCurrent`; at first, its start.
+    /// When this node last heard from a majority of the members while `isCurrent`; at first, its start.
     public var confirmedAt: Instant
 }
 

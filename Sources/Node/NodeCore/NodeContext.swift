@@ -106,6 +106,11 @@ public struct NodeContext: ~Copyable {
         2 * (1 + cluster.peers.count { reaches($0.id) }) > cluster.peers.count + 1
     }
 
+    /// Whether this node would know of a change of the users that was made longer ago than `age`.
+    public func hasConfirmedUsers(within age: Interval) -> Bool {
+        now.boot < access.confirmedAt + age || access.isCurrent && reachesMajority
+    }
+
     /// A member's port for clients; its `tls-port` if `secure` and it has one.
     public func clientPort(of member: ClusterMap.Member, secure: Bool) -> Int {
         if member.id == id.raw {

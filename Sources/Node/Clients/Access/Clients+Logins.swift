@@ -6,11 +6,10 @@ internal import Cryptography
 internal import DequeModule
 public import NodeCore
 internal import RESP
-public import Routing
 
-/// Logins, the limits of clients that have none, and what happens to open connections when users change.
+/// Logins, and the limits of clients that have none.
 extension Clients {
-    private static let joinUser = User(
+    static let joinUser = User(
         builtIn: HostSecrets.joinUser, commands: ["skein.meet", "skein.nodes", "info"])
 
     /// The result of a login that may have to wait for the throttle.
@@ -156,7 +155,8 @@ extension Clients {
             !spec.flags.contains(.noAuth)
         else { return nil }
         guard let user = sessions[index].login.user else { return Login.required.description }
-        guard let denial = user.denial(of: packed.request, spec) else { return nil }
+        guard let denial = sessions[index].login.denial(of: packed.request, spec, mayBlock: false)
+        else { return nil }
         let isQueued = sessions[index].pipeline.completing != nil
         dispatcher.note(denial, in: isQueued ? "multi" : "toplevel", of: &sessions[index], &context)
         return isQueued ? denial.transactionError(for: user.name) : denial.error(for: user.name)
@@ -178,90 +178,6 @@ extension Clients {
         else { return }
         sessions[index].pipeline.changesSettings = true
         audit(index, request, spec, .started, context)
-    }
-
-    /// Applies the current users to all connections: ends subscriptions, monitors, exports and blocking commands that are no longer
-    /// permitted, and the connections of users that are gone.
-    public mutating func usersChanged(_ router: inout Router, _ context: inout NodeContext) {
-        for index in sessions.openIndices where !sessions[index].isClosing {
-            let login = sessions[index].login
-            guard login.user !== Self.joinUser else { continue }
-            let anonymous = context.access.users.anonymous
-            guard let name = login.user?.name else {
-                if anonymous != nil {
-                    dispatcher.setUser(
-                        anonymous, .openDoor, of: &sessions[index], now: context.now.boot)
-                }
-                continue
-            }
-            guard let user = context.access.users[name],
-                !login.isStrict || Self.stillAccepts(user, login.proof)
-            else {
-                revoke(index, &context)
-                continue
-            }
-            switch login.proof {
-            case .openDoor where anonymous == nil,
-                .nothing(isProvisional: true) where anonymous == nil:
-                if holdsOnlyPermitted(index, by: nil), !sessions[index].pipeline.isBlocked {
-                    sessions[index].endTransaction()
-                    dispatcher.setUser(nil, .openDoor, of: &sessions[index], now: context.now.boot)
-                } else {
-                    revoke(index, &context)
-                }
-                continue
-            default: sessions[index].login.set(user)
-            }
-            guard !user.isUnrestricted else { continue }
-            if !holdsOnlyPermitted(index, by: user) { revoke(index, &context) }
-            guard user.denial(of: login.blockedIn.isEmpty ? [[]] : login.blockedIn) != nil else {
-                continue
-            }
-            endBlockingCommand(of: index, .denied, &router, &context)
-        }
-        context.hasMoreWork = true
-    }
-
-    private static func stillAccepts(_ user: User, _ proof: Login.Proof) -> Bool {
-        switch proof {
-        case .nothing, .openDoor: user.accepts(digest: [])
-        case .password(let digest): user.accepts(digest: digest)
-        case .host: user.rules.isEnabled
-        }
-    }
-
-    /// Whether the user may have the client's subscriptions, and monitor or replicate if it does.
-    private func holdsOnlyPermitted(_ index: Int, by user: User?) -> Bool {
-        var commands =
-            dispatcher.monitors.clients.contains(sessions[index].id)
-            ? [[Array("monitor".utf8)]] : []
-        for export in dispatcher.feeds.exports where export.session == sessions[index].id {
-            commands.append(export.command)
-        }
-        for (kind, name) in [
-            (TopicKind.channel, "subscribe"), (.pattern, "psubscribe"),
-            (.shardChannel, "ssubscribe"),
-        ] {
-            for place in sessions[index].subscriptions?.sorted(kind) ?? [] {
-                commands.append([Array(name.utf8), dispatcher.bus.pubsub[kind].topics[place].name])
-            }
-        }
-        return commands.allSatisfy { user != nil && user?.denial(of: $0) == nil }
-    }
-
-    /// Closes a connection after the replies that it has. A client that is changing the users gets that reply first.
-    private mutating func revoke(_ index: Int, _ context: inout NodeContext) {
-        guard !sessions[index].isClosing else { return }
-        dispatcher.gate.audit.record(
-            "revoked", result: "closed", user: sessions[index].login.name,
-            of: sessions[index].audited, context)
-        if let name = sessions[index].login.user?.name {
-            sessions[index].login.set(User(builtIn: name.span.text, commands: []))
-        }
-        sessions[index].pipeline.closesAfterCommand = sessions[index].pipeline.changesSettings
-        guard !sessions[index].pipeline.changesSettings else { return }
-        sessions[index].isClosing = true
-        sessions.markFlushing(index)
     }
 
     // MARK: Clients without a user
@@ -298,7 +214,7 @@ extension Clients {
         dispatcher.drop(&sessions[index], reason: .noLogin, &context)
     }
 
-    /// Called once a second: enforces `auth-timeout` and `acl-max-staleness`.
+    /// Called once a second: enforces `auth-timeout`.
     public mutating func watchLogins(_ context: inout NodeContext) {
         let (now, directives) = (context.now.boot, context.configuration.access)
         dispatcher.gate.throttle.expire(now: now)
@@ -306,16 +222,6 @@ extension Clients {
             sessions.index(of: id).map { sessions[$0].login.user == nil } ?? false
         }
         let isInTouch = context.access.isCurrent && context.reachesMajority
-        let wasStale = dispatcher.gate.isStale
-        dispatcher.gate.isStale =
-            directives.stalenessSeconds > 0 && !isInTouch
-            && context.access.confirmedAt + .seconds(Int64(directives.stalenessSeconds)) < now
-        if dispatcher.gate.isStale, !wasStale {
-            context.log(
-                .warning,
-                "users-stale reason=\"no majority within acl-max-staleness\" effect=\"clients are refused\""
-            )
-        }
         for index in sessions.openIndices where !sessions[index].isClosing {
             if sessions[index].login.user == nil {
                 guard
@@ -323,8 +229,6 @@ extension Clients {
                         < now
                 else { continue }
                 dispatcher.drop(&sessions[index], reason: .noLogin, &context)
-            } else if dispatcher.gate.isStale {
-                if !holdsOnlyPermitted(index, by: nil) { revoke(index, &context) }
             } else if isInTouch, case .nothing(isProvisional: true) = sessions[index].login.proof {
                 sessions[index].login.proof = .nothing(isProvisional: false)
             }

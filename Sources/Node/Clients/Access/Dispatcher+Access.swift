@@ -34,7 +34,7 @@ extension Dispatcher {
         _ context: inout NodeContext
     ) -> Step? {
         guard !spec.flags.contains(.noAuth) else { return nil }
-        let denial = session.login.user?.denial(of: request, spec)
+        let denial = session.login.denial(of: request, spec, mayBlock: session.transaction == nil)
         let error =
             session.login.user == nil
             ? Login.required.description
@@ -50,7 +50,7 @@ extension Dispatcher {
         guard case .done = step else { return step }
         session.login.wasRefused = true
         // The command may have begun before its permission was withdrawn.
-        session.pipeline.task = nil
+        session.pipeline.endNodeCommand()
         if let denial {
             note(
                 denial, in: session.transaction == nil ? "toplevel" : "multi", of: &session,

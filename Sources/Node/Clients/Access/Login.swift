@@ -1,5 +1,7 @@
 internal import Access
 internal import Bytes
+internal import Commands
+internal import RESP
 
 /// Who a client is.
 struct Login {
@@ -37,7 +39,29 @@ struct Login {
 
     mutating func set(_ user: User?) {
         self.user = user
-        needsCheck = user?.isUnrestricted != true
+        needsCheck = user?.isUnrestricted != true || user?.rules.isEnabled != true
+    }
+
+    /// Why the client's user may not run the command. As in Redis, a disabled user keeps its connections, but it cannot
+    /// open again the streams that were ended.
+    ///
+    /// - Parameter mayBlock: false within a transaction.
+    func denial(of request: Request, _ spec: CommandSpec, mayBlock: Bool) -> Denial? {
+        guard let user else { return nil }
+        if !user.rules.isEnabled, Self.opensStream(request, spec, mayBlock: mayBlock) {
+            return Denial(.command, Array(spec.name.description.utf8))
+        }
+        return user.denial(of: request, spec)
+    }
+
+    private static func opensStream(_ request: Request, _ spec: CommandSpec, mayBlock: Bool) -> Bool
+    {
+        switch spec.scope {
+        case .node(.subscribe), .node(.monitor), .node(.sync), .node(.changes), .node(.snapshot):
+            true
+        case .node(.client(.tracking)): request.matches(2, "on")
+        default: mayBlock && spec.mayWait(request)
+        }
     }
 
     /// The user whose permissions the client's scripts have; nil if they have all.

@@ -172,6 +172,7 @@ extension Clients {
         }
         let longest = Interval.milliseconds(min(timeout, EngineLimits.blockingTimeMax))
         sessions[index].pipeline.startedAt = context.now.boot
+        sessions[index].login.blockedIn = request.arguments
         countReplicas(
             index,
             ReplicaWait(

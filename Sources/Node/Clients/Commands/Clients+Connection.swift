@@ -278,6 +278,10 @@ extension Clients {
     }
 
     public mutating func reset(_ index: Int, _ context: inout NodeContext) -> NodeCommandStep? {
+        // The export would go on without its login.
+        guard !sessions[index].migration.isReplica else {
+            return reply(index, "ERR can only reset normal client connections", &context)
+        }
         sessions[index].database = 0
         sessions[index].endTransaction()
         sessions[index].resp = .two

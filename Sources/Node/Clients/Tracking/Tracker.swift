@@ -46,6 +46,8 @@ struct Tracker {
     var isActive: Bool { !clients.isEmpty || !pending.isEmpty }
     var keyCount: Int { readers.count }
     var prefixCount: Int { broadcasters.reduce(0) { $0 + $1.options.prefixes.count } }
+    /// The connections that receive another's invalidations.
+    var redirectTargets: Set<SessionID> { Set(clients.compactMap(\.target)) }
 
     // MARK: Clients
 
@@ -230,10 +232,8 @@ struct Tracker {
                     client.repeats.filter {
                         sessions[index].pipeline.awaitsReply(before: $0.readsEnd)
                     } + overtaken
-                if client.options.mode == .broadcast, let user = sessions[index].login.user,
-                    !user.isUnrestricted
-                {
-                    invalidations.removeAll { $0.key.map { !user.mayRead($0.span) } ?? false }
+                if let user = sessions[index].login.user, !user.isUnrestricted {
+                    client.hideNames(in: &invalidations, from: user)
                 }
             }
             if !invalidations.isEmpty { client.send(invalidations, sessions, &pushes) }
@@ -245,6 +245,16 @@ struct Tracker {
 extension TrackingClient {
     fileprivate func ignores(_ writer: UInt64) -> Bool {
         options.ignoresOwnWrites && writer == self.writer
+    }
+
+    /// Removes the keys that the user may not read. The connection may have cached some under an earlier login, so it drops
+    /// all keys instead, unless it only follows prefixes.
+    fileprivate func hideNames(in invalidations: inout [Invalidation], from user: User) {
+        let count = invalidations.count
+        invalidations.removeAll { $0.key.map { !user.mayRead($0.span) } ?? false }
+        if invalidations.count < count, options.mode != .broadcast {
+            invalidations.append(Invalidation(key: nil, readsEnd: readsEnd))
+        }
     }
 
     /// As in Redis, a broadcast has one message for each prefix, and otherwise each key has its own. Some clients rely on that.

@@ -117,7 +117,13 @@ extension Membership {
         let isCurrent = settings.hasBeenCurrent && agreeing == linked.count
         if isCurrent, !context.access.isCurrent { orders.append(.settingsConfirmed) }
         context.access.isCurrent = isCurrent
-        if isCurrent, context.reachesMajority { context.access.confirmedAt = context.now.boot }
+        guard isCurrent, context.reachesMajority else { return }
+        // A peer counts as reached for a while after its last ping. That time must not extend `acl-max-staleness`.
+        let peers = context.cluster.peers.map(\.id)
+        let heard = peers.filter { context.reaches($0) }
+            .compactMap { context.liveness.lastHeard(from: $0) }
+        let byMajority = heard.sorted(by: >).prefix((peers.count + 1) / 2).last
+        context.access.confirmedAt = min(context.now.boot, byMajority ?? context.now.boot)
     }
 
     // MARK: First values
