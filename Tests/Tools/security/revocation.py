@@ -185,3 +185,27 @@ def tracking_after_another_login(site):
     client = opened_by("HELLO 3", "CLIENT TRACKING ON", "GET secret", "AUTH little x")(node.client)
     admin.ok("SET", "secret", 1)
     same(client.reply()[1][1], client("GET", "mine:missing"), "all keys are invalidated, and none is named")
+
+
+@trial
+def stale_reads_of_a_node_that_is_cut_off(site):
+    members = site.cluster(3, "request-timeout %d" % (1000 * PATIENCE))
+    admin, node = members[0].client(), members[2]
+    wait(lambda: admin("ACL", "SETUSER", "app", *EVERYTHING) == b"+OK", "the user exists")
+    wait(lambda: admin("SET", "key", "value") == b"+OK", "there is a leader")
+    for staleness in 0, 600:
+        wait(lambda: admin("CONFIG", "SET", "acl-max-staleness", staleness) == b"+OK", "the nodes are together")
+        wait(lambda: fields(node.client()("CONFIG", "GET", "acl-max-staleness"))["acl-max-staleness"] == b"$%d" % staleness, "all know")
+        anybody, eventual, bounded = clients = node.client(), node.client("app", "x"), node.client("app", "x")
+        for client, level in zip(clients, (["EVENTUAL"], ["EVENTUAL"], ["BOUNDED", 600_000])):
+            client.ok("SKEIN.CONSISTENCY", *level)
+            wait(lambda: client("GET", "key") == b"$value", "the replica has the key")
+        for other in members[:2]:
+            other.process.send_signal(signal.SIGSTOP)
+        time.sleep(1.5 * PATIENCE)
+        for client in clients:
+            client.send(encoded("GET", "key"))
+        replies = [client.reply().split()[0] for client in clients]
+        for other in members[:2]:
+            other.process.send_signal(signal.SIGCONT)
+        same(replies, [b"$value"] + [b"$value" if staleness else b"-CLUSTERDOWN"] * 2, staleness)

@@ -1,6 +1,8 @@
 internal import Access
 internal import Bytes
 internal import Commands
+internal import Configuration
+internal import NodeCore
 internal import RESP
 
 /// Who a client is.
@@ -62,6 +64,14 @@ struct Login {
         case .node(.client(.tracking)): request.matches(2, "on")
         default: mayBlock && spec.mayWait(request)
         }
+    }
+
+    /// Whether the node may serve a read without its group's leader. A node that is cut off cannot know whether the user still
+    /// exists, so it does that only for `acl-max-staleness`, or where anybody may read everything.
+    func mayReadStale(_ context: borrowing NodeContext) -> Bool {
+        let seconds = max(1, context.configuration.access.stalenessSeconds)
+        if context.hasConfirmedUsers(within: .seconds(Int64(seconds))) { return true }
+        return !needsCheck && user === context.access.users.anonymous
     }
 
     /// The user whose permissions the client's scripts have; nil if they have all.

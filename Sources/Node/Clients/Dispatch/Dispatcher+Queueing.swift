@@ -91,6 +91,7 @@ extension Dispatcher {
         _ replicas: inout LocalReplicas, _ context: inout NodeContext
     ) -> Step? {
         guard session.pipeline.wait == .nothing, session.leaseMark == nil, replicas.keeps(group),
+            session.login.mayReadStale(context),
             let time = replicas[group].logTime(at: context.moment)?.time
         else { return nil }
         if let (must, should) = session.consistency.demand(now: context.now.boot),
