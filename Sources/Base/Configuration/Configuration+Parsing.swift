@@ -115,14 +115,14 @@ private struct ConfigurationParser {
         var place = linePlace
         guard let first = words.first else { return }
         place.directive = words.joined(separator: " ")
-        if first.lowercased() == "user" {
+        if first.asciiLowercased() == "user" {
             guard words.count > 1 else { throw place.error("wrong number of arguments") }
             return configuration.access.users.append(raw.dropFirst().map(\.self))
         }
         guard raw.allSatisfy({ String(validating: $0, as: UTF8.self) != nil }) else {
             throw linePlace.error("the line is not UTF-8")
         }
-        guard first.lowercased() == "include" else {
+        guard first.asciiLowercased() == "include" else {
             return try set(first, Array(words.dropFirst()), place)
         }
         guard words.count == 2 else { throw place.error("wrong number of arguments") }
@@ -151,7 +151,7 @@ private struct ConfigurationParser {
         _ name: String, _ words: [String], _ place: Place
     ) throws(ConfigurationError) {
         guard let directive = Directive.named(name) else {
-            guard Directive.ignored.contains(name.lowercased()) else {
+            guard Directive.ignored.contains(name.asciiLowercased()) else {
                 throw place.error("unknown directive")
             }
             if !configuration.ignoredDirectives.contains(name) {

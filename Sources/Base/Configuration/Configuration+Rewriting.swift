@@ -1,3 +1,5 @@
+internal import Bytes
+
 // CONFIG REWRITE.
 
 extension Configuration {
@@ -14,7 +16,7 @@ extension Configuration {
         }
         if lines.last == "" { lines.removeLast() }
         func name(of line: String) -> String {
-            let word = Self.words(of: line)[0].lowercased()
+            let word = Self.words(of: line)[0].asciiLowercased()
             return Directive.named(word)?.mainName ?? word
         }
         func replace(_ directive: String, with new: [String]) {

@@ -1,3 +1,5 @@
+internal import Bytes
+
 extension Directive {
     /// All directives, in the order of `conf/skein.conf` and CONFIG GET.
     public static let all: [Directive] =
@@ -10,8 +12,13 @@ extension Directive {
 
     /// The directive with this name, in any case.
     public static func named(_ name: String) -> Directive? {
-        let name = name.lowercased()
+        let name = name.asciiLowercased()
         return all.first { $0.name == name }
+    }
+
+    /// Labels are compared as strings, which is the same as comparing their bytes only for ASCII.
+    private static func isLabel(_ text: String) -> Bool {
+        text.utf8.allSatisfy { 0x21..<0x7F ~= $0 }
     }
 
     private static let node: [Directive] = [
@@ -53,15 +60,17 @@ extension Directive {
         .text(
             "zone", \.zone, .atStart,
             check: { (zone) throws(ValueError) in
-                guard zone.utf8.count <= 255, !zone.contains(" ") else {
-                    throw ValueError("a name of at most 255 bytes without blanks is needed")
+                guard zone.utf8.count <= 255, isLabel(zone) else {
+                    throw ValueError(
+                        "a name of at most 255 ASCII characters without blanks is needed")
                 }
             }),
         .text(
             "host", \.machine, .atStart,
             check: { (label) throws(ValueError) in
-                guard label.utf8.count <= 64, !label.contains(" ") else {
-                    throw ValueError("a name of at most 64 bytes without blanks is needed")
+                guard label.utf8.count <= 64, isLabel(label) else {
+                    throw ValueError(
+                        "a name of at most 64 ASCII characters without blanks is needed")
                 }
             }),
         .flag("witness", \.witness, .atStart),

@@ -103,7 +103,7 @@ extension Directive {
             name: name, change: change, takesWords: false,
             read: { $0[keyPath: field] ? "yes" : "no" },
             write: { (configuration, words) throws(ValueError) in
-                switch words[0].lowercased() {
+                switch words[0].asciiLowercased() {
                 case "yes": configuration[keyPath: field] = true
                 case "no": configuration[keyPath: field] = false
                 default: throw ValueError("argument must be 'yes' or 'no'")
@@ -119,7 +119,7 @@ extension Directive {
             name: name, change: change, takesWords: false,
             read: { $0[keyPath: field].rawValue },
             write: { (configuration, words) throws(ValueError) in
-                guard let value = Value(rawValue: words[0].lowercased()) else {
+                guard let value = Value(rawValue: words[0].asciiLowercased()) else {
                     let names = Value.allCases.map(\.rawValue).joined(separator: ", ")
                     throw ValueError("argument(s) must be one of the following: \(names)")
                 }
@@ -168,7 +168,7 @@ extension Directive {
         Directive(
             name: name, change: .never, takesWords: true, read: { _ in value },
             write: { (_, words) throws(ValueError) in
-                guard words.joined(separator: " ").lowercased() == value else {
+                guard words.joined(separator: " ").asciiLowercased() == value else {
                     throw ValueError("only '\(value)' is possible: \(reason)")
                 }
             })

@@ -1,3 +1,5 @@
+internal import Bytes
+
 /// `client-output-buffer-limit`: how many bytes of replies may wait for a client, by class of
 /// client.
 public struct OutputBufferLimits: Sendable, Equatable {
@@ -41,7 +43,7 @@ public struct OutputBufferLimits: Sendable, Equatable {
         }
         for i in stride(from: 0, to: words.count, by: 4) {
             let field: WritableKeyPath<OutputBufferLimits, Limit>
-            switch words[i].lowercased() {
+            switch words[i].asciiLowercased() {
             case "normal": field = \.normal
             case "slave", "replica": field = \.replica
             case "pubsub": field = \.pubsub

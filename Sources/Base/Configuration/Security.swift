@@ -1,3 +1,5 @@
+internal import Bytes
+
 /// How nodes authenticate each other.
 public struct PeerSecurityDirectives: Equatable, Sendable {
     /// `cluster-secret-file`.
@@ -40,7 +42,7 @@ public struct TLSDirectives: Equatable, Sendable {
     /// - Parameter version: "1.2" or "1.3".
     public func allows(_ version: String) -> Bool {
         protocols.isEmpty
-            || Configuration.words(of: protocols.lowercased()).contains("tlsv" + version)
+            || Configuration.words(of: protocols.asciiLowercased()).contains("tlsv" + version)
     }
 }
 
@@ -256,7 +258,7 @@ extension Directive {
             name, .atStart, read: { $0[keyPath: field].joined(separator: " ") },
             write: {
                 $0[keyPath: field] = $1.flatMap(Configuration.words).filter { !$0.isEmpty }.map {
-                    $0.lowercased()
+                    $0.asciiLowercased()
                 }
             })
     }
@@ -273,7 +275,7 @@ extension Directive {
             "tls-protocols", \.tls.protocols, .atRunTime,
             check: { (text) throws(ValueError) in
                 guard
-                    Configuration.words(of: text.lowercased()).allSatisfy(
+                    Configuration.words(of: text.asciiLowercased()).allSatisfy(
                         ["", "tlsv1.2", "tlsv1.3"].contains)
                 else {
                     throw ValueError("only TLSv1.2 and TLSv1.3 are possible")

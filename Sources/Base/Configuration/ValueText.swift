@@ -19,7 +19,7 @@ func memoryValue(_ text: String) -> Int? {
     let digits = text.prefix { $0.isASCII && $0.isNumber }
     guard !digits.isEmpty, let number = Int(digits) else { return nil }
     let factor: Int
-    switch text[digits.endIndex...].lowercased() {
+    switch text[digits.endIndex...].asciiLowercased() {
     case "", "b": factor = 1
     case "k": factor = 1000
     case "kb": factor = 1 << 10

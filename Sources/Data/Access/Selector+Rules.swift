@@ -20,7 +20,7 @@ public struct AccessError: Error, Equatable, Sendable, CustomStringConvertible {
 /// Parsing and printing the rules of ACL SETUSER that concern commands, keys and channels.
 extension Selector {
     /// Commands of Redis that Skein lacks. Rules may name them, so that an ACL file written for Redis loads.
-    private static let absentCommands: Set<Substring> = [
+    private static let absentCommands: Set<String> = [
         "bgrewriteaof", "failover", "latency", "lolwut", "migrate", "module", "pfdebug",
         "pfselftest", "psync", "replconf",
         "replicaof", "restore-asking", "save", "shutdown", "slaveof", "slowlog", "sync",
@@ -30,7 +30,7 @@ extension Selector {
 
     mutating func apply(_ rule: Word) throws(AccessError) {
         guard rule.isOneWord else { throw .syntax }
-        let text = rule.span.text.lowercased()
+        let text = rule.span.text.asciiLowercased()
         switch text {
         case "allkeys", "~*": (hasAllKeys, keys) = (true, [])
         case "resetkeys": (hasAllKeys, keys) = (false, [])
@@ -47,7 +47,7 @@ extension Selector {
                 if !channels.contains(where: { $0.text == pattern }) {
                     channels.append((pattern, Glob(pattern.span)))
                 }
-            case UInt8(ascii: "+"), UInt8(ascii: "-"): try setCommands(text)
+            case UInt8(ascii: "+"), UInt8(ascii: "-"): try setCommands(rule.map(asciiLowercase))
             default: throw .syntax
             }
         }
@@ -57,7 +57,7 @@ extension Selector {
         guard !hasAllKeys else { throw .afterAll("keys", "patterns") }
         guard let tilde = rule.firstIndex(of: UInt8(ascii: "~")) else { throw .syntax }
         let letters =
-            tilde == 0 ? "rw" : String(decoding: rule[1..<tilde], as: UTF8.self).lowercased()
+            tilde == 0 ? "rw" : String(decoding: rule[1..<tilde], as: UTF8.self).asciiLowercased()
         guard !letters.isEmpty, letters.allSatisfy("rw".contains) else { throw .syntax }
         let text = Array(rule[(tilde + 1)...])
         let at = keys.firstIndex { $0.text == text } ?? keys.count
@@ -71,26 +71,32 @@ extension Selector {
     private mutating func setAllCommands(_ isAllowed: Bool) {
         commands = commands.map { _ in isAllowed }
         firstArguments = [:]
-        commandRules = [isAllowed ? "+@all" : "-@all"]
+        commandRules = [Word((isAllowed ? "+@all" : "-@all").utf8)]
     }
 
     /// - Parameter rule: `+` or `-`, then `@category`, `command` or `command|word`, in lower case.
-    private mutating func setCommands(_ rule: String) throws(AccessError) {
-        let (isAllowed, name) = (rule.first == "+", rule.dropFirst())
-        let parts = name.split(separator: "|", omittingEmptySubsequences: false)
-        if name.first == "@" {
-            guard let category = CommandCategories(named: name.dropFirst()) else {
+    private mutating func setCommands(_ rule: Word) throws(AccessError) {
+        let (isAllowed, name, bar) = (
+            rule[0] == UInt8(ascii: "+"), rule.dropFirst(), UInt8(ascii: "|")
+        )
+        let parts = name.split(separator: bar, omittingEmptySubsequences: false)
+        func text(_ bytes: some Collection<UInt8>) -> String {
+            String(decoding: bytes, as: UTF8.self)
+        }
+        func command(_ name: some Collection<UInt8>) -> CommandSpec? {
+            CommandTable.all.first { $0.name.description.utf8.elementsEqual(name) }
+        }
+        if name.first == UInt8(ascii: "@") {
+            guard let category = CommandCategories(named: text(name.dropFirst())) else {
                 throw .unknownName
             }
             for spec in CommandTable.all where spec.categories.contains(category) {
                 set(spec, isAllowed)
             }
-        } else if let spec = CommandTable.all.first(where: { $0.name.description == name }) {
+        } else if let spec = command(name) {
             set(spec, isAllowed)
-        } else if !Self.absentCommands.contains(name), !Self.absentCommands.contains(parts[0]) {
-            let before = parts.dropLast().joined(separator: "|")
-            guard isAllowed,
-                let spec = CommandTable.all.first(where: { $0.name.description == before })
+        } else if Self.absentCommands.isDisjoint(with: [text(name), text(parts[0])]) {
+            guard isAllowed, let spec = command(Word(parts.dropLast().joined(separator: [bar])))
             else { throw .unknownName }
             guard parts.count == 2 else {
                 throw AccessError("Allowing first-arg of a subcommand is not supported")
@@ -98,10 +104,11 @@ extension Selector {
             guard !parts[1].isEmpty else { throw .syntax }
             guard spec.subcommands.isEmpty else { throw .unknownName }
             guard !commands[spec.id] else { return }
-            firstArguments[spec.id, default: []].append(String(parts[1]))
+            firstArguments[spec.id, default: []].append(Word(parts[1]))
         }
         // The new rule overrides earlier ones for the same commands, so the list cannot grow without end.
-        commandRules.removeAll { $0.dropFirst() == name || $0.dropFirst().hasPrefix(name + "|") }
+        let family = Word(name) + [bar]
+        commandRules.removeAll { $0.dropFirst() == name || $0.dropFirst().starts(with: family) }
         commandRules.append(rule)
     }
 
@@ -116,7 +123,7 @@ extension Selector {
     /// The fields of ACL GETUSER, as rules.
     public var fields: (commands: [Word], keys: [Word], channels: [Word]) {
         (
-            commandRules.map { Array($0.utf8) },
+            commandRules,
             hasAllKeys
                 ? [Array("~*".utf8)]
                 : keys.map {

@@ -75,9 +75,9 @@ public struct Selector: Sendable {
     /// By the ids of the command table.
     var commands = [Bool](repeating: false, count: CommandTable.all.count)
     /// Commands that are permitted only with one of these first arguments (`+select|0`), in lower case.
-    var firstArguments: [Int: [String]] = [:]
+    var firstArguments: [Int: [Word]] = [:]
     /// The rules that led to `commands`. They are stored instead of it, so that `+@read` covers commands of later versions.
-    var commandRules = ["-@all"]
+    var commandRules = [Word("-@all".utf8)]
     var hasAllKeys = false
     var keys: [KeyPattern] = []
     var hasAllChannels: Bool
@@ -85,13 +85,16 @@ public struct Selector: Sendable {
 
     init(hasAllChannels: Bool) { self.hasAllChannels = hasAllChannels }
 
-    var permitsEverything: Bool { hasAllKeys && hasAllChannels && commandRules == ["+@all"] }
+    var permitsEverything: Bool {
+        hasAllKeys && hasAllChannels && commandRules == [Word("+@all".utf8)]
+    }
 
     func denial(of request: Request, _ spec: CommandSpec) -> Denial? {
         guard
             commands[spec.id]
                 || request.count > 1
-                    && firstArguments[spec.id]?.contains(request[1].text.lowercased()) == true
+                    && firstArguments[spec.id]?.contains(request[1].copied.map(asciiLowercase))
+                        == true
         else { return Denial(.command, Array(spec.name.description.utf8)) }
         return (hasAllKeys ? nil : keyDenial(of: request, spec))
             ?? (hasAllChannels ? nil : channelDenial(of: request, spec))

@@ -22,7 +22,7 @@ public final class User: Sendable {
 
         /// - Parameter rule: a selector is one rule, with its parentheses.
         mutating func apply(_ rule: Word, hasAllChannels: Bool) throws(AccessError) {
-            let word = rule.span.text.lowercased()
+            let word = rule.span.text.asciiLowercased()
             switch word {
             case "": break
             case "on", "off": isEnabled = word == "on"

@@ -290,7 +290,7 @@ extension Engine {
             context.diagnostics.history.write(last: Int(count), now: context.now.boot, to: &writer)
         case .info:
             let text = InfoReport.text(
-                sections: words.map { $0.lowercased() }, self, inClusterMode: false)
+                sections: words.map { $0.asciiLowercased() }, self, inClusterMode: false)
             writer.verbatim(Array(text.utf8).span)
         case .commandLog(let command):
             CommandLogReplies.write(command, request, &context.diagnostics.commandLog, to: &writer)

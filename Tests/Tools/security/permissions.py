@@ -209,3 +209,26 @@ def matrix_of_http(site):
     same(json.loads(node.request("GET", "/api/list?prefix=mine:", login=login)[1])["pairs"], [{"key": "mine:a", "value": "1"}])
     admin.ok("ACL", "SETUSER", "elsewhere", "resetpass", ">y")
     same(node.request("GET", "/get/mine:a", login=login)[0], 401)
+
+
+@trial
+def names_are_bytes(site):
+    """Swift's strings take the Kelvin sign for K, and all invalid UTF-8 for one character."""
+    authority, kate, kelvin = site.authority(), "Kate", "\u212Aate"
+    node, = site.cluster(1, "tls-port {tls}", *authority.directives(), "tls-auth-clients-user cn", "sentinel-master-name Kate")
+    admin = node.client()
+    for name, other in (kate, kelvin), (kelvin, kate):
+        admin.ok("ACL", "SETUSER", name, "on", ">" + name, "~%s:*" % name, "&" + name, "+@all")
+        client = node.client(name, name)
+        client.ok("SET", name + ":key", name)
+        for words in ["GET", other + ":key"], ["EVAL", CALL, 0, "GET", other + ":key"], ["PUBLISH", other, 1], ["AUTH", name, other]:
+            assert is_error(client(*words)), words
+    same(Client(node.tls, tls=authority.context(*authority.issue(kate)))("ACL", "WHOAMI"), b"$Kate")
+    admin.ok("ACL", "SETUSER", "app", "on", ">x", "~*", "+get|kate", b"+get|\xfe", "+strlen|\u00e9", "+strlen|e\u0301")
+    client = node.client("app", "x")
+    same([is_error(client("GET", key)) for key in (kate, b"\xfe", kelvin, b"\xff")], [False, False, True, True])
+    same([client("STRLEN", key) for key in ("\u00e9", "e\u0301")], [b":0", b":0"])
+    for words in (["ACL", "SETUSER", "app", "all\u212Aeys"], ["ACL", "SETUSER", "app", "+\u212Aeys"], ["SENTINEL", "MASTER", kelvin],
+                  ["CONFIG", "SET", "tcp-\u212Aeepalive", 1], ["CONFIG", "SET", "maxmemory", "900000\u212Ab"]):
+        assert is_error(admin(*words)), words
+    assert "ASCII" in site.node("n2", "zone " + kelvin).refusal()

@@ -39,7 +39,8 @@ extension Clients {
         let view =
             !context.cluster.isExpelled
             ? SentinelView(secure: sessions[index].info.isSecure, replicas, context) : nil
-        guard let view, request.count != 3 || request.text(2) == view.name else {
+        guard let view, request.count != 3 || request.arguments[2].elementsEqual(view.name.utf8)
+        else {
             if case .masters = command { return reply(index, &context) { $0.emptyArray() } }
             if case .address = command { return reply(index, &context) { $0.nullArray() } }
             return reply(index, "ERR No such master with that name", &context)

@@ -672,13 +672,13 @@ extension Clients {
                         return
                     }
                 case "type":
-                    type = ClientType(value.lowercased())
+                    type = ClientType(value.asciiLowercased())
                     guard type != nil else {
                         error = "ERR Unknown client type '\(value)'"
                         return
                     }
                 case "skipme":
-                    switch value.lowercased() {
+                    switch value.asciiLowercased() {
                     case "yes": skipsMe = true
                     case "no": skipsMe = false
                     default:

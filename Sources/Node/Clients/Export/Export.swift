@@ -34,12 +34,12 @@ final class Export {
 
         /// Returns the error, if any.
         mutating func set(_ name: String, to value: String) -> String? {
-            switch name.lowercased() {
+            switch name.asciiLowercased() {
             case "listening-port": port = Int(value) ?? 0
             case "capa":
-                if value.lowercased() == "eof" { takesMark = true }
+                if value.asciiLowercased() == "eof" { takesMark = true }
                 // Redis says this since 8.0.
-                if value.lowercased() == "rdb-channel-repl" { knowsFieldExpiries = true }
+                if value.asciiLowercased() == "rdb-channel-repl" { knowsFieldExpiries = true }
             case "rdb-only": wantsFileOnly = value == "1"
             case "rdb-filter-only": wantsKeys = false
             // Only Valkey says this.

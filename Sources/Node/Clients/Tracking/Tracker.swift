@@ -107,7 +107,7 @@ struct Tracker {
         for position in transaction.tableIDs.indices {
             transaction.withRequest(at: position) { request, spec in
                 if case .node(.client(.caching)) = spec.scope {
-                    _ = TrackingClient.except(session.tracking, request[2].text.lowercased())
+                    _ = TrackingClient.except(session.tracking, request[2].text.asciiLowercased())
                 }
                 note(request, spec, of: session)
             }

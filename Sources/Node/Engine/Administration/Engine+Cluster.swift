@@ -126,7 +126,7 @@ extension Engine {
         guard request.count <= 3 else {
             return reply(index, "ERR wrong number of arguments for 'skein.drain' command")
         }
-        let mode = request.count == 3 ? request.text(2).lowercased() : "on"
+        let mode = request.count == 3 ? request.word(2) : "on"
         guard mode == "on" || mode == "off" else { return reply(index, "ERR syntax error") }
         if let refusal = refusal(index) { return reply(index, refusal) }
         guard let map = currentMap(index) else { return clients.retryLater(index, context) }

@@ -114,7 +114,7 @@ extension Engine {
             case "to" where at + 2 < request.count:
                 target =
                     peers.all.first {
-                        $0.hello?.clientHost == request.text(at + 1)
+                        $0.hello?.clientHost.utf8.elementsEqual(request.arguments[at + 1]) == true
                             && $0.hello.map { Int64($0.clientPort) } == request.integer(at + 2)
                     }?.id
                 guard target != nil else {
