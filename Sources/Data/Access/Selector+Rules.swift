@@ -103,8 +103,7 @@ extension Selector {
             }
             guard !parts[1].isEmpty else { throw .syntax }
             guard spec.subcommands.isEmpty else { throw .unknownName }
-            guard !commands[spec.id] else { return }
-            firstArguments[spec.id, default: []].append(Word(parts[1]))
+            if !commands[spec.id] { firstArguments[spec.id, default: []].append(Word(parts[1])) }
         }
         // The new rule overrides earlier ones for the same commands, so the list cannot grow without end.
         let family = Word(name) + [bar]

@@ -231,4 +231,6 @@ def names_are_bytes(site):
     for words in (["ACL", "SETUSER", "app", "all\u212Aeys"], ["ACL", "SETUSER", "app", "+\u212Aeys"], ["SENTINEL", "MASTER", kelvin],
                   ["CONFIG", "SET", "tcp-\u212Aeepalive", 1], ["CONFIG", "SET", "maxmemory", "900000\u212Ab"]):
         assert is_error(admin(*words)), words
+    admin.ok("ACL", "SETUSER", "redundant", "+@all", "+select|0")
+    same(fields(admin("ACL", "GETUSER", "redundant"))["commands"], b"$+@all +select|0")
     assert "ASCII" in site.node("n2", "zone " + kelvin).refusal()
