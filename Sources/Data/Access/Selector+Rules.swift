@@ -70,7 +70,7 @@ extension Selector {
 
     private mutating func setAllCommands(_ isAllowed: Bool) {
         commands = commands.map { _ in isAllowed }
-        firstArguments = [:]
+        (firstArguments, deniedByName) = ([:], [])
         commandRules = [Word((isAllowed ? "+@all" : "-@all").utf8)]
     }
 
@@ -95,6 +95,9 @@ extension Selector {
             }
         } else if let spec = command(name) {
             set(spec, isAllowed)
+            for id in [spec.id] + Array(spec.subcommands) {
+                if isAllowed { deniedByName.remove(id) } else { deniedByName.insert(id) }
+            }
         } else if Self.absentCommands.isDisjoint(with: [text(name), text(parts[0])]) {
             guard isAllowed, let spec = command(Word(parts.dropLast().joined(separator: [bar])))
             else { throw .unknownName }

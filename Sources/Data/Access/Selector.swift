@@ -78,6 +78,8 @@ public struct Selector: Sendable {
     var firstArguments: [Int: [Word]] = [:]
     /// The rules that led to `commands`. They are stored instead of it, so that `+@read` covers commands of later versions.
     var commandRules = [Word("-@all".utf8)]
+    /// The commands that a rule denies by name, and not merely by category.
+    var deniedByName: Set<Int> = []
     var hasAllKeys = false
     var keys: [KeyPattern] = []
     var hasAllChannels: Bool

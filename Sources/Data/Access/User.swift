@@ -117,12 +117,20 @@ public final class User: Sendable {
         return rules.isEnabled && (isKnown || rules.needsNoPassword)
     }
 
-    /// Why the user may not run the command; nil if it may. For SKEIN.ONCE and SKEIN.ASK, that is the command inside.
+    /// Why the user may not run the command; nil if it may. For SKEIN.ONCE and SKEIN.ASK, that includes the command inside.
     public func denial(of request: Request, _ spec: CommandSpec) -> Denial? {
         guard !isUnrestricted, !spec.flags.contains(.noAuth) else { return nil }
         switch spec.scope {
-        // They touch no data themselves, and a client library uses them without being asked to.
-        case .node(.openSession), .node(.sessionHelp): return nil
+        case .node(.sessionHelp): return nil
+        // They touch no data themselves, and client libraries and the gateway use them without being asked to. So they need
+        // no rule that permits them.
+        case .node(.openSession), .node(.once), .node(.ask):
+            if !permits(command: spec),
+                rules.selectors.contains(where: { $0.deniedByName.contains(spec.id) })
+            {
+                return Denial(.command, Array(spec.name.description.utf8))
+            }
+            if spec.carriedCommandStart == nil { return nil }
         default: break
         }
         if let start = spec.carriedCommandStart {

@@ -234,3 +234,24 @@ def names_are_bytes(site):
     admin.ok("ACL", "SETUSER", "redundant", "+@all", "+select|0")
     same(fields(admin("ACL", "GETUSER", "redundant"))["commands"], b"$+@all +select|0")
     assert "ASCII" in site.node("n2", "zone " + kelvin).refusal()
+
+
+@trial
+def every_command_can_be_denied_by_name(site):
+    node, = site.cluster(1, "enable-debug-command yes")
+    admin = node.client()
+    admin.ok("ACL", "SETUSER", "app", "on", ">x", "~*", "&*")
+    client = node.client("app", "x")
+    session = admin("SKEIN.SESSION", "OPEN")[1:]
+    carriers = {b"skein.ask": ["SKEIN.ASK", "ALL", "INFO"], b"skein.once": ["SKEIN.ONCE", session, 1, "SET", "key", 1],
+                b"skein.session|open": ["SKEIN.SESSION", "OPEN"]}
+    for name, argv in carriers.items():
+        for rules in ["+@all"], ["-@all", "+info", "+set"], ["+@all", "(+get ~other)"]:
+            admin.ok("ACL", "SETUSER", "app", "clearselectors", *rules)
+            assert not is_error(client(*argv)), (rules, argv)
+            admin.ok("ACL", "SETUSER", "app", b"-" + name.split(b"|")[0])
+            same(client(*argv), no_command(b"app", name), rules)
+    admin.ok("ACL", "SETUSER", "app", "clearselectors", "+@all", *[b"-" + entry[1][0][1:] for entry in admin("COMMAND")[1]])
+    for name, argv, _ in all_commands(admin):
+        if name.split(b"|")[0] not in WITHOUT_LOGIN and name != b"skein.session|help":
+            assert no_command(b"app", name)[1:] in client(*argv), argv
