@@ -255,3 +255,24 @@ def every_command_can_be_denied_by_name(site):
     for name, argv, _ in all_commands(admin):
         if name.split(b"|")[0] not in WITHOUT_LOGIN and name != b"skein.session|help":
             assert no_command(b"app", name)[1:] in client(*argv), argv
+
+
+@trial
+def once_sessions_of_other_users_stay(site):
+    node, = site.cluster(1, "once-max-size 64kb")
+    for name in "quiet", "greedy":
+        node.client().ok("ACL", "SETUSER", name, "on", ">x", "~*", "+@all")
+    quiet, greedy = node.client("quiet", "x"), node.client("greedy", "x")
+    used, unused = (quiet("SKEIN.SESSION", "OPEN")[1:] for _ in range(2))
+    same(quiet("SKEIN.ONCE", used, 1, "INCR", "visits"), b":1")
+    greedy.ok("SET", "large", "x" * 4000)
+    sessions = [greedy("SKEIN.SESSION", "OPEN")[1:] for _ in range(40)]
+    for session in sessions:
+        same(len(greedy("SKEIN.ONCE", session, 1, "GET", "large")), 4001)
+    same(greedy("SKEIN.SESSION", "OPEN", "WINDOW", 1, used.split(b"-")[3])[:17], b"-ERR syntax error")
+    node.client().ok("SAVE")
+    node.stop()
+    node.start().ready()
+    quiet, greedy = node.client("quiet", "x"), node.client("greedy", "x")
+    same(greedy("SKEIN.ONCE", sessions[0], 1, "GET", "large")[:12], b"-ONCEEXPIRED")
+    same([quiet("SKEIN.ONCE", session, 1, "INCR", "visits") for session in (used, unused)], [b":1", b":2"])

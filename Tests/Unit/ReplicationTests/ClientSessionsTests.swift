@@ -63,7 +63,9 @@ import Testing
                         table.open(window: random.pick([1, 4, 64]), group: 1, at: time))
                 } else {
                     let number = UInt64(time) * 1000 + UInt64(step)
-                    sessions.append(OnceSession(group: opener, number: number, window: 8))
+                    sessions.append(
+                        OnceSession(
+                            group: opener, number: number, window: 8, owner: UInt32(step % 3)))
                 }
             }
             let session = random.pick(random.happens(0.7) ? sessions.suffix(4) : sessions)

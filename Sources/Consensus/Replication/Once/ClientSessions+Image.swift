@@ -5,8 +5,8 @@ internal import Store
 // The replicated part of the table, as bytes and as a digest:
 //
 //     limits: bytes | idle ms | last opened | u64 chain
-//     count of horizons | (opener | number) ...
-//     count of sessions | (group | number | window | i64 last used | floor | count of replies |
+//     count of horizons | (owner << 32 + opener | number) ...
+//     count of sessions | (owner << 32 + group | number | window | i64 last used | floor | count of replies |
 //         (sequence - floor | u64 digest | 0, or 1 + length | reply) ...) ...   longest idle first
 //
 // Numbers without a type are LEB128. The order of the sessions is part of the state, because it
@@ -18,16 +18,16 @@ extension ClientSessions {
         image.append(varint: lastOpened)
         image.append(littleEndian: chain)
         image.append(varint: UInt64(horizons.count))
-        for horizon in horizons {
-            image.append(varint: UInt64(horizon.opener))
-            image.append(varint: horizon.number)
+        for (origin, number) in horizons.sorted(by: { $0.key < $1.key }) {
+            image.append(varint: origin)
+            image.append(varint: number)
         }
         image.append(varint: UInt64(count))
         for entry in byLastUse { Self.encode(entry, into: &image) }
     }
 
     private static func encode(_ entry: Entry, into image: inout ByteBuffer) {
-        image.append(varint: UInt64(entry.session.group))
+        image.append(varint: entry.session.origin)
         image.append(varint: entry.session.number)
         image.append(varint: UInt64(entry.session.window))
         image.append(littleEndian: entry.lastUsed)
@@ -46,12 +46,12 @@ extension ClientSessions {
             bytes: try reader.readCount(), idleMilliseconds: Int64(try reader.readCount()))
         let lastOpened = try reader.readVarint()
         let chain: UInt64 = try reader.read()
-        var horizons: [(opener: UInt32, number: UInt64)] = []
+        var horizons: [UInt64: UInt64] = [:]
         for _ in 0..<(try reader.readCount()) {
-            guard let opener = UInt32(exactly: try reader.readVarint()),
-                horizons.last.map({ $0.opener < opener }) ?? true
-            else { throw .invalid("opener of sessions") }
-            horizons.append((opener, try reader.readVarint()))
+            let origin = try reader.readVarint()
+            guard horizons.updateValue(try reader.readVarint(), forKey: origin) == nil else {
+                throw .invalid("opener of sessions")
+            }
         }
         self.init(limits: limits, lastOpened: lastOpened, chain: chain, horizons: horizons)
         var last = Int64.min
@@ -63,12 +63,15 @@ extension ClientSessions {
     }
 
     private static func decodeEntry(_ reader: inout ByteReader) throws(DecodeError) -> Entry {
-        guard let group = UInt32(exactly: try reader.readVarint()),
-            let number = Int64(exactly: try reader.readVarint())
-        else { throw .invalid("session") }
+        let origin = try reader.readVarint()
+        guard let number = Int64(exactly: try reader.readVarint()) else {
+            throw .invalid("session")
+        }
         let window = try reader.readCount()
         guard window >= 1, window <= OnceSession.windowMax else { throw .invalid("window") }
-        let session = OnceSession(group: group, number: UInt64(number), window: window)
+        let session = OnceSession(
+            group: UInt32(truncatingIfNeeded: origin), number: UInt64(number), window: window,
+            owner: UInt32(origin >> 32))
         var entry = Entry(session: session, lastUsed: try reader.read())
         entry.floor = try reader.readVarint()
         let count = try reader.readCount()
@@ -92,12 +95,12 @@ extension ClientSessions {
         feedSummary(into: &hash)
         hash.feed(limits.bytes)
         hash.feed(limits.idleMilliseconds)
-        for horizon in horizons {
-            hash.feed(UInt64(horizon.opener))
-            hash.feed(horizon.number)
+        for (origin, number) in horizons.sorted(by: { $0.key < $1.key }) {
+            hash.feed(origin)
+            hash.feed(number)
         }
         for entry in byLastUse {
-            hash.feed(UInt64(entry.session.group))
+            hash.feed(entry.session.origin)
             hash.feed(entry.session.number)
             hash.feed(entry.lastUsed)
             hash.feed(entry.floor)

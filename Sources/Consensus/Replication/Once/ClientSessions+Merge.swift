@@ -7,15 +7,15 @@ extension ClientSessions {
     /// - Parameter lastOpened: the greatest number that any group of the cluster has given to a session.
     init(merging tables: [ClientSessions], lastOpened: UInt64) {
         let horizons = Dictionary(
-            tables.flatMap(\.horizons).map { ($0.opener, $0.number) }, uniquingKeysWith: max)
+            tables.flatMap(\.horizons).map { ($0.key, $0.value) }, uniquingKeysWith: max)
         self.init(
             limits: tables.first?.limits ?? Limits(), lastOpened: lastOpened, chain: 0,
-            horizons: horizons.sorted { $0.key < $1.key }.map { ($0.key, $0.value) })
+            horizons: horizons)
         let known = tables.map { Set($0.byLastUse.map(\.session)) }
         let entries = Dictionary(grouping: tables.flatMap(\.byLastUse), by: \.session)
             .filter { session, _ in
                 zip(tables, known).allSatisfy { table, sessions in
-                    sessions.contains(session) || session.number > table.horizon(of: session.group)
+                    sessions.contains(session) || !table.mayHaveRemoved(session)
                 }
             }
             .values.map(Self.merged)

@@ -11,7 +11,7 @@ internal import Store
 /// (`open`). Every other group learns of it from its first command. Why this is safe:
 ///
 /// 1. A session that is not in the table is admitted only if its number is greater than that of
-///    every session of the same opener that the table ever removed (`horizons`). So a removed
+///    every session of the same opener and owner that the table ever removed (`horizons`). So a removed
 ///    session is never admitted again, and neither is a delayed copy of its requests.
 /// 2. Within a session, a sequence at or below `floor` is refused: its reply was dropped, or the
 ///    request never arrived. Above the floor, the table has a reply for exactly those sequences
@@ -21,6 +21,8 @@ internal import Store
 ///    later copy.
 /// 4. The table is a function of the log. Log time and memory limits determine when sessions are
 ///    removed, the longest idle first.
+/// 5. At the memory limit, the owner who uses most loses a session, and only that owner's horizon
+///    rises. So one user cannot push out the sessions of another who uses less.
 ///
 /// Rejected: an entry for each session in every group when it is opened (one unavailable group
 /// would block the opening, and most sessions use few groups); opening a session by sequence 1 (a
@@ -77,6 +79,9 @@ public struct ClientSessions {
         /// Neighbours in the list by last use; -1 means none.
         fileprivate var older = -1
         fileprivate var newer = -1
+        /// The same among the sessions of its owner.
+        fileprivate var olderOfOwner = -1
+        fileprivate var newerOfOwner = -1
 
         init(session: OnceSession, lastUsed: Int64) {
             self.session = session
@@ -99,6 +104,13 @@ public struct ClientSessions {
         }
     }
 
+    /// One owner's sessions: their size, and the ends of their list by last use.
+    private struct Share {
+        var bytes = 0
+        var oldest = -1
+        var newest = -1
+    }
+
     /// Approximate memory of a session, and of a reply without its reply. All replicas must use
     /// the same numbers, because they determine when sessions are evicted.
     static let sessionBytes = 200
@@ -109,12 +121,14 @@ public struct ClientSessions {
     /// At most this many sessions expire per entry, so that no entry takes long. A session that is
     /// due but still in the table is refused anyway.
     static let expirePerEntry = 100
+    /// Users come and go. Beyond this many horizons of single owners, they are merged into those of all owners.
+    static let ownerHorizonsMax = 4096
 
     private(set) var limits = Limits()
     /// The number of the last session that was opened here.
     private(set) var lastOpened: UInt64 = 0
-    /// For each opener, in ascending order: the greatest number of a removed session.
-    private(set) var horizons: [(opener: UInt32, number: UInt64)] = []
+    /// By `OnceSession.origin`: the greatest number of a removed session. Those of owner 0 hold for all owners.
+    private(set) var horizons: [UInt64: UInt64] = [:]
     /// A hash chain over everything recorded and removed. If it differs between two replicas, their
     /// states have diverged.
     private(set) var chain: UInt64 = 0
@@ -125,6 +139,7 @@ public struct ClientSessions {
     private var places: [OnceSession: Int] = [:]
     private var oldest = -1
     private var newest = -1
+    private var shares: [UInt32: Share] = [:]
 
     // Since the start of the process, for INFO.
     public private(set) var evicted: Int64 = 0
@@ -140,29 +155,27 @@ public struct ClientSessions {
 
     /// Opens a session with the next number, which is roughly the log time in microseconds. So
     /// numbers keep rising even if the log lost its end (`appendfsync no`) or comes from a backup.
-    mutating func open(window: Int, group: UInt32, at time: Int64) -> OnceSession {
+    mutating func open(window: Int, group: UInt32, owner: UInt32 = 0, at time: Int64) -> OnceSession
+    {
         // Even a clock that is absurdly far ahead must leave space for more numbers.
         let microseconds = min(UInt64(clamping: time), 1 << 52) * 1000
         lastOpened = max(lastOpened + 1, microseconds)
         mix(lastOpened)
-        return OnceSession(group: group, number: lastOpened, window: window)
+        return OnceSession(group: group, number: lastOpened, window: window, owner: owner)
     }
 
-    /// Sessions of this opener up to this number may have been removed.
-    func horizon(of opener: UInt32) -> UInt64 {
-        horizons.first { $0.opener == opener }?.number ?? 0
+    /// Whether a session that is not in the table may have been in it.
+    func mayHaveRemoved(_ session: OnceSession) -> Bool {
+        session.number <= max(horizons[session.origin] ?? 0, horizons[UInt64(session.group)] ?? 0)
     }
 
-    private mutating func raiseHorizon(past session: OnceSession) {
-        if let at = horizons.firstIndex(where: { $0.opener >= session.group }) {
-            if horizons[at].opener == session.group {
-                horizons[at].number = max(horizons[at].number, session.number)
-            } else {
-                horizons.insert((session.group, session.number), at: at)
-            }
-        } else {
-            horizons.append((session.group, session.number))
-        }
+    private mutating func raiseHorizon(of origin: UInt64, to number: UInt64) {
+        horizons[origin] = max(horizons[origin] ?? 0, number)
+        guard horizons.count > Self.ownerHorizonsMax,
+            horizons.keys.count(where: { $0 >> 32 != 0 }) > Self.ownerHorizonsMax
+        else { return }
+        horizons = Dictionary(
+            horizons.map { ($0.key & 0xffff_ffff, $0.value) }, uniquingKeysWith: max)
     }
 
     private func isDue(_ at: Int, _ time: Int64) -> Bool {
@@ -173,8 +186,7 @@ public struct ClientSessions {
     mutating func expire(at time: Int64) {
         var left = Self.expirePerEntry
         while oldest >= 0, left > 0, isDue(oldest, time) {
-            remove(oldest)
-            expired += 1
+            removeExpired(oldest)
             left -= 1
         }
     }
@@ -186,21 +198,36 @@ public struct ClientSessions {
     }
 
     private mutating func enforceLimit(keeping kept: Int) {
-        while byteCount > limits.bytes, oldest >= 0, oldest != kept {
-            remove(oldest)
+        while byteCount > limits.bytes {
+            let largest = shares.lazy.filter { $0.value.oldest != kept }
+                .max { ($0.value.bytes, $0.key) < ($1.value.bytes, $1.key) }
+            guard let at = largest?.value.oldest else { return }
+            remove(at, raising: entries[at].session.origin)
             evicted += 1
         }
     }
 
-    private mutating func remove(_ at: Int) {
+    /// Raising the horizon of all owners affects only sessions that are older than `once-timeout`, and keeps `horizons` small.
+    private mutating func removeExpired(_ at: Int) {
+        remove(at, raising: UInt64(entries[at].session.group))
+        expired += 1
+    }
+
+    private mutating func remove(_ at: Int, raising origin: UInt64) {
         let session = entries[at].session
-        raiseHorizon(past: session)
-        byteCount -= entries[at].bytes
+        raiseHorizon(of: origin, to: session.number)
+        charge(-entries[at].bytes, to: session)
         unlink(at)
+        if shares[session.owner]?.oldest == -1 { shares[session.owner] = nil }
         places[session] = nil
         entries[at].replies = []
         free.append(at)
         mix(session.number)
+    }
+
+    private mutating func charge(_ bytes: Int, to session: OnceSession) {
+        byteCount += bytes
+        shares[session.owner, default: Share()].bytes += bytes
     }
 
     // MARK: Requests
@@ -217,7 +244,7 @@ public struct ClientSessions {
     /// Whether a request at log time `time` would be `fresh`.
     func isNew(_ session: OnceSession, _ sequence: UInt64, at time: Int64) -> Bool {
         guard let at = places[session] else {
-            return session.number > horizon(of: session.group)
+            return !mayHaveRemoved(session)
         }
         return !isDue(at, time) && sequence > entries[at].floor && !knows(session, sequence)
     }
@@ -258,11 +285,10 @@ public struct ClientSessions {
     private mutating func place(of session: OnceSession, _ time: Int64) -> Int? {
         if let at = places[session] {
             guard isDue(at, time) else { return at }
-            remove(at)
-            expired += 1
+            removeExpired(at)
             return nil
         }
-        guard session.number > horizon(of: session.group) else { return nil }
+        guard !mayHaveRemoved(session) else { return nil }
         return insert(Entry(session: session, lastUsed: time))
     }
 
@@ -270,7 +296,7 @@ public struct ClientSessions {
         let at = free.popLast() ?? entries.count
         if at == entries.count { entries.append(entry) } else { entries[at] = entry }
         places[entry.session] = at
-        byteCount += entry.bytes
+        charge(entry.bytes, to: entry.session)
         linkNewest(at)
         return at
     }
@@ -294,7 +320,7 @@ public struct ClientSessions {
         entries[at].replyBytes += reply?.count ?? 0
         moveWindow(at)
         boundReplies(at)
-        byteCount += entries[at].bytes - before
+        charge(entries[at].bytes - before, to: session)
         mix(sequence ^ digest)
         if let reply {
             var hash = StateHash(seed: chain)
@@ -352,6 +378,18 @@ public struct ClientSessions {
         let (older, newer) = (entries[at].older, entries[at].newer)
         if older >= 0 { entries[older].newer = newer } else { oldest = newer }
         if newer >= 0 { entries[newer].older = older } else { newest = older }
+        let (before, after) = (entries[at].olderOfOwner, entries[at].newerOfOwner)
+        let owner = entries[at].session.owner
+        if before >= 0 {
+            entries[before].newerOfOwner = after
+        } else {
+            shares[owner]?.oldest = after
+        }
+        if after >= 0 {
+            entries[after].olderOfOwner = before
+        } else {
+            shares[owner]?.newest = before
+        }
     }
 
     private mutating func linkNewest(_ at: Int) {
@@ -359,6 +397,13 @@ public struct ClientSessions {
         entries[at].newer = -1
         if newest >= 0 { entries[newest].newer = at } else { oldest = at }
         newest = at
+        let owner = entries[at].session.owner
+        var share = shares[owner] ?? Share()
+        entries[at].olderOfOwner = share.newest
+        entries[at].newerOfOwner = -1
+        if share.newest >= 0 { entries[share.newest].newerOfOwner = at } else { share.oldest = at }
+        share.newest = at
+        shares[owner] = share
     }
 
     /// All sessions, longest idle first.
@@ -393,9 +438,18 @@ public struct ClientSessions {
         invariant(found == count, "sessions are missing in the list by last use")
         invariant(found + free.count == entries.count, "places of sessions are lost")
         invariant(total == byteCount, "sessions miscount their bytes")
-        for at in horizons.indices.dropFirst() {
-            invariant(horizons[at - 1].opener < horizons[at].opener, "horizons out of order")
+        for (owner, share) in shares {
+            var (at, bytes) = (share.oldest, 0)
+            while at >= 0 {
+                invariant(
+                    entries[at].session.owner == owner, "a session is in another owner's list")
+                bytes += entries[at].bytes
+                at = entries[at].newerOfOwner
+            }
+            invariant(bytes == share.bytes && bytes > 0, "an owner's sessions miscount their bytes")
+            total -= bytes
         }
+        invariant(total == 0, "sessions are missing in their owner's list")
     }
 
     // MARK: Images
@@ -409,7 +463,7 @@ public struct ClientSessions {
 
     init(
         limits: Limits, lastOpened: UInt64, chain: UInt64,
-        horizons: [(opener: UInt32, number: UInt64)]
+        horizons: [UInt64: UInt64]
     ) {
         self.limits = limits
         self.lastOpened = lastOpened

@@ -4,8 +4,8 @@ public import RESP
 internal import Store
 
 /// `SKEIN.ONCE session sequence command [argument ...]` and `SKEIN.SESSION OPEN [WINDOW n]` as they
-/// are logged: as the client sent them. Only a transaction differs: it is `SKEIN.ONCE session
-/// sequence EXEC` followed by the queued commands (`LoggedTransaction`).
+/// are logged. The former is as the client sent it, except that a transaction is `SKEIN.ONCE session
+/// sequence EXEC` followed by the queued commands (`LoggedTransaction`). To the latter the node adds the owner.
 public enum OnceCall {
     /// Sequences are in 1..<sequenceMax, so that adding to one cannot overflow.
     static let sequenceMax = Int64(1) << 62
@@ -41,10 +41,23 @@ public enum OnceCall {
         guard request.count > 1, request.matches(0, "skein.session"), request.matches(1, "open")
         else { return nil }
         if request.count == 2 { return OnceSession.windowDefault }
-        guard request.count == 4, request.matches(2, "window"), let window = request.integer(at: 3),
+        guard 4...5 ~= request.count, request.matches(2, "window"),
+            let window = request.integer(at: 3),
             window >= 1, window <= Int64(OnceSession.windowMax)
         else { return nil }
         return Int(window)
+    }
+
+    /// The request that is logged to open a session.
+    ///
+    /// - Parameter user: `User.number`.
+    public static func opening(window: Int, user: UInt64) -> [[UInt8]] {
+        let owner = max(1, UInt32(truncatingIfNeeded: user))
+        return ["SKEIN.SESSION", "OPEN", "WINDOW", "\(window)", "\(owner)"].map { Array($0.utf8) }
+    }
+
+    static func owner(ofOpening request: Request) -> UInt32 {
+        request.count == 5 ? UInt32(truncatingIfNeeded: request.integer(at: 4) ?? 0) : 0
     }
 
     /// Detects that a sequence is reused for another command.

@@ -3,7 +3,7 @@ internal import RESP
 
 /// A client session of SKEIN.ONCE, as encoded in its id:
 ///
-///     <group> - <number> - <window> - <seal>      1-1700000000000001-64-9f86d081884c7d65
+///     <group> - <number> - <window> - <owner> - <seal>      1-1700000000000001-64-933351105-9f86d081884c7d65
 ///
 /// The log of group `group` assigned `number` (`ClientSessions.open`), so session ids are unique.
 /// The seal is a hash of the rest, keyed with the cluster's secret seed. By the seal, groups that
@@ -15,6 +15,11 @@ public struct OnceSession: Hashable {
     var number: UInt64
     /// How many requests may be outstanding.
     var window: Int
+    /// Stands for the user who opened it; 0 for none. Sessions are evicted by owner.
+    var owner: UInt32
+
+    /// Its owner and the group that opened it, as the key of `ClientSessions.horizons`.
+    var origin: UInt64 { UInt64(owner) << 32 | UInt64(group) }
 
     /// Longest id.
     public static let bytesMax = 64
@@ -30,6 +35,7 @@ public struct OnceSession: Hashable {
         bytes.append(littleEndian: group)
         bytes.append(littleEndian: number)
         bytes.append(littleEndian: UInt32(window))
+        bytes.append(littleEndian: owner)
         return key.hash(bytes.readable)
     }
 
@@ -41,14 +47,17 @@ public struct OnceSession: Hashable {
         bytes.append(UInt8(ascii: "-"))
         bytes.append(decimal: Int64(window))
         bytes.append(UInt8(ascii: "-"))
+        bytes.append(decimal: Int64(owner))
+        bytes.append(UInt8(ascii: "-"))
         bytes.append(hexadecimal: seal(key))
     }
 
-    init(group: UInt32, number: UInt64, window: Int) {
+    init(group: UInt32, number: UInt64, window: Int, owner: UInt32 = 0) {
         invariant(number <= UInt64(Int64.max), "a session's number is too large")
         self.group = group
         self.number = number
         self.window = window
+        self.owner = owner
     }
 
     /// Parses an id; nil if this cluster did not issue it. Each id has exactly one valid spelling.
@@ -57,9 +66,10 @@ public struct OnceSession: Hashable {
         var at = 0
         guard let group = Self.number(id, &at).flatMap({ UInt32(exactly: $0) }),
             let number = Self.number(id, &at).flatMap({ UInt64(exactly: $0) }),
-            let window = Self.number(id, &at), window >= 1, window <= Int64(Self.windowMax)
+            let window = Self.number(id, &at), window >= 1, window <= Int64(Self.windowMax),
+            let owner = Self.number(id, &at).flatMap({ UInt32(exactly: $0) })
         else { return nil }
-        self.init(group: group, number: number, window: Int(window))
+        self.init(group: group, number: number, window: Int(window), owner: owner)
         var expected = ByteBuffer(minimumCapacity: Self.bytesMax)
         write(key, into: &expected)
         guard expected.count == id.count else { return nil }

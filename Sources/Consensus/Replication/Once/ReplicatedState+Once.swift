@@ -54,7 +54,8 @@ extension ReplicatedState {
             invariantFailed("an opening in the log without a window")
         }
         let session = sessions.open(
-            window: window, group: group.raw, at: context.keyspace.logTime)
+            window: window, group: group.raw, owner: OnceCall.owner(ofOpening: request),
+            at: context.keyspace.logTime)
         var id = ByteBuffer(minimumCapacity: OnceSession.bytesMax)
         session.write(sessionKey, into: &id)
         context.reply.bulk(id.readable)

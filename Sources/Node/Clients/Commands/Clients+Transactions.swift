@@ -1,3 +1,4 @@
+internal import Access
 internal import Bytes
 internal import Cluster
 public import Commands
@@ -414,7 +415,7 @@ extension Clients {
         _ context: inout NodeContext
     ) -> NodeCommandStep? {
         let opening = PackedRequest(request.arguments)
-        guard OnceCall.window(ofOpening: opening.request) != nil else {
+        guard request.count <= 4, let window = OnceCall.window(ofOpening: opening.request) else {
             return refuseOnce(index, OnceCall.noWindow, &context)
         }
         if let reason = sessions[index].pipeline.refusal {
@@ -439,8 +440,9 @@ extension Clients {
         }
         sessions[index].pipeline.blockedSince = nil
         sessions[index].pipeline.begin(.writes, group)
+        let logged = OnceCall.opening(window: window, user: sessions[index].login.user?.number ?? 0)
         enqueue(
-            index, group, request.arguments, .sessionOpening, command: UInt16(spec.id),
+            index, group, logged, .sessionOpening, command: UInt16(spec.id),
             isWrite: true, &router, context)
         return .started
     }
