@@ -291,6 +291,7 @@ public struct Clients: ~Copyable {
         if !hostRequests.isEmpty {
             (outbox.hostRequests, hostRequests) = (outbox.hostRequests + hostRequests, [])
         }
+        if dispatcher.gate.audit.isOn { dispatcher.gate.audit.summarize(context) }
         if !dispatcher.gate.audit.lines.isEmpty {
             outbox.auditLines += dispatcher.gate.audit.lines
             dispatcher.gate.audit.lines = []

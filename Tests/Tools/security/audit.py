@@ -95,3 +95,29 @@ def no_line_is_lost_silently(site):
         node.logs("audit-lines-lost")
     assert lost > 0 and written + lost == total, (written, lost)
     return "%d lines written, %d reported as lost" % (written, lost)
+
+
+@trial
+def floods_are_summarized(site):
+    path = site.path("audit.jsonl")
+    node, = site.cluster(1, "requirepass secret", "audit-log-file " + path, "audit-commands connection", "auth-delay 0", "auth-timeout 3600")
+    client, pings, addresses = node.client(), 20_000, 300
+
+    def count(event):
+        return sum(line.get("count", 1) for line in lines(path) if line["event"] == event and line["result"] != "ok")
+    for _ in range(pings // 200):
+        client.send(b"PING\r\n" * 200)
+        for _ in range(200):
+            client.reply()
+    wait(lambda: count("denied") == pings, "every refusal is counted", 40)
+    for number in range(addresses):
+        with socket.create_connection(("127.0.0.1", node.port), source_address=("127.0.%d.%d" % (1 + number // 200, 1 + number % 200), 0)) as other:
+            other.sendall(encoded("AUTH", "\1" * 200 + str(number), "guess") + encoded("SENTINEL", "MASTER", "x" * 200) + b"QUIT\r\n")
+            while other.recv(1000):
+                pass
+    node.client("secret").ok("FLUSHALL")
+    node.stop()
+    same((count("denied"), count("login"), count("admin")), (pings, addresses, addresses + 1))
+    assert os.path.getsize(path) < 80_000, os.path.getsize(path)
+    assert any(line.get("command") == "flushall" for line in lines(path))
+    return "%d bytes" % os.path.getsize(path)

@@ -16,6 +16,7 @@ struct AuditTrail {
         let address: String
         let user: Word
         let database: Int
+        var isLoggedIn = true
     }
 
     let isOn: Bool
@@ -23,6 +24,7 @@ struct AuditTrail {
     let categories: CommandCategories
     /// For the host, at the end of the turn.
     var lines: [String] = []
+    private var floods = AuditFloodLimit()
 
     init(_ directives: AccessDirectives) {
         isOn = !directives.auditFile.isEmpty
@@ -45,6 +47,39 @@ struct AuditTrail {
         _ context: borrowing NodeContext
     ) {
         guard isOn else { return }
+        // A node with stale users refuses all of its clients' traffic.
+        let mayFlood =
+            event == "login" ? result != "ok" : !client.isLoggedIn || result == "stale users"
+        guard mayFlood else {
+            return lines.append(Self.line(event, result, user, details, client, context))
+        }
+        let address = client.address
+        let source = AuditFloodLimit.Source(
+            event: event, result: result,
+            host: String(address[..<(address.lastIndex(of: ":") ?? address.endIndex)]),
+            user: context.access.users[user]?.name ?? [])
+        guard floods.admits(source, now: context.now) else { return }
+        let line = Self.line(event, result, user, details, client, context)
+        floods.bytes += line.utf8.count
+        lines.append(line)
+    }
+
+    /// Adds a line for the events of each source that were only counted. Call this in every turn.
+    mutating func summarize(_ context: borrowing NodeContext) {
+        for tally in floods.takeDue(now: context.now.boot, isFinal: context.isShuttingDown) {
+            let source = tally.source
+            lines.append(
+                Self.line(
+                    source.event, source.result, source.user,
+                    [("count", "\(tally.count)"), ("since_ms", "\(tally.since)")],
+                    Client(id: 0, address: source.host, user: [], database: 0), context))
+        }
+    }
+
+    private static func line(
+        _ event: String, _ result: String, _ user: Word, _ details: [(String, String)],
+        _ client: Client, _ context: borrowing NodeContext
+    ) -> String {
         let fields =
             [
                 ("time_ms", "\(context.now.wall)"),
@@ -53,7 +88,7 @@ struct AuditTrail {
                 ("addr", Self.json(client.address.utf8)),
                 ("client", "\(client.id)"), ("result", Self.json(result.utf8)),
             ] + details
-        lines.append("{" + fields.map { "\"\($0)\":\($1)" }.joined(separator: ",") + "}")
+        return "{" + fields.map { "\"\($0)\":\($1)" }.joined(separator: ",") + "}"
     }
 
     /// Records a command if it is administrative or in `categories`: the former with its arguments except passwords, the
@@ -141,6 +176,8 @@ struct AuditTrail {
 
 extension Session {
     var audited: AuditTrail.Client {
-        AuditTrail.Client(id: info.id, address: info.address, user: login.name, database: database)
+        AuditTrail.Client(
+            id: info.id, address: info.address, user: login.name, database: database,
+            isLoggedIn: login.user != nil)
     }
 }
