@@ -305,14 +305,9 @@ extension Clients {
             sessions[index].leaseMark = nil
             if holds {
                 let executed = sessions[index].input.cursor
-                sessions[index].input.bytes.consume(executed)
+                sessions[index].input.bytes.consume(requests: executed)
                 sessions[index].input.cursor = 0
-                if sessions[index].input.bytes.isEmpty {
-                    sessions[index].input.bytes.removeAll(
-                        keepingCapacityUpTo: EngineLimits.idleBufferBytes)
-                } else {
-                    sessions.markReady(index)
-                }
+                if !sessions[index].input.bytes.isEmpty { sessions.markReady(index) }
                 closeIfDone(index, &context)
             } else {
                 context.diagnostics.count(.leaseReadsTakenBack)

@@ -202,6 +202,11 @@ public struct Clients: ~Copyable {
 
     /// Call about once a second.
     public mutating func secondPassed(_ context: inout NodeContext) {
+        // Exports and tracking grow without any input or output of their own connection.
+        for index in sessions.openIndices
+        where sessions[index].migration.isReplica || sessions[index].tracking != nil {
+            context.clientMemory.account(&sessions[index])
+        }
         dispatcher.hotKeys.decay(now: context.now.boot)
         inquiries.expire(now: context.now.boot)
         context.diagnostics.commandLog.forgetIdleTracers(now: context.now.boot)
@@ -220,7 +225,9 @@ public struct Clients: ~Copyable {
     /// Logs the commands that have turned out slow by `end`.
     public func settleCommandLog(at end: Instant, _ context: inout NodeContext) {
         context.diagnostics.commandLog.settle(at: end, now: context.now) { session in
-            sessions.index(of: session).map { (sessions[$0].info.address, sessions[$0].info.name) }
+            sessions.index(of: session).map {
+                (sessions[$0].info.address, String(sessions[$0].info.name.prefix(1024)))
+            }
                 ?? ("", "")
         }
     }

@@ -30,7 +30,8 @@ struct Login {
     /// The last command was refused, so monitors must not see it.
     var wasRefused = false
     /// The client's last blocking command, to check it again when permissions change.
-    var blockedIn: [Word] = []
+    var blockedIn: [Word] = [] { didSet { blockedBytes = blockedIn.heldBytes } }
+    private(set) var blockedBytes = 0
     /// When the login that waits for the throttle may be judged.
     var attemptAt: Instant?
     /// Since when the client has had no user, and the bytes for which it counts in `Gatekeeper`.

@@ -78,8 +78,8 @@ extension Clients {
         if !sessions[index].isGone, sessions[index].input.isParsed {
             sessions[index].input.isParsed = false
             sessions[index].input.parser.reset()
-            sessions[index].input.bytes.consume(
-                min(command.length, sessions[index].input.bytes.count))
+            let length = min(command.length, sessions[index].input.bytes.count)
+            sessions[index].input.bytes.consume(requests: length)
         }
         guard case .done(let kind) = step else {
             context.diagnostics.commands.step(command.spec.id)
@@ -771,6 +771,6 @@ extension Dispatcher {
         )
         let user = String(decoding: session.login.name, as: UTF8.self)
         return
-            "id=\(session.info.id) addr=\(session.info.address) laddr=\(session.info.localAddress) fd=\(session.info.descriptor) name=\(session.info.name) age=\(age) idle=\(idle) flags=\(flags) db=\(session.database) sub=\(channels) psub=\(patterns) ssub=\(shards) multi=\(session.transaction?.commands.count ?? -1) watch=\(session.watched.names.count) qbuf=\(held) qbuf-free=\(session.input.bytes.capacity - held) argv-mem=0 multi-mem=0 rbs=\(session.output.capacity) rbp=0 obl=\(output) oll=0 omem=0 tot-mem=\(session.input.bytes.capacity + session.output.capacity) events=r cmd=\(command) user=\(user) redir=\(session.tracking?.options.redirect ?? -1) resp=\(session.resp.rawValue) lib-name=\(session.info.libraryName) lib-ver=\(session.info.libraryVersion)"
+            "id=\(session.info.id) addr=\(session.info.address) laddr=\(session.info.localAddress) fd=\(session.info.descriptor) name=\(session.info.name) age=\(age) idle=\(idle) flags=\(flags) db=\(session.database) sub=\(channels) psub=\(patterns) ssub=\(shards) multi=\(session.transaction?.commands.count ?? -1) watch=\(session.watched.names.count) qbuf=\(held) qbuf-free=\(session.input.bytes.capacity - held) argv-mem=0 multi-mem=\(session.transaction?.heldBytes ?? 0) rbs=\(session.output.capacity) rbp=0 obl=\(output) oll=0 omem=0 tot-mem=\(session.input.bytes.capacity + session.output.capacity + session.stateBytes) events=r cmd=\(command) user=\(user) redir=\(session.tracking?.options.redirect ?? -1) resp=\(session.resp.rawValue) lib-name=\(session.info.libraryName) lib-ver=\(session.info.libraryVersion)"
     }
 }

@@ -319,7 +319,7 @@ extension Clients {
             return reply(index, &context) { $0.error(Dispatcher.crossSlot) }
         }
         if !sessions[index].watched.isBroken {
-            sessions[index].watched.names.formUnion(request.arguments.dropFirst())
+            sessions[index].watched.add(names: request.arguments.dropFirst())
         }
         sessions[index].pipeline.startedAt = context.now.boot
         return .started

@@ -1,5 +1,6 @@
 internal import Bytes
 internal import NodeCore
+internal import RESP
 
 /// Why a client's connection is closed at once.
 enum DropReason: String {
@@ -14,10 +15,47 @@ extension Session {
     var unsentBytes: Int { output.count + flow.queuedInHost }
 
     /// The session's memory usage in bytes, as counted against `maxmemory-clients`.
-    var heldBytes: Int {
-        input.bytes.count + unsentBytes + pipeline.order.earlyBytes + (transaction?.byteCount ?? 0)
-            + watched.byteCount + (pipeline.gather?.byteCount ?? 0)
-            + (subscriptions?.heldBytes ?? 0)
+    var heldBytes: Int { input.bytes.count + unsentBytes + stateBytes }
+
+    /// What it holds besides its input and output buffers.
+    var stateBytes: Int {
+        var bytes = pipeline.order.earlyBytes + info.nameBytes + watched.heldBytes
+        bytes += login.blockedBytes + migration.pendingBytes
+        if input.parser.ranges.count > Self.freeArguments {
+            bytes += input.parser.ranges.count * MemoryLayout<ArgumentRange>.stride
+        }
+        if let transaction { bytes += transaction.heldBytes }
+        if let completing = pipeline.completing { bytes += completing.heldBytes }
+        if let subscriptions { bytes += subscriptions.heldBytes }
+        if let tracking { bytes += tracking.heldBytes }
+        return bytes + (pipeline.gather?.byteCount ?? 0)
+    }
+
+    /// The parser's index of a request's arguments is negligible up to this many.
+    private static let freeArguments = 64
+}
+
+extension [UInt8] {
+    /// Its memory as an element of a collection: the bytes, the allocation's header and the reference.
+    var heldBytes: Int { count + 56 }
+}
+
+extension Sequence<[UInt8]> {
+    var heldBytes: Int { reduce(0) { $0 + $1.heldBytes } }
+}
+
+extension ByteBuffer {
+    /// Consumes executed requests. Only unexecuted input counts against `maxmemory-clients`, so this frees a large buffer
+    /// that is mostly empty.
+    @inline(__always)
+    mutating func consume(requests count: Int) {
+        consume(count)
+        if isEmpty {
+            removeAll(keepingCapacityUpTo: EngineLimits.idleBufferBytes)
+        } else if capacity > 16 * EngineLimits.idleBufferBytes, self.count < capacity / 8 {
+            var smaller = ByteBuffer(copying: readable)
+            swap(&self, &smaller)
+        }
     }
 }
 

@@ -207,9 +207,8 @@ struct Dispatcher: ~Copyable {
         session.input.isParsed = false
         parser.reset()
         guard session.leaseMark == nil else { return }
-        input.consume(session.input.cursor)
+        input.consume(requests: session.input.cursor)
         session.input.cursor = 0
-        if input.isEmpty { input.removeAll(keepingCapacityUpTo: EngineLimits.idleBufferBytes) }
     }
 
     /// The outcome of one request.

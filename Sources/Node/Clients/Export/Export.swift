@@ -172,6 +172,7 @@ final class Export {
     ) {
         let now = context.now.boot
         deadline = now + Self.retryInterval
+        session.migration.pendingBytes = changedBytes
         let isFresh = Self.isFresh(freshAt, now: now)
         if phase == .starting {
             guard isFresh || !followsChanges else {

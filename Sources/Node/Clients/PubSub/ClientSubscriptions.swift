@@ -12,8 +12,13 @@ final class ClientSubscriptions {
 
     var heldBytes: Int { topicBytes + confirmation.count }
 
-    /// The bytes charged per topic in addition to its name.
-    private static let overhead = 128
+    /// The memory of a topic. A pattern is also kept as a `Glob`, with four bytes for each of its own and a table for each class.
+    private static func bytes(of name: Span<UInt8>, _ kind: TopicKind) -> Int {
+        var bytes = 320 + name.count
+        guard kind == .pattern else { return bytes }
+        for at in name.indices { bytes += name[at] == UInt8(ascii: "[") ? 36 : 4 }
+        return bytes
+    }
 
     func count(_ kind: TopicKind) -> Int { places[Int(kind.rawValue)].count }
 
@@ -31,15 +36,15 @@ final class ClientSubscriptions {
     /// The topics' indices, in deterministic order.
     func sorted(_ kind: TopicKind) -> [Int] { places[Int(kind.rawValue)].sorted() }
 
-    func insert(_ place: Int, _ kind: TopicKind, nameBytes: Int) {
+    func insert(_ place: Int, _ kind: TopicKind, name: Span<UInt8>) {
         let isNew = places[Int(kind.rawValue)].insert(place).inserted
         invariant(isNew, "a client subscribes twice to one topic")
-        topicBytes += nameBytes + Self.overhead
+        topicBytes += Self.bytes(of: name, kind)
     }
 
-    func remove(_ place: Int, _ kind: TopicKind, nameBytes: Int) {
+    func remove(_ place: Int, _ kind: TopicKind, name: Span<UInt8>) {
         let old = places[Int(kind.rawValue)].remove(place)
         invariant(old != nil, "a client leaves a topic to which it is not subscribed")
-        topicBytes -= nameBytes + Self.overhead
+        topicBytes -= Self.bytes(of: name, kind)
     }
 }

@@ -56,7 +56,7 @@ public struct PubSub {
         }
         let place = tables[table].subscribe(client, to: name)
         if tables[table].topics[place].mayMatchEvents { eventListeners += 1 }
-        subscriptions.insert(place, kind, nameBytes: name.count)
+        subscriptions.insert(place, kind, name: name)
         return true
     }
 
@@ -70,7 +70,7 @@ public struct PubSub {
             return false
         }
         if tables[table].topics[place].mayMatchEvents { eventListeners -= 1 }
-        subscriptions.remove(place, kind, nameBytes: name.count)
+        subscriptions.remove(place, kind, name: name)
         tables[table].unsubscribe(client, from: place)
         return true
     }

@@ -20,4 +20,6 @@ public struct ClientInfo {
     var lastActive: Instant
     var commands: Int64 = 0
     var tags = RequestTags()
+
+    var nameBytes: Int { name.utf8.count + libraryName.utf8.count + libraryVersion.utf8.count }
 }

@@ -66,6 +66,8 @@ public struct Session: ~Copyable {
         /// It has sent SYNC or PSYNC.
         var isReplica = false
         var options = Export.Options()
+        /// The memory of its export's changed keys that wait to be sent.
+        var pendingBytes = 0
     }
 
     /// `flags` for a write without scripts.
@@ -125,6 +127,7 @@ public struct Session: ~Copyable {
         pipeline.gather = nil
         pipeline.replicaWait = nil
         pipeline.task = nil
+        (info.name, info.libraryName, info.libraryVersion, login.blockedIn) = ("", "", "", [])
         endTransaction()
         (pipeline.completing, pipeline.executing) = (nil, [])
     }

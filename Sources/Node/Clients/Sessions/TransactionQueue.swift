@@ -30,6 +30,8 @@ public final class TransactionQueue {
     public var next = 0
     private var ownBytes = 0
     private(set) var byteCount = 0
+    /// The memory of the queued commands, which for short ones is several times their size.
+    private(set) var heldBytes = 0
     /// A command was refused, so EXEC will refuse the whole transaction.
     var isSpoiled = false
 
@@ -69,11 +71,14 @@ public final class TransactionQueue {
             encodeArguments(of: placeholder.request, into: &encoded)
         }
         if Self.isOwn(spec) {
-            ownCommands[commands.count] = NodeRequest(request)
+            let own = NodeRequest(request)
+            ownCommands[commands.count] = own
+            heldBytes += own.arguments.heldBytes + Self.ownCommandBytes
             ownBytes += size
         }
         byteCount += encoded.count
         commands.append(encoded.copyBytes())
+        heldBytes += commands[commands.count - 1].heldBytes
         tableIDs.append(UInt16(spec.id))
         return true
     }
@@ -105,6 +110,8 @@ public final class TransactionQueue {
         refusals[position] = error
     }
 
+    /// An entry of `ownCommands` without its arguments.
+    private static let ownCommandBytes = 80
     private static let pingID = UInt16(CommandTable.all.first { $0.name.description == "ping" }!.id)
 
     /// Records the slot of a key that a cluster-mode client has queued.

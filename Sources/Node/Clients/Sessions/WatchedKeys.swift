@@ -7,8 +7,11 @@ struct WatchedKeys {
     /// For each WATCH the condition that EXEC carries to the group's leader (`WatchMark`).
     private(set) var conditions: [[UInt8]] = []
     /// For CLIENT LIST and INFO.
-    var names: Set<[UInt8]> = []
+    private(set) var names: Set<[UInt8]> = []
+    /// The size of the conditions in the log.
     private(set) var byteCount = 0
+    /// The memory of the conditions and the names.
+    private(set) var heldBytes = 0
     /// The map revision that was used to route the first WATCH.
     private(set) var revision: UInt64 = 0
     /// A WATCH failed, and the client may not have looked at the reply: EXEC must not run.
@@ -23,5 +26,10 @@ struct WatchedKeys {
         groups.insert(group)
         conditions.append(condition)
         byteCount += condition.count
+        heldBytes += condition.heldBytes
+    }
+
+    mutating func add(names added: ArraySlice<[UInt8]>) {
+        for name in added where names.insert(name).inserted { heldBytes += name.heldBytes }
     }
 }

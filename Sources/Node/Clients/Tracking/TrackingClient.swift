@@ -115,7 +115,7 @@ final class TrackingClient {
     let session: SessionID
     /// Marks its writes in the journal: see `CommandContext.writer`.
     let writer: UInt64
-    var options: TrackingOptions
+    var options: TrackingOptions { didSet { prefixBytes = options.prefixes.heldBytes } }
     /// The session with the id `options.redirect`.
     var target: SessionID?
     var isRedirectBroken = false
@@ -128,12 +128,20 @@ final class TrackingClient {
     /// What has changed in this turn.
     var due: [Invalidation] = []
     /// Invalidations that have overtaken the reply to a read. They are repeated behind it.
-    var repeats: [Invalidation] = []
+    var repeats: [Invalidation] = [] {
+        didSet { repeatBytes = repeats.reduce(0) { $0 + ($1.key ?? []).heldBytes } }
+    }
+    private var prefixBytes: Int
+    private var repeatBytes = 0
+
+    /// Its keys in the tracker's table are not included: `tracking-table-max-keys` bounds those.
+    var heldBytes: Int { prefixBytes + repeatBytes }
 
     init(_ session: borrowing Session, _ options: TrackingOptions, _ context: borrowing NodeContext)
     {
         self.session = session.id
         self.options = options
+        prefixBytes = options.prefixes.heldBytes
         // Distinct from the clients of other nodes and of earlier starts, whose writes may still be in flight.
         writer =
             UInt64(context.origin.node & 0xfff) << 44 | (context.origin.boot & 0xfff) << 32
