@@ -114,7 +114,7 @@ private struct ConfigurationParser {
         let words = raw.map { String(decoding: $0, as: UTF8.self) }
         var place = linePlace
         guard let first = words.first else { return }
-        place.directive = words.joined(separator: " ")
+        place.directive = Self.shown(first, Array(words.dropFirst()))
         if first.asciiLowercased() == "user" {
             guard words.count > 1 else { throw place.error("wrong number of arguments") }
             return configuration.access.users.append(raw.dropFirst().map(\.self))
@@ -133,8 +133,14 @@ private struct ConfigurationParser {
         readFile(included, words[1], depth: depth + 1, include)
     }
 
+    /// A directive as errors quote it. They end up in the service's log.
+    private static func shown(_ name: String, _ values: [String]) -> String {
+        let isSecret = Directive.isSecret(name) && !values.isEmpty
+        return ([name] + (isSecret ? ["(redacted)"] : values)).joined(separator: " ")
+    }
+
     mutating func override(_ name: String, _ value: String) {
-        let place = Place(file: "command line", line: 0, directive: "\(name) \(value)")
+        let place = Place(file: "command line", line: 0, directive: Self.shown(name, [value]))
         if name == "user" {
             return configuration.access.users.append(
                 Configuration.words(of: value).map { Array($0.utf8) })

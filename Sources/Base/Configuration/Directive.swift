@@ -38,6 +38,13 @@ public struct Directive: Sendable {
                 separator: "-")
     }
 
+    /// Whether the value that goes with this name may hold a password. That includes Redis's directives that Skein lacks.
+    public static func isSecret(_ name: String) -> Bool {
+        let name = name.asciiLowercased()
+        return ["user", "masterauth", "primaryauth", "otlp-endpoint"].contains(name)
+            || name.hasSuffix("pass") || name.hasSuffix("password")
+    }
+
     /// The value in the format of CONFIG GET.
     public func value(in configuration: Configuration) -> String { read(configuration) }
 

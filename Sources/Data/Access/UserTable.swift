@@ -34,7 +34,10 @@ public struct UserTable: Sendable {
                 throw AccessError("Duplicate user '\(name.span.text)' found")
             }
             all.removeAll { $0.name == name }
-            do { try set(name, Array(line.dropFirst()), hasAllChannels: hasAllChannels) } catch {
+            do {
+                try set(
+                    name, Array(line.dropFirst()), hasAllChannels: hasAllChannels, isFromFile: true)
+            } catch {
                 throw AccessError("user \(name.span.text): \(error)")
             }
         }
@@ -96,15 +99,24 @@ public struct UserTable: Sendable {
     // MARK: Changes
 
     /// ACL SETUSER: applies all rules or none, and creates the user if necessary.
-    public mutating func set(_ name: Word, _ words: [Word], hasAllChannels: Bool = false)
+    ///
+    /// - Parameter isFromFile: the error goes to a log, so it must not quote what may be a password.
+    public mutating func set(
+        _ name: Word, _ words: [Word], hasAllChannels: Bool = false, isFromFile: Bool = false
+    )
         throws(AccessError)
     {
         guard name.isOneWord, !name.isEmpty else {
             throw AccessError("Usernames can't contain spaces or null characters")
         }
         var rules = self[name]?.rules ?? User.Rules(hasAllChannels: hasAllChannels)
-        for rule in try Self.joiningSelectors(words) {
+        for (at, rule) in try Self.joiningSelectors(words).enumerated() {
             do { try rules.apply(rule, hasAllChannels: hasAllChannels) } catch {
+                let mayBeSecret =
+                    !"+-~%&(".utf8.contains(rule[0]) || rule.contains(UInt8(ascii: ">"))
+                if isFromFile, mayBeSecret {
+                    throw AccessError("Error in rule \(at + 1): \(error)")
+                }
                 throw AccessError(
                     "Error in ACL SETUSER modifier '\(String(decoding: rule.prefix { $0 != 0 }, as: UTF8.self))': \(error)"
                 )

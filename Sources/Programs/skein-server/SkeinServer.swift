@@ -2,5 +2,9 @@ import Glibc
 import Server
 
 @main struct SkeinServer {
-    static func main() { exit(ServerCommand.run(processArguments())) }
+    static func main() {
+        let arguments = processArguments()
+        hideSecretArguments()
+        exit(ServerCommand.run(arguments))
+    }
 }

@@ -78,6 +78,37 @@ def monitor_shows_no_password(site):
 
 
 @trial
+def logs_show_no_password(site):
+    path = site.path("audit.jsonl")
+    node = site.node("n1", "audit-log-file " + path, "slowlog-log-slower-than 0", "slowlog-max-len 1000", "loglevel debug")
+    node.start("--requirepass", "swordfish", "--masterauth=swordfish", "--user", "app", "on", ">swordfish", "--maxclients", "77").ready()
+    monitor, client = node.client("swordfish"), node.client("swordfish")
+    monitor.ok("MONITOR")
+    for command in [
+            "CONFIG SET tls-key-file-pass swordfish", "CONFIG SET timeout 0 tls-client-key-file-pass swordfish",
+            "CONFIG SET requirepas swordfish", "CONFIG SET masterauth my swordfish", "CONFIG SET requirepass=swordfish 1",
+            "CONFIG SETT primaryauth swordfish", "ACL SETUSER app on swordfish", "ACL SETUSER app (>swordfish)",
+            "ACL SETUSR app swordfish", "ACL DRYRUN app AUTH swordfish", "AUTHH swordfish", "HELLO 2 default swordfish",
+            "SENTINEL SET mymaster auth-pass swordfish", "MIGRATE 127.0.0.1 1 key 0 1 AUTH2 user swordfish",
+            "COMMAND GETKEYS MIGRATE 127.0.0.1 1 key 0 1 AUTH swordfish"]:
+        for wrapper in [], ["SKEIN.ASK", "ALL"], ["SKEIN.ONCE", 1, 1, "SKEIN.ASK", 1]:
+            client(*wrapper, *command.split())
+        for words in "MULTI", "SET key 1", command, "EXEC":
+            client(*words.split())
+    client.ok("CONFIG", "SET", "requirepass", "swordfish", "timeout", 4242)
+    client("EVAL", "return redis.pcall('auth', 'sword' .. 'fish')", 0)
+    with open("/proc/%d/cmdline" % node.process.pid) as file:
+        places = {"process list": file.read(), "MONITOR": repr(monitor.raw(b"")), "slow log": repr(client("SLOWLOG", "GET", -1)),
+                  "others": repr([client("ACL", "LOG"), client("INFO", "everything"), client("CLIENT", "LIST")])}
+    node.stop()
+    places.update({"audit log": run("cat", path), "log": node.log()})
+    for line in "requirepass my swordfish", "user app on swordfish", "user app <swordfish":
+        places[line] = site.node("n2", line).refusal()
+    same([place for place, text in places.items() if "swordfish" in text], [])
+    assert "77" in places["process list"] and all(word in places["audit log"] for word in ("4242", "tls-key-file-pass"))
+
+
+@trial
 def tool_takes_no_password_argument(site):
     node, = site.cluster(1, "requirepass p@ss/word")
     node.client("p@ss/word").ok("SET", "key", "once there is a leader")

@@ -52,7 +52,8 @@ public struct CallReport: Sendable {
         var line = ByteBuffer()
         var encoded = ByteBuffer()
         line.append("[\(database) lua]")
-        MonitorLine.write(request, to: &line)
+        // Scripts cannot run the commands that take passwords.
+        MonitorLine.write(request, hiding: [], to: &line)
         encoded.append(lengthPrefixed: line.readable)
         if lines.count + encoded.count >= Self.traceBytesMax {
             encoded.append(lengthPrefixed: Array("[\(database) lua] ... (more calls)".utf8).span)

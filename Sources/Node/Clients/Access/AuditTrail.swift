@@ -108,7 +108,7 @@ struct AuditTrail {
         guard isAdministrative || !categories.isDisjoint(with: spec.categories) else { return }
         var words: [String] = []
         if isAdministrative {
-            let secrets = MonitorLine.secrets(in: request)
+            let secrets = Redaction.secrets(in: request)
             let isAccess = request.matches(0, "acl")
             var bytesLeft =
                 isAccess ? EngineLimits.accessCommandBytesMax : Self.wordsMax * Self.wordBytesMax

@@ -36,7 +36,7 @@ extension Dispatcher {
         if case .node(.ask) = spec.scope { return }
         var text = ByteBuffer()
         text.append("[\(session.database) \(session.info.address)]")
-        MonitorLine.write(request, to: &text)
+        MonitorLine.write(request, hiding: Redaction.secrets(in: request), to: &text)
         show(text.readable, context)
     }
 

@@ -212,7 +212,7 @@ public struct CommandLog: ~Copyable {
                 if length > word.count { word += "... (\(length - word.count) more bytes)".utf8 }
                 words.append(word)
             }
-            words = MonitorLine.redacted(words)
+            words = Redaction.redacted(words)
             if count > words.count {
                 words[words.count - 1] = Array(
                     "... (\(count - words.count + 1) more arguments)".utf8)
