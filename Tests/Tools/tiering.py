@@ -180,6 +180,7 @@ def shrinking_on_full_disk(site, engine):
         assert number(client, "storage_buffer_bytes") < 40 << 20, client.info("storage")
     same(client.many([["LINDEX", key, 99] for key in range(count)]), [value(99)] * count)
 
+    same(client("DEL", *range(count - 40, count)), 40)
     # Somebody else takes even the reserve. The new versions have nowhere to go, and must not pile up.
     run("dd", "if=/dev/zero", "of=%s/node1/cold/filler" % cluster.dir, "bs=1M", code=1)
     keys = range(80)

@@ -20,7 +20,7 @@ struct WriteQueue {
     private var deletions: [ValueID] = []
     /// Released ids that are still in `batches`. Their deletion must not overtake their put.
     private var earlyDeletions: [ValueID] = []
-    private var deleting: [ValueID]?
+    private var deleting: (ids: [ValueID], reclaims: Bool)?
     var wantsReclaim = false
     private var reclaimAt = Instant(nanoseconds: .min)
 
@@ -68,7 +68,7 @@ struct WriteQueue {
         deletions.removeLast(ids.count)
         if deletions.isEmpty { deletions = [] }
         if reclaims { (wantsReclaim, reclaimAt) = (false, now + Self.reclaimInterval) }
-        deleting = ids
+        deleting = (ids, reclaims)
         commands.append(.delete(ids, reclaimsSpace: reclaims))
     }
 
@@ -89,9 +89,12 @@ struct WriteQueue {
     }
 
     mutating func deleted(isFull: Bool, now: Instant) {
-        guard let ids = deleting.take() else { invariantFailed("the end of no deletion") }
+        guard let (ids, reclaims) = deleting.take() else {
+            invariantFailed("the end of no deletion")
+        }
         guard isFull else { return }
         deletions += ids
+        if reclaims { wantsReclaim = true }
         deleteAt = now + Self.retryTime
     }
 

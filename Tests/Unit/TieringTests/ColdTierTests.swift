@@ -81,6 +81,19 @@ import Tiering
         #expect(commands().contains { if case .delete(_, true) = $0 { true } else { false } })
     }
 
+    @Test func `a reclamation that fails for lack of space is retried`() throws {
+        tier.release(add("garbage"))
+        try tier.executeCommands()
+        store.isFull = true
+        _ = add("more")
+        for command in commands() { try tier.handle(command.execute(on: store), now: start) }
+        try #require(commands().count == 1)
+        try tier.handle(.deleted(.full), now: start)
+        var later: [StoreCommand] = []
+        tier.takeCommands(into: &later, now: start + .seconds(10))
+        #expect(later.contains { if case .delete(_, true) = $0 { true } else { false } })
+    }
+
     @Test func `a full disk loses nothing`() throws {
         store.isFull = true
         let values = [add("one"), add("two")]
