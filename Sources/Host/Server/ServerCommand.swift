@@ -19,6 +19,10 @@ public enum ServerCommand {
     public static func run(_ arguments: [String]) -> Int32 {
         var arguments = arguments
         switch arguments.first {
+        case "-h" where arguments.count > 1:
+            complain(
+                "-h is not an option of the server: --bind sets its addresses, --help tells more")
+            return failure
         case "--help", "-h":
             say(usage, to: STDOUT_FILENO)
             return 0
@@ -38,6 +42,7 @@ public enum ServerCommand {
         do {
             var (configuration, file) = try configuration(arguments)
             try loadUsers(&configuration)
+            try checkDirectories(configuration)
             try checkFiles(configuration)
             if onlyChecks {
                 _ = try Credentials(configuration)
@@ -111,6 +116,16 @@ public enum ServerCommand {
             throw NodeStartError(
                 "http-jwt-key-file: \(gateway.algorithm) needs a random secret of at least 32 bytes"
             )
+        }
+    }
+
+    /// These directories are created if they are missing, so a URL would go unnoticed.
+    static func checkDirectories(_ configuration: Configuration) throws {
+        let paths = [
+            ("dir", configuration.dir), ("backup-dir", configuration.gateway.backupDirectory),
+        ]
+        for (name, path) in paths where isRemoteLocation(path) {
+            throw NodeStartError("\(name) must be a local path, not a URL")
         }
     }
 

@@ -14,7 +14,9 @@ import Tracing
     static let configuration = CommandConfiguration(
         commandName: "skein-gateway",
         abstract: "Serves the keys, the admin API and the console of a Skein cluster over HTTP.",
-        discussion: "Runs until SIGTERM. docs/http.md describes the requests.")
+        discussion: "Runs until SIGTERM. docs/http.md describes the requests.",
+        // Otherwise `-h HOST` would print the help, and exit with 0.
+        helpNames: .long)
 
     @Option(help: "Address of the node that this gateway belongs to, HOST:PORT.")
     var node = "127.0.0.1:6379"

@@ -34,7 +34,8 @@ struct Backup: ParsableCommand {
         @Option(help: "Keep only this many backups in DIR.")
         var keep: Int?
 
-        @Argument(help: "The directory of the backups; created if missing.")
+        @Argument(
+            help: "The local directory of the backups; created if missing.", transform: localPath)
         var directory: String
 
         func validate() throws {
@@ -99,7 +100,7 @@ struct Backup: ParsableCommand {
 
         @OptionGroup var output: Output
 
-        @Argument(help: "A directory of backups.")
+        @Argument(help: "A directory of backups.", transform: localPath)
         var directory: String
 
         func run() throws {
@@ -143,7 +144,7 @@ struct Backup: ParsableCommand {
 
         @OptionGroup var encryption: Encryption
 
-        @Argument(help: "A backup, or a directory of backups.")
+        @Argument(help: "A backup, or a directory of backups.", transform: localPath)
         var directory: String
 
         func run() throws {
@@ -202,7 +203,7 @@ struct Restore: ParsableCommand {
             read or the directory cannot be written.
             """)
 
-    @Option(help: "The configuration file of the new cluster's first node.")
+    @Option(help: "The configuration file of the new cluster's first node.", transform: localPath)
     var config: String
 
     @Option(
@@ -216,7 +217,9 @@ struct Restore: ParsableCommand {
 
     @OptionGroup var output: Output
 
-    @Argument(help: "A backup, or a directory of backups, of which the newest is taken.")
+    @Argument(
+        help: "A backup, or a directory of backups, of which the newest is taken.",
+        transform: localPath)
     var directory: String
 
     func validate() throws {

@@ -8,15 +8,20 @@ import RESP
 struct Database: ParsableArguments {
     @OptionGroup var member: Member
 
-    @Option(name: [.customShort("n"), .customLong("db")], help: "The database, from 0 to 15.")
-    var number = 0
+    @Option(
+        name: [.customShort("n"), .customLong("db")],
+        help: "The database, from 0 to 15. Default: that of the URL, or 0.")
+    var number: Int?
 
     func validate() throws {
-        guard (0...15).contains(number) else { throw ValidationError("--db must be from 0 to 15.") }
+        guard (0...15).contains(number ?? 0) else {
+            throw ValidationError("--db must be from 0 to 15.")
+        }
     }
 
     func connect(first: Int = 0) throws -> NodeConnection {
         let connection = try member.connect(first: first)
+        let number = try number ?? member.login.location?.database ?? 0
         if number != 0 { try connection.call(["SELECT", "\(number)"]) }
         return connection
     }
@@ -236,7 +241,10 @@ struct List: ParsableCommand {
             guard keys.count == 1000, let last = keys.last?.bytes else { return }
             start = last + [0]
         }
-        let pattern = prefix.map { "*?[]\\".contains($0) ? "\\\($0)" : "\($0)" }.joined() + "*"
+        // By scalars: a `Character` would hide a star that a combining mark follows.
+        let special = "*?[]\\".unicodeScalars
+        let pattern =
+            prefix.unicodeScalars.map { special.contains($0) ? "\\\($0)" : "\($0)" }.joined() + "*"
         var cursor = "0"
         while left > 0 {
             let page = try connection.call(["SCAN", cursor, "MATCH", pattern, "COUNT", "1000"])

@@ -8,7 +8,9 @@ import UV
 struct Login: ParsableArguments {
     @Option(
         name: [.customShort("u"), .long],
-        help: "redis://[[USER:]PASSWORD@]HOST[:PORT], or rediss:// for TLS. Default: $SKEIN_URL.")
+        help:
+            "redis://[[USER:]PASSWORD@]HOST[:PORT][/DB], or rediss:// for TLS. Default: $SKEIN_URL."
+    )
     var url: String?
 
     @Option(help: "The ACL user. Default: $SKEIN_USER.")
@@ -17,7 +19,7 @@ struct Login: ParsableArguments {
     @Option(
         name: [.customShort("a"), .long],
         help:
-            "The password. Other users of this machine can see it; prefer $SKEIN_PASSWORD or $REDISCLI_AUTH."
+            "The password. The process list shows it for a moment; prefer $SKEIN_PASSWORD or $REDISCLI_AUTH."
     )
     var password: String?
 
@@ -40,22 +42,22 @@ struct Login: ParsableArguments {
     @Option(help: "The name that the nodes' certificates must have, instead of their addresses.")
     var sni: String?
 
-    /// A parsed `--url`.
+    /// A parsed `--url`. It is split as bytes, because a `Character` may join a delimiter with what follows it.
     struct Location {
         let usesTLS: Bool
         var host: String
-        var port: Int?
-        var user, password: String?
+        var port, database: Int?
+        var user, password: [UInt8]?
 
         init(_ url: String) throws {
-            usesTLS = url.hasPrefix("rediss://")
-            guard usesTLS || url.hasPrefix("redis://") else {
+            usesTLS = url.utf8.starts(with: "rediss://".utf8)
+            guard usesTLS || url.utf8.starts(with: "redis://".utf8) else {
                 throw ConnectionError("a URL begins with redis:// or rediss://")
             }
-            var rest = url.dropFirst(usesTLS ? 9 : 8)
-            if let at = rest.lastIndex(of: "@") {
+            var rest = Array(url.utf8).dropFirst(usesTLS ? 9 : 8)
+            if let at = rest.lastIndex(of: UInt8(ascii: "@")) {
                 let parts = rest[..<at].split(
-                    separator: ":", maxSplits: 1, omittingEmptySubsequences: false
+                    separator: UInt8(ascii: ":"), maxSplits: 1, omittingEmptySubsequences: false
                 ).map(Self.unescaped)
                 // As with redis-cli, one word is a password.
                 (user, password) = (
@@ -63,13 +65,19 @@ struct Login: ParsableArguments {
                 )
                 rest = rest[at...].dropFirst()
             }
-            let address = String(rest.prefix { $0 != "/" })
+            let slash = rest.firstIndex(of: UInt8(ascii: "/")) ?? rest.endIndex
+            let address = String(decoding: rest[..<slash], as: UTF8.self)
             let place = NodePlace(address)
             (host, port) = (place?.host ?? address.filter { $0 != "[" && $0 != "]" }, place?.port)
+            let path = rest[slash...].dropFirst().prefix { $0 != UInt8(ascii: "?") }
+            database = Int(String(decoding: path, as: UTF8.self))
+            guard path.isEmpty || database != nil else {
+                throw ConnectionError("the path of a URL must be the number of a database")
+            }
         }
 
-        private static func unescaped(_ text: Substring) -> String {
-            var (bytes, rest) = ([UInt8](), Array(text.utf8)[...])
+        private static func unescaped(_ text: ArraySlice<UInt8>) -> [UInt8] {
+            var (bytes, rest) = ([UInt8](), text)
             while let byte = rest.popFirst() {
                 let escaped =
                     byte == UInt8(ascii: "%")
@@ -77,7 +85,7 @@ struct Login: ParsableArguments {
                 bytes.append(escaped ?? byte)
                 if escaped != nil { rest = rest.dropFirst(2) }
             }
-            return String(decoding: bytes, as: UTF8.self)
+            return bytes
         }
     }
 
@@ -101,31 +109,39 @@ struct Login: ParsableArguments {
                 usesTLS ? TLSSession(try TLSContext(files), as: .client(host: sni ?? host)) : nil
             connection = try NodeConnection(host: host, port: port, session, seconds: seconds)
         } catch let error as UVError { throw ConnectionError("\(host):\(port): \(error)") }
-        let user = user ?? location?.user ?? Self.environment("SKEIN_USER")
+        let user = user.map { Array($0.utf8) } ?? location?.user ?? Self.bytes(of: "SKEIN_USER")
+        let given = try password.map { Array($0.utf8) } ?? passwordFile.map(Self.firstLine)
         let password =
-            try password ?? passwordFile.map(Self.firstLine) ?? location?.password
-            ?? Self.environment("SKEIN_PASSWORD")
-            ?? Self.environment("REDISCLI_AUTH")
+            given ?? location?.password ?? Self.bytes(of: "SKEIN_PASSWORD")
+            ?? Self.bytes(of: "REDISCLI_AUTH")
         if user != nil || password != nil {
-            try connection.call(["AUTH", user ?? "default", password ?? ""])
+            try connection.call(words("AUTH") + [user ?? Array("default".utf8), password ?? []])
         }
         return connection
     }
 
     static func environment(_ name: String) -> String? {
-        getenv(name).map { String(cString: $0) }.flatMap { $0.isEmpty ? nil : $0 }
+        bytes(of: name).map { String(decoding: $0, as: UTF8.self) }
     }
 
-    private static func firstLine(of path: String) throws -> String {
+    /// An environment variable that need not be UTF-8; nil if it is empty.
+    static func bytes(of variable: String) -> [UInt8]? {
+        guard let value = getenv(variable), value.pointee != 0 else { return nil }
+        return Array(UnsafeRawBufferPointer(start: value, count: strlen(value)))
+    }
+
+    private static func firstLine(of path: String) throws -> [UInt8] {
         // A pipe can be read only once, and there is a connection to each node.
         if let known = readPassword { return known }
-        do { readPassword = String(try TextFile.read(path).prefix { !$0.isNewline }) } catch {
+        do {
+            readPassword = Array(try TextFile.bytes(path).prefix { $0 != 0x0A && $0 != 0x0D })
+        } catch {
             throw ConnectionError("\(error)")
         }
-        return readPassword ?? ""
+        return readPassword ?? []
     }
 
-    private nonisolated(unsafe) static var readPassword: String?
+    private nonisolated(unsafe) static var readPassword: [UInt8]?
 }
 
 /// The key for commands that work on an encrypted directory or backup.

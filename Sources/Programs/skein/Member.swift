@@ -7,6 +7,7 @@ import Synchronization
 /// The options of every command that talks to a cluster.
 struct Member: ParsableArguments {
     @Option(
+        name: .shortAndLong,
         help: """
             A member's address: HOST, or HOST:PORT; 127.0.0.1 if it is not given. Of several, with commas or repeated, the \
             first that replies is used.
@@ -23,6 +24,13 @@ struct Member: ParsableArguments {
     func validate() throws {
         guard (1...65535).contains(port ?? 1) else {
             throw ValidationError("--port must be from 1 to 65535.")
+        }
+        // A script's empty variable must not select the node on this machine.
+        guard !host.contains(where: { $0.allSatisfy { $0 == "," } }), login.url != "" else {
+            throw ValidationError("The address in --host or --url is empty.")
+        }
+        guard !host.contains(where: { $0.contains("/") }) else {
+            throw ValidationError("--host takes HOST or HOST:PORT. For a URL, use --url.")
         }
     }
 

@@ -2,6 +2,7 @@ import Administration
 import ArgumentParser
 import Glibc
 import JSONValue
+import Synchronization
 
 /// `-o`. With JSON, standard output has only documents, one per line, and text for people goes to standard error.
 struct Output: ParsableArguments {
@@ -18,7 +19,22 @@ struct Output: ParsableArguments {
     /// Prints a command's result in the format that was asked for.
     static func result(_ document: JSON, text: () -> [String] = { [] }) {
         for line in isJSON ? [document.text] : text() { print(line) }
-        fflush(nil)
+        flush()
+    }
+
+    /// Why standard output has lost something; 0 if it has not.
+    private static let writeErrno = Atomic<Int32>(0)
+
+    fileprivate static func flush() {
+        if fflush(nil) != 0 { writeErrno.store(errno, ordering: .relaxed) }
+    }
+
+    /// Throws if some output could not be written, as to a file on a full disk.
+    static func checkWritten() throws {
+        flush()
+        let code = writeErrno.load(ordering: .relaxed)
+        guard code != 0 else { return }
+        throw failure("cannot write the output: \(String(cString: strerror(code)))")
     }
 
     /// Reports why a command has failed. Throw the result.
@@ -33,7 +49,7 @@ struct Output: ParsableArguments {
 func say(_ line: String) {
     guard !Output.isJSON else { return complain(line) }
     print(line)
-    fflush(nil)
+    Output.flush()
 }
 
 /// Prints a line to standard error.

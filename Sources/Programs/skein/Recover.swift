@@ -29,14 +29,16 @@ struct Recover: ParsableCommand {
             with 2 when it cannot be looked at or written.
             """)
 
-    @Argument(help: "The directories: what 'dir' says in the nodes' configurations.")
+    @Argument(
+        help: "The directories: what 'dir' says in the nodes' configurations.", transform: localPath
+    )
     var directories: [String]
 
     @OptionGroup var encryption: Encryption
 
     @OptionGroup var output: Output
 
-    @Option(help: "An empty or new directory for the new cluster's node.")
+    @Option(help: "An empty or new directory for the new cluster's node.", transform: localPath)
     var into: String?
 
     @Flag(help: "Do it.")

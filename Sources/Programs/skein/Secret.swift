@@ -17,7 +17,9 @@ struct Secret: ParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Writes a new file with one random key.")
 
-        @Argument(help: "The file, which must not exist. Without it, the key is printed.")
+        @Argument(
+            help: "The file, which must not exist. Without it, the key is printed.",
+            transform: localPath)
         var file: String?
 
         @OptionGroup var output: Output
@@ -38,7 +40,7 @@ struct Secret: ParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Adds a new key, which is accepted but not used yet.")
 
-        @Argument var file: String
+        @Argument(transform: localPath) var file: String
 
         @OptionGroup var output: Output
 
@@ -55,7 +57,7 @@ struct Secret: ParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Begins to use the last key. The others are still accepted.")
 
-        @Argument var file: String
+        @Argument(transform: localPath) var file: String
 
         @OptionGroup var output: Output
 
@@ -70,7 +72,7 @@ struct Secret: ParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Removes all keys but the one in use.")
 
-        @Argument var file: String
+        @Argument(transform: localPath) var file: String
 
         @OptionGroup var output: Output
 

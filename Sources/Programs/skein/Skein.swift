@@ -18,20 +18,28 @@ struct Skein: ParsableCommand {
             Bench.self,
             Node.self, Group.self, Balance.self, Backup.self, Restore.self, Check.self, Import.self,
             Export.self, Recover.self, Config.self, Secret.self,
-        ])
+        ],
+        // -h names the host, as in redis-cli.
+        helpNames: .long)
 
     static func main() {
+        let (raw, isText) = (processArguments(), areProcessArgumentsText())
+        RawArguments.hideSecrets(among: raw)
+        let words = RawArguments.normalized(raw)
         do {
             // Two such keys would become the same one.
-            guard areProcessArgumentsText() else {
-                throw ValidationError("An argument is not UTF-8.")
+            guard isText else { throw ValidationError("An argument is not UTF-8.") }
+            var command = try parseAsRoot(words)
+            // By default this would print the help, and exit with 0.
+            guard type(of: command).configuration.subcommands.isEmpty else {
+                complain(helpMessage(for: type(of: command)))
+                throw Output.failure("a subcommand is missing", code: 64)
             }
-            var command = try parseAsRoot(processArguments())
-            try command.run()
+            do { try command.run() } catch let code as ExitCode where code.isSuccess {}
+            try Output.checkWritten()
         } catch  where error is AdminError || error is ConnectionError || error is FileError {
             exit(withError: Output.failure("\(error)"))
         } catch {
-            let words = processArguments()
             let wantsJSON = zip(words, words.dropFirst()).contains {
                 ["-o", "--output"].contains($0) && $1 == "json"
             }
@@ -57,7 +65,8 @@ struct Check: ParsableCommand {
             is left as it is.
             """)
 
-    @Argument(help: "The directory: what `dir` says in the node's configuration.")
+    @Argument(
+        help: "The directory: what `dir` says in the node's configuration.", transform: localPath)
     var directory: String
 
     @Flag(help: "Repair what can be repaired without a loss.")

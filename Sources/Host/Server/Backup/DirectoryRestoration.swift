@@ -38,6 +38,7 @@ public struct DirectoryRestoration {
         progress: BackupCheck.Progress? = nil
     ) throws {
         let configuration = try ServerCommand.configuration([file]).0
+        try ServerCommand.checkDirectories(configuration)
         let members = configuration.members
         // Restoring on two nodes would create two clusters that both serve.
         guard let me = members.first, me.name == configuration.nodeName else {

@@ -1,6 +1,12 @@
 internal import Bytes
 internal import Glibc
 
+/// Whether a text is a URL, or scp's `HOST:/PATH`. The file system would take `s3://bucket` for a folder named `s3:`.
+public func isRemoteLocation(_ text: String) -> Bool {
+    let first = text.utf8.prefix { $0 != UInt8(ascii: "/") }
+    return first.last == UInt8(ascii: ":") && first.count < text.utf8.count
+}
+
 /// Text files, for the configuration.
 public enum TextFile {
     /// No configuration is longer; a longer file is the wrong one.
@@ -10,7 +16,8 @@ public enum TextFile {
         String(decoding: try bytes(path), as: UTF8.self)
     }
 
-    static func bytes(_ path: String) throws(FileError) -> [UInt8] {
+    /// The contents, which need not be UTF-8.
+    public static func bytes(_ path: String) throws(FileError) -> [UInt8] {
         let descriptor = open(path, O_RDONLY | O_CLOEXEC)
         guard descriptor >= 0 else { throw currentError("open", path) }
         defer { close(descriptor) }

@@ -13,18 +13,14 @@ public func processArguments() -> [String] {
 /// Call this after `processArguments`.
 public func hideSecretArguments() {
     var isSecret = false
-    for index in 1..<max(1, skein_argument_count()) {
-        guard let argument = skein_argument(index) else { continue }
-        let length = strlen(argument)
-        let bytes = UnsafeRawBufferPointer(start: argument, count: length)
-        var start = 0
-        if bytes.starts(with: "--".utf8) {
-            let name = bytes.dropFirst(2).prefix { $0 != UInt8(ascii: "=") }
+    for (position, word) in processArguments().enumerated() {
+        var kept = 0
+        if word.utf8.starts(with: "--".utf8) {
+            let name = word.utf8.dropFirst(2).prefix { $0 != UInt8(ascii: "=") }
             isSecret = Directive.isSecret(String(decoding: name, as: UTF8.self))
-            start = name.count + 3
+            kept = name.count + 3
         }
-        guard isSecret, start < length else { continue }
-        memset(UnsafeMutablePointer(mutating: argument) + start, 0x2A, length - start)
+        if isSecret { eraseProcessArgument(position, from: kept) }
     }
 }
 
@@ -33,6 +29,18 @@ public func areProcessArgumentsText() -> Bool {
     (1..<max(1, skein_argument_count())).allSatisfy {
         skein_argument($0).flatMap { String(validatingCString: $0) } != nil
     }
+}
+
+/// Overwrites an argument, so that the process list no longer shows it.
+///
+/// - Parameters:
+///   - position: its index in `processArguments()`, which returns the overwritten text from then on.
+///   - start: how many bytes at its beginning are kept.
+public func eraseProcessArgument(_ position: Int, from start: Int = 0) {
+    guard let text = skein_argument(Int32(position + 1)), start < strlen(text) else { return }
+    memset(
+        UnsafeMutablePointer(mutating: text) + start, Int32(UInt8(ascii: "*")), strlen(text) - start
+    )
 }
 
 /// The version and commit of this build, for `--version`.

@@ -36,7 +36,9 @@ struct Export: ParsableCommand {
         transform: Self.dialect)
     var format = DumpDialect.redis
 
-    @Option(help: "A backup, or a directory of backups, of which the newest is taken.")
+    @Option(
+        help: "A backup, or a directory of backups, of which the newest is taken.",
+        transform: localPath)
     var from: String?
 
     @OptionGroup var member: Member
@@ -63,6 +65,10 @@ struct Export: ParsableCommand {
     }
 
     func validate() throws {
+        if !file.hasPrefix("redis"), isRemoteLocation(file) {
+            throw ValidationError(
+                "The file must be a local path, and a URL must begin with redis:// or rediss://.")
+        }
         guard file.contains("://") == live.cutOver, !live.cutOver || from == nil else {
             throw ValidationError("A URL and --cut-over go together, and exclude --from.")
         }

@@ -185,8 +185,8 @@ final class Source {
                 location.usesTLS ? TLSSession(try TLSContext(files), as: .client(host: host)) : nil
             connection = try NodeConnection(host: host, port: port, session, seconds: 60)
         } catch let error as UVError { throw ConnectionError("\(host):\(port): \(error)") }
-        if let password = location.password ?? Login.environment("SKEIN_SOURCE_PASSWORD") {
-            try connection.call(["AUTH"] + (location.user.map { [$0] } ?? []) + [password])
+        if let password = location.password ?? Login.bytes(of: "SKEIN_SOURCE_PASSWORD") {
+            try connection.call(words("AUTH") + (location.user.map { [$0] } ?? []) + [password])
         }
         return connection
     }
