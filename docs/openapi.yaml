@@ -1419,6 +1419,7 @@ components:
         time: { type: integer, description: 'Seconds since 1970' }
         keys: { type: integer }
         bytes: { type: integer }
+        warning: { type: [string, 'null'], description: Set if it is empty or drastically smaller than the last good one }
     NewBackup:
       type: object
       additionalProperties: false

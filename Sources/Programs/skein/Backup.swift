@@ -21,6 +21,9 @@ struct Backup: ParsableCommand {
                 A folder of DIR that is named by a time is a whole backup, always: an interrupted one \
                 leaves 'unfinished-...', which the next backup removes.
 
+                A backup that is empty or drastically smaller than the one before is suspect. This \
+                warns of it, --keep removes no good backup for it, and 'skein restore' does not choose it.
+
                 Exits with 0 when the backup is on the disk and was read back, else with 1.
                 """)
 
@@ -33,6 +36,9 @@ struct Backup: ParsableCommand {
 
         @Option(help: "Keep only this many backups in DIR.")
         var keep: Int?
+
+        @Flag(help: "The data was meant to shrink: compare later backups with this one.")
+        var acceptShrinkage = false
 
         @Argument(
             help: "The local directory of the backups; created if missing.", transform: localPath)
@@ -55,14 +61,18 @@ struct Backup: ParsableCommand {
                 }
                 let folder = try BackupFolder(directory)
                 let writer = try folder.begin(keys: keys)
+                writer.acceptsShrinkage = acceptShrinkage
                 let (path, manifest) = try Self.take(through: member, into: writer, of: folder)
                 say(
                     "\(path): \(manifest.keys) keys, \(FileSize(manifest.fileBytes)), of \(manifest.source)"
                 )
-                let removed = try keep.map { try folder.prune(keeping: $0, newest: path) } ?? []
+                let series = try BackupSeries(directory, newest: path)
+                let warning = series.entries.first.flatMap(Backup.warn)
+                let removed = try keep.map { try folder.prune(series, keeping: $0) } ?? []
                 for old in removed { say("removed \(old)") }
                 Output.result(
-                    .object(describe(path, manifest).fields + [("removed", JSON(removed))]))
+                    .object(describe(path, manifest, warning).fields + [("removed", JSON(removed))])
+                )
             } catch {
                 throw Output.failure("no backup: \(error)")
             }
@@ -85,11 +95,36 @@ struct Backup: ParsableCommand {
         }
     }
 
-    private static func describe(_ path: String, _ manifest: BackupManifest) -> JSON {
+    /// The backup at `path`, or the newest one in that directory. Throws rather than choose a suspect one.
+    static func choose(in path: String) throws -> String {
+        guard let newest = try BackupSeries(path).entries.first else {
+            throw ConnectionError("there is no backup in \(path)")
+        }
+        if let shrinkage = newest.shrinkage {
+            throw ConnectionError(
+                "the newest backup is suspect: \(shrinkage). Name the folder of the one that you want"
+            )
+        }
+        warn(of: newest)
+        return newest.path
+    }
+
+    /// Prints the backup's warning, if it has one, and returns it.
+    @discardableResult
+    private static func warn(of backup: BackupSeries.Entry) -> String? {
+        guard let warning = backup.warning else { return nil }
+        let advice = ". If the data was meant to shrink, take a backup with --accept-shrinkage"
+        complain("warning: \(warning)\(backup.shrinkage == nil ? "" : advice)")
+        return warning
+    }
+
+    private static func describe(_ path: String, _ manifest: BackupManifest, _ warning: String?)
+        -> JSON
+    {
         [
             "path": .string(path), "time": .integer(Int(manifest.began)),
             "keys": .integer(manifest.keys),
-            "bytes": .integer(manifest.fileBytes),
+            "bytes": .integer(manifest.fileBytes), "warning": JSON(warning),
         ]
     }
 
@@ -106,10 +141,11 @@ struct Backup: ParsableCommand {
         func run() throws {
             var backups: [JSON] = []
             do throws(BackupProblem) {
-                for path in try BackupFolder.backups(in: directory) {
+                for backup in try BackupSeries(directory).entries {
                     do throws(BackupProblem) {
-                        backups.append(describe(path, try BackupCheck.readManifest(path)))
-                    } catch { complain("skein: \(path): \(error)") }
+                        backups.append(
+                            describe(backup.path, try backup.manifest.get(), backup.warning))
+                    } catch { complain("skein: \(backup.path): \(error)") }
                 }
             } catch { throw Output.failure("\(error)") }
             Output.result(["backups": .array(backups)]) {
@@ -121,6 +157,9 @@ struct Backup: ParsableCommand {
                             "\(FileSize($0["bytes"].integer ?? 0))",
                         ]
                     })
+                    + backups.map(\.["warning"].plain).filter { !$0.isEmpty }.map {
+                        "warning: \($0)"
+                    }
             }
         }
     }
@@ -134,7 +173,8 @@ struct Backup: ParsableCommand {
                 little memory.
 
                 Exits with 0 when all is whole, with 1 when something is damaged, with 2 when it cannot \
-                be looked at or there is no backup.
+                be looked at or there is no backup. With --newest, exits with 3 if that backup is whole \
+                but drastically smaller than the one before.
                 """)
 
         @Flag(help: "Of several backups in DIR, check the newest only.")
@@ -149,17 +189,19 @@ struct Backup: ParsableCommand {
 
         func run() throws {
             yieldToOthers()
-            let backups: [String]
-            do throws(BackupProblem) { backups = try BackupFolder.backups(in: directory) } catch {
+            let backups: [BackupSeries.Entry]
+            do throws(BackupProblem) { backups = try BackupSeries(directory).entries } catch {
                 throw Output.failure("\(error)", code: 2)
             }
             guard !backups.isEmpty else {
                 throw Output.failure("there is no backup in \(directory)", code: 2)
             }
             let keys = try encryption.keys
-            let results = (newest ? Array(backups.prefix(1)) : backups).map { check($0, keys) }
+            let results = (newest ? Array(backups.prefix(1)) : backups).map { check($0.path, keys) }
             Output.result(["backups": .array(results.map(\.report))])
-            throw ExitCode(results.map(\.code).max() ?? 0)
+            Backup.warn(of: backups[0])
+            let code = results.map(\.code).max() ?? 0
+            throw ExitCode(code == 0 && newest && backups[0].shrinkage != nil ? 3 : code)
         }
 
         private func check(_ path: String, _ keys: KeyFile?) -> (code: Int32, report: JSON) {
@@ -192,6 +234,9 @@ struct Restore: ParsableCommand {
             node's configuration file says where the data directory is, which must be empty. Then start \
             the node; it serves all that the backup holds. The other nodes are started on empty \
             directories and added one after the other, by the commands that this prints.
+
+            Of a directory of backups it takes the newest. If that one is empty or drastically smaller than \
+            the one before, it refuses: name a backup's folder then.
 
             The new cluster has nothing to do with the old one, whose nodes it refuses.
 
@@ -230,9 +275,7 @@ struct Restore: ParsableCommand {
 
     func run() throws {
         do {
-            guard let backup = try BackupFolder.backups(in: directory).first else {
-                throw ConnectionError("there is no backup in \(directory)")
-            }
+            let backup = try Backup.choose(in: directory)
             say("restoring \(backup)")
             let keys = try KeyFile(named: encryptionKeyFile)
             tell(

@@ -79,10 +79,11 @@ public final class BackupFolder {
     /// Deletes an unfinished backup.
     public func discard(_ writer: BackupWriter) { try? Self.remove(writer.path) }
 
-    /// Removes all but the newest `count` backups and returns the paths of the removed ones. Keeps
-    /// `newest`, the path that `publish` returned, even if the clock went backwards.
-    public func prune(keeping count: Int, newest: String) throws(BackupProblem) -> [String] {
-        let older = try Self.backups(in: path).filter { $0 != newest }.dropFirst(max(0, count - 1))
+    /// Removes all but the newest `count` backups and returns the paths of the removed ones. A suspect backup never
+    /// replaces one that is not (`BackupSeries`).
+    public func prune(_ series: BackupSeries, keeping count: Int) throws(BackupProblem) -> [String]
+    {
+        let older = series.surplus(keeping: count)
         do throws(FileError) {
             for backup in older {
                 // Rename first, so that a crash leaves no half-deleted folder with a backup's name.
@@ -92,7 +93,7 @@ public final class BackupFolder {
                 try Self.remove(doomed)
             }
         } catch { throw BackupProblem(error) }
-        return Array(older)
+        return older
     }
 
     /// The backups at `path`, newest first: `path` is a backup itself or a directory of backups.

@@ -46,6 +46,8 @@ public struct BackupManifest: Equatable, Sendable {
     public var ended: Int64
     /// The system group first.
     public var groups: [Group]
+    /// The operator has confirmed that it may be much smaller than earlier backups: `shrinkage=accepted` in the line `taken`.
+    public var acceptsShrinkage = false
 
     public var fileBytes: Int { groups.reduce(0) { $0 + $1.fileBytes } }
     public var keys: Int { groups.reduce(0) { $0 + $1.keys } }
@@ -56,7 +58,8 @@ public struct BackupManifest: Equatable, Sendable {
             "# Restore it with 'skein restore', check it with 'skein backup verify'.",
             "# Each group is whole as of its own time.",
             "cluster id=\(cluster) version=\(clusterVersion)",
-            "taken from=\(source) began=\(UTCTime.text(seconds: began)) ended=\(UTCTime.text(seconds: ended))",
+            "taken from=\(source) began=\(UTCTime.text(seconds: began)) ended=\(UTCTime.text(seconds: ended))"
+                + (acceptsShrinkage ? " shrinkage=accepted" : ""),
         ]
         for group in groups {
             let time = group.logTime > 0 ? UTCTime.text(milliseconds: group.logTime) : "-"
@@ -104,6 +107,7 @@ extension BackupManifest {
                 source = try fields.text("from")
                 began = try fields.time("began") / 1000
                 ended = try fields.time("ended") / 1000
+                acceptsShrinkage = fields.words.contains("shrinkage=accepted")
             case "group": groups.append(try Group(fields))
             default: throw ManifestError("a newer program has written it: '\(line)'")
             }

@@ -26,6 +26,8 @@ public struct NodeSnapshot: Sendable {
 
 /// A backup in progress: receives the groups' files, and writes the manifest at the end.
 public final class BackupWriter {
+    /// See `BackupManifest.acceptsShrinkage`.
+    public var acceptsShrinkage = false
     let began: Int64
     var path: String { directory.path }
     private let directory: DataDirectory
@@ -98,7 +100,8 @@ public final class BackupWriter {
         }
         let manifest = BackupManifest(
             cluster: map.cluster, clusterVersion: map.clusterVersion, source: source, began: began,
-            ended: SystemClock.wallMilliseconds() / 1000, groups: groups)
+            ended: SystemClock.wallMilliseconds() / 1000, groups: groups,
+            acceptsShrinkage: acceptsShrinkage)
         do throws(FileError) {
             try directory.write(Array(manifest.text.utf8), to: BackupManifest.fileName)
         } catch { throw BackupProblem(error) }

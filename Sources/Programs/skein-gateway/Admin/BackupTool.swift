@@ -70,6 +70,7 @@ struct BackupTool: Sendable {
         struct Taken: Decodable {
             let path: String
             let keys: Int
+            let warning: String?
         }
         let arguments =
             ["take"] + connection
@@ -84,6 +85,7 @@ struct BackupTool: Sendable {
         }
         let taken = try JSONDecoder().decode(Taken.self, from: output)
         return "\(taken.keys) \(taken.keys == 1 ? "key" : "keys") in \(taken.path)"
+            + (taken.warning.map { ". Warning: \($0)" } ?? "")
     }
 
     /// Returns the standard output, and calls `body` with each line of standard error.

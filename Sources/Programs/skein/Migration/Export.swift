@@ -101,10 +101,7 @@ struct Export: ParsableCommand {
             let keys = try encryption.keys
             let totals: RDBTotals
             if let from {
-                guard let backup = try BackupFolder.backups(in: from).first else {
-                    throw ConnectionError("there is no backup in \(from)")
-                }
-                totals = try convert(backup, keys, to: output)
+                totals = try convert(try Backup.choose(in: from), keys, to: output)
             } else {
                 let folder = try BackupFolder(temporaryBeside: file)
                 defer { folder.removeAll() }
