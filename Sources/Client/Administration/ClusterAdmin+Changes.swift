@@ -88,6 +88,12 @@ extension ClusterAdmin {
         }
     }
 
+    /// What the cluster would lose by `removeNode`; nil if other nodes take the node's place. It changes nothing.
+    public func risk(ofRemoving name: String) async throws -> String? {
+        let found = try await node(name)
+        return try await memberStatus().risk(ofRemoving: found)
+    }
+
     /// Removes a node from every group and from the cluster, dead or alive.
     public func removeNode(_ name: String) async throws -> ClusterChange {
         let (found, own) = (try await node(name), try await memberStatus())
@@ -96,10 +102,10 @@ extension ClusterAdmin {
             found.link == "myself"
             ? own.members.first { $0.isHeard && $0.number != own.number } : nil
         let held = own.groupCount(on: found.number)
-        _ = try await link.call(["SKEIN.FORGET", "\(found.number)"])
+        _ = try await link.call(["SKEIN.FORGET", found.id])
         let result = ClusterChange.Progress(
             result: "\(found.name) (\(found.number)) is no member any more")
-        return ClusterChange(title: "remove \(found.name)", warning: own.warning(without: found)) {
+        return ClusterChange(title: "remove \(found.name)", warning: own.risk(ofRemoving: found)) {
             let status: NodeStatus
             do {
                 if let observer {
@@ -130,9 +136,9 @@ extension ClusterAdmin {
     public func drain(_ name: String, undo: Bool = false) async throws -> ClusterChange {
         let found = try await node(name)
         let held = try await memberStatus().groupCount(on: found.number)
-        _ = try await link.call(["SKEIN.DRAIN", "\(found.number)", undo ? "OFF" : "ON"])
+        _ = try await link.call(["SKEIN.DRAIN", found.id, undo ? "OFF" : "ON"])
         return ClusterChange(title: "\(undo ? "undrain" : "drain") \(found.name)") {
-            let line = try await node("\(found.number)")
+            let line = try await node(found.id)
             if line.state == (undo ? "member" : "drained") {
                 return .init(
                     result:
@@ -188,7 +194,7 @@ extension ClusterAdmin {
     public func transfer(_ group: Int, to name: String) async throws -> ClusterChange {
         try await requireGroup(group)
         let found = try await node(name)
-        _ = try await link.call(["SKEIN.TRANSFER", "\(group)", "\(found.number)"])
+        _ = try await link.call(["SKEIN.TRANSFER", "\(group)", found.id])
         return ClusterChange(title: "transfer group \(group) to \(found.name)") {
             .init(result: "\(found.name) (\(found.number)) leads group \(group)")
         }
@@ -199,18 +205,5 @@ extension NodeStatus {
     /// The groups with keys that a node votes in.
     fileprivate func groupCount(on node: Int) -> Int {
         groups.count { $0.number > 0 && $0.voters.contains(node) }
-    }
-
-    /// Says so if keys would have too few copies without a node.
-    fileprivate func warning(without node: NodeLine) -> String? {
-        /// Nodes with the same `host` label hold one copy together.
-        func copies(on members: [Member]) -> Int {
-            Set(members.map { $0.machine.isEmpty ? " \($0.number)" : $0.machine }).count
-        }
-        let withKeys = members.filter(\.flags.isEmpty)
-        let left = copies(on: withKeys.filter { $0.number != node.number })
-        guard left > 0, left < copies(on: withKeys), left < replicationFactor else { return nil }
-        return "without \(node.name), each key has \(left == 1 ? "1 copy" : "\(left) copies"), "
-            + "though replication-factor is \(replicationFactor)"
     }
 }

@@ -67,13 +67,27 @@ public struct ClusterAdmin: Sendable {
         try NodeLine.all(in: try await link.call(["SKEIN.NODES"]))
     }
 
-    /// Finds a node by its name, number or id.
+    /// Finds a node by its name, id or number.
     public func node(_ text: String) async throws -> NodeLine {
         let lines = try await nodeLines().filter { $0.number > 0 }
-        let found =
-            lines.first { "\($0.number)" == text || $0.id == text }
-            ?? lines.last { $0.name == text }
-        guard let found else { throw AdminError(.notFound, "there is no node \(text)") }
+        if let named = lines.last(where: { $0.name.utf8.elementsEqual(text.utf8) || $0.id == text })
+        {
+            return named
+        }
+        guard let found = lines.first(where: { "\($0.number)" == text }) else {
+            let names = lines.map(\.name).joined(separator: ", ")
+            throw AdminError(.notFound, "there is no node \(text); the members are \(names)")
+        }
+        // Nodes are numbered in the order in which they join, so an operator who says 4 may well mean n4, whose number is 5.
+        func endsInNumber(_ line: NodeLine) -> Bool {
+            Int(String(line.name.reversed().prefix(while: \.isNumber).reversed())) == found.number
+        }
+        if !endsInNumber(found), let other = lines.first(where: endsInNumber) {
+            throw AdminError(
+                .invalid,
+                "\(text) is ambiguous: it is the number of \(found.name), not of \(other.name). Use the node's name"
+            )
+        }
         return found
     }
 

@@ -19,10 +19,14 @@ public enum PublicID {
         id(of: member.storeID, member.id, map)
     }
 
-    /// Finds a member by public id or by node id.
+    /// Finds a member by name, node id or public id. Nil if the text stands for two members, such as the name of one and the
+    /// node id of another.
     public static func member(_ text: String, in map: ClusterMap) -> ClusterMap.Member? {
-        if let number = UInt16(text) { return map.member(number) }
-        return map.members.first { id(of: $0, map) == text.lowercased() }
+        let found = map.members.filter {
+            $0.name.utf8.elementsEqual(text.utf8) || $0.id == UInt16(text)
+                || id(of: $0, map) == text.lowercased()
+        }
+        return found.count == 1 ? found[0] : nil
     }
 
     /// Whether a public id belongs to a node that has left the cluster.

@@ -1,5 +1,6 @@
 import Administration
 import ArgumentParser
+import Glibc
 import JSONValue
 
 /// `skein node`: the nodes of a running cluster.
@@ -7,8 +8,8 @@ struct Node: ParsableCommand {
     static let configuration = CommandConfiguration(
         abstract: "Adds, removes, drains and lists the nodes of a running cluster.",
         discussion: """
-            Talks to the client port of any member. A node is named by its name, its number or its \
-            40-digit id.
+            Talks to the client port of any member. Give a node's name. Its 40-digit id works too, and so \
+            does its number, unless another node's name ends in that number.
             """,
         subcommands: [Add.self, Remove.self, Drain.self, List.self, TransferLeader.self])
 
@@ -45,13 +46,16 @@ struct Node: ParsableCommand {
         }
     }
 
-    /// `skein node remove ID`
+    /// `skein node remove NODE`
     struct Remove: ParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Removes a node from every group and from the cluster, dead or alive.",
             discussion: """
                 Sends SKEIN.FORGET, and waits until the node is removed. Its leaderships are transferred \
                 first. A removed node refuses all clients, even after a restart.
+
+                If keys would have fewer copies than replication-factor, or the cluster would survive fewer \
+                failures, this asks first. Without a terminal it then refuses, unless --yes is given.
                 """)
 
         @OptionGroup var member: Member
@@ -62,8 +66,25 @@ struct Node: ParsableCommand {
         @Option(help: "Seconds to wait for.")
         var wait: Seconds = 60
 
+        @Flag(name: .shortAndLong, help: "Do not ask, even if the cluster loses redundancy.")
+        var yes = false
+
         func run() throws {
+            if !yes, let risk = try member.administer({ try await $0.risk(ofRemoving: node) }) {
+                try confirm(risk)
+            }
             try member.administer { try await $0.removeNode(node).show(waiting: wait.count) }
+        }
+
+        private func confirm(_ risk: String) throws {
+            guard isatty(STDIN_FILENO) == 1 else {
+                throw Output.failure(
+                    "nothing was removed: \(risk). Add a node first, or say --yes")
+            }
+            complain("warning: \(risk)\nRemove it anyway? [y/N]")
+            guard ["y", "yes"].contains(readLine()?.lowercased()) else {
+                throw Output.failure("nothing was removed")
+            }
         }
     }
 

@@ -211,7 +211,7 @@ extension ProcessTests {
             let rest = cluster.followers()
             let writing = writingClient(port: rest[0].port, prefix: "forget")
             usleep(300_000)
-            let run = try tool("remove \(leader.name)", through: rest[1])
+            let run = try tool("remove \(leader.name) --yes", through: rest[1])
             #expect(run.code == 0, "\(run.output)")
             #expect(settles(2, through: rest))
             usleep(300_000)

@@ -66,7 +66,7 @@ extension ProcessTests {
             let (member, old) = (cluster.nodes[0], cluster.nodes[2])
             let new = try cluster.addNode()
             try member.add(new)
-            let removed = try tool("node remove n3 --host 127.0.0.1:\(member.port)")
+            let removed = try tool("node remove n3 --yes --host 127.0.0.1:\(member.port)")
             #expect(removed.code == 0, "\(removed.output)")
             #expect(becomesWell(through: member))
 

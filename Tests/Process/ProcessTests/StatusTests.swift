@@ -77,7 +77,7 @@ extension ProcessTests {
             cluster.nodes[1].kill()
             #expect(eventually(within: .seconds(15)) { try tool("status", member).code == 1 })
             // Those that stay have no majority without n2.
-            let stuck = try tool("node remove n3 --wait 2", member)
+            let stuck = try tool("node remove n3 --yes --wait 2", member)
             #expect(
                 stuck.code == 1 && stuck.output.contains("each key has 2 copies"), "\(stuck.output)"
             )
@@ -90,7 +90,7 @@ extension ProcessTests {
                     try tool("status", member).output.contains("2 of 2 nodes up")
                 })
             // Through the node that goes.
-            let last = try tool("node remove n2", cluster.nodes[1])
+            let last = try tool("node remove n2 --yes", cluster.nodes[1])
             #expect(last.code == 0 && last.output.contains("each key has 1 copy"), "\(last.output)")
         }
 

@@ -1,0 +1,49 @@
+extension NodeStatus {
+    /// The replicas that each group can have on some nodes.
+    private struct Redundancy {
+        /// Replicas with keys, and all replicas, including witnesses.
+        let copies, voters: Int
+        /// How many more voters may fail before the majority is lost.
+        let spare: Int
+
+        init(_ members: [Member], factor: Int) {
+            /// Nodes with the same `host` label hold one replica together.
+            func hosts(_ members: [Member]) -> Int {
+                Set(members.map { $0.machine.isEmpty ? " \($0.number)" : $0.machine }).count
+            }
+            copies = min(factor, hosts(members.filter(\.flags.isEmpty)))
+            // Witnesses are fewer than half of a group.
+            voters = min(factor, hosts(members), max(1, 2 * copies - 1))
+            spare = min(voters, hosts(members.filter(\.isHeard))) - (voters / 2 + 1)
+        }
+    }
+
+    /// What the cluster would lose with a node: copies of its keys, or fault tolerance. Nil if other nodes take its place.
+    func risk(ofRemoving node: NodeLine) -> String? {
+        let holders = members.filter { $0.flags.allSatisfy { $0 == "witness" } }
+        let rest = holders.filter { $0.number != node.number }
+        let before = Redundancy(holders, factor: replicationFactor)
+        let after = Redundancy(rest, factor: replicationFactor)
+        // The cluster refuses to remove its last node with keys.
+        guard after.copies > 0 else { return nil }
+        var losses: [String] = []
+        if after.copies < before.copies || after.voters < before.voters {
+            losses.append(
+                "each key has \(after.copies == 1 ? "1 copy" : "\(after.copies) copies"), "
+                    + "though replication-factor is \(replicationFactor)")
+        }
+        if after.spare < before.spare {
+            losses.append(
+                after.spare < 0
+                    ? "too few nodes are up for a majority"
+                    : after.spare == 0
+                        ? "the next failure of a node can make keys unavailable"
+                        : "only \(after.spare) more \(after.spare == 1 ? "node" : "nodes") may fail"
+            )
+        }
+        guard !losses.isEmpty else { return nil }
+        let down = rest.filter { !$0.isHeard }.map(\.name)
+        return "without \(node.name), " + losses.joined(separator: ", and ")
+            + (down.isEmpty ? "" : " (down: \(down.joined(separator: ", ")))")
+    }
+}
