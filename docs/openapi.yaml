@@ -1039,6 +1039,7 @@ components:
       required: [status]
       properties:
         status: { enum: [ok, degraded, success] }
+        reason: { type: string, description: 'If degraded, with commas: groups-degraded, or why writes are refused' }
     Error:
       type: object
       required: [error]
@@ -1171,6 +1172,8 @@ components:
         summary: { type: string }
         safe_to_stop_a_node: { type: boolean }
         advice: { type: string }
+        writes_refused: { type: array, items: { enum: [import-mode, memory-full, disk-full, busy-script, client-pause] } }
+        remedies: { type: array, items: { type: string } }
         nodes: { type: array, items: { $ref: '#/components/schemas/NodeStatus' } }
         group_count: { type: integer }
         groups_needing_attention: { type: array, items: { $ref: '#/components/schemas/GroupStatus' } }

@@ -78,6 +78,17 @@ tests:
           - {labels: '{alertname="SkeinGroupsDegraded"}', value: 1}
           - {labels: '{alertname="SkeinGroupsUnavailable"}', value: 1}
 
+  - name: an importer has died, and memory was full for a moment
+    interval: 1m
+    input_series:
+      - {series: 'skein_writes_refused{job="skein",instance="n1",reason="import-mode"}', values: "1x10"}
+      - {series: 'skein_writes_refused{job="skein",instance="n2",reason="import-mode"}', values: "1x10"}
+      - {series: 'skein_writes_refused{job="skein",instance="n1",reason="memory-full"}', values: "0x4 1 0x4"}
+    promql_expr_test:
+      - expr: 'count by (alertname, reason) (ALERTS{alertstate="firing"})'
+        eval_time: 5m
+        exp_samples: [{labels: '{alertname="SkeinWritesRefused",reason="import-mode"}', value: 1}]
+
   - name: no gateway answers
     interval: 1m
     input_series:

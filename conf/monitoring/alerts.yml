@@ -103,6 +103,14 @@ groups:
           summary: "{{ $value }} groups of {{ $labels.job }} lack a replica"
           description: "The next failure may make them unavailable. Run 'skein status'."
 
+      - alert: SkeinWritesRefused
+        expr: max without (instance) (skein_writes_refused{job=~".*skein.*"}) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }} refuses writes: {{ $labels.reason }}"
+          description: "Reads may still work. 'skein status' names the nodes and the remedy."
+
       - alert: etcdNoLeader
         expr: etcd_server_has_leader{job=~".*skein.*"} == 0
         for: 1m

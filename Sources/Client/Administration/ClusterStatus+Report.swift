@@ -18,6 +18,9 @@ extension ClusterStatus {
                 groups.allSatisfy { $0.verdict == .healthy }
                     ? "all replicas in sync" : "system group degraded")
         }
+        if !refusals.isEmpty {
+            parts.insert("writes refused (\(refusals.joined(separator: ", ")))", at: 0)
+        }
         parts.append("\(nodes.count { $0.state == "up" }) of \(nodes.count) nodes up")
         if nodes.contains(where: { !$0.relayed.isEmpty }) { parts.append("some links are relayed") }
         return parts.joined(separator: ", ")
@@ -26,9 +29,44 @@ extension ClusterStatus {
     /// A sentence on whether a node may be stopped.
     public var advice: String {
         if isSafeToStopNode { return "It is safe to stop one node." }
-        return verdict == .healthy
+        return isSettled
             ? "With fewer than three replicas, stopping a node makes its groups unavailable."
             : "Do not stop another node."
+    }
+
+    /// Why any node refuses or holds writes.
+    private var refusals: [String] { Set(nodes.flatMap(\.refusals)).sorted() }
+
+    /// A line for each problem that does not go away by itself, with what to do about it.
+    public var remedies: [String] {
+        var lines = refusals.map { refusal in
+            let names = nodes.filter { $0.refusals.contains(refusal) }.map(\.member.name)
+            return "\(refusal) on \(names.joined(separator: ", ")): \(remedy(for: refusal))"
+        }
+        if let scarceMachines {
+            lines.append(
+                "too few hosts: \(scarceMachines) for replication-factor \(replicationFactor). Add a host, or lower the factor"
+            )
+        } else if let scarceReplicas {
+            lines.append(
+                "too few nodes: \(scarceReplicas) for replication-factor \(replicationFactor). Add a node, or lower the factor"
+            )
+        }
+        return lines
+    }
+
+    private func remedy(for refusal: String) -> String {
+        switch refusal {
+        case "import-mode" where hasImporter: "clients get -READONLY until the importer cuts over"
+        case "import-mode":
+            "clients get -READONLY, and no importer is connected. Run skein import again, or skein config set import-mode no"
+        case "memory-full":
+            "commands that add data get -OOM. Delete keys, give the nodes more memory, or allow eviction"
+        case "disk-full": "commands that add data get -MISCONF. Free disk space"
+        case "busy-script": "clients get -BUSY. SCRIPT KILL or FUNCTION KILL ends the script"
+        case "client-pause": "writes wait until the pause ends, or until CLIENT UNPAUSE"
+        default: "see the node's log"
+        }
     }
 
     /// The groups that are not healthy or have a notice, the worst first.
@@ -43,6 +81,7 @@ extension ClusterStatus {
         [
             "verdict": .string(verdict.rawValue), "summary": .string(summary),
             "safe_to_stop_a_node": .bool(isSafeToStopNode), "advice": .string(advice),
+            "writes_refused": JSON(refusals), "remedies": JSON(remedies),
             "nodes": .array(nodes.map(\.json)), "group_count": .integer(groups.count - 1),
             "groups_needing_attention": .array(groupsNeedingAttention.map(\.json)),
             "groups": .array(groups.map(\.json)),

@@ -1,7 +1,7 @@
 /// Whether a cluster serves all of its keys, and whether all replicas are up. A worse verdict compares greater.
 public enum Verdict: String, Comparable, CaseIterable, Sendable {
     case healthy
-    /// Every group serves, but some have less redundancy than they should.
+    /// Every group serves, but some have less redundancy than they should, or writes are refused.
     case degraded
     /// Some group does not serve.
     case unavailable
@@ -34,6 +34,8 @@ public struct ClusterStatus: Sendable {
         public let httpPort: Int?
         /// Nil if it keeps all data in memory, or does not reply.
         public let storage: NodeStatus.Storage?
+        /// Why it refuses or holds writes: `import-mode`, `memory-full`, `disk-full`, `busy-script` or `client-pause`.
+        public let refusals: [String]
         /// How many groups with keys it votes in, and leads.
         public fileprivate(set) var replicas = 0, leaders = 0
 
@@ -75,6 +77,8 @@ public struct ClusterStatus: Sendable {
         public let isNew: Bool
         /// Bytes of its keys, and accesses per second.
         public let bytes, rate: Int
+        /// Whether it has a leader, and all the replicas that the present nodes allow are in sync.
+        let isSettled: Bool
         /// Whether a majority of current voters would remain without any one of them.
         let toleratesFailure: Bool
     }
@@ -85,6 +89,9 @@ public struct ClusterStatus: Sendable {
     public let replicationFactor: Int
     /// The number of hosts, if they are too few for `replicationFactor` replicas; otherwise nil.
     public let scarceMachines: Int?
+    /// The replicas that each group can have, if the nodes are too few for `replicationFactor`; otherwise nil.
+    let scarceReplicas: Int?
+    let hasImporter: Bool
 
     /// The reports of the nodes that take part in the cluster, by node number.
     private var reports: [Int: NodeStatus] = [:]
@@ -99,6 +106,8 @@ public struct ClusterStatus: Sendable {
         else { return nil }
         replicationFactor = map.replicationFactor
         scarceMachines = map.scarceMachines > 0 ? map.scarceMachines : nil
+        scarceReplicas = map.replicasPossible < map.replicasWanted ? map.replicasPossible : nil
+        hasImporter = replies.contains(where: \.hasImporter)
         for reply in replies where reply.reason.isEmpty { reports[reply.number] = reply }
         let heard = Set(reports.values.flatMap { $0.members.filter(\.isHeard).map(\.number) })
         let newestSettings = replies.map(\.settingsVersion).max() ?? 0
@@ -109,10 +118,11 @@ public struct ClusterStatus: Sendable {
                 state: own?.state ?? (heard.contains(member.number) ? "unreachable" : "down"),
                 relayed: own?.relayed ?? [],
                 hasOldSettings: own.map { $0.settingsVersion < newestSettings } ?? false,
-                fileDiffers: own?.fileDiffers ?? [], httpPort: own?.httpPort, storage: own?.storage)
+                fileDiffers: own?.fileDiffers ?? [], httpPort: own?.httpPort, storage: own?.storage,
+                refusals: own?.refusals ?? [])
         }
         for group in map.groups {
-            var judged = judge(group, replicasPossible: map.replicasPossible)
+            var judged = judge(group, in: map)
             judged.notice = replies.lazy.compactMap { $0.notices[group.number] }.first
             groups.append(judged)
         }
@@ -121,16 +131,21 @@ public struct ClusterStatus: Sendable {
     public var verdict: Verdict {
         max(
             groups.map(\.verdict).max() ?? .healthy,
-            nodes.contains(where: \.needsAttention) ? .degraded : .healthy)
+            nodes.contains { $0.needsAttention || !$0.refusals.isEmpty } ? .degraded : .healthy)
+    }
+
+    /// Whether all nodes are up and all replicas are in sync, so that waiting would not add redundancy.
+    public var isSettled: Bool {
+        groups.allSatisfy(\.isSettled) && !nodes.contains(where: \.needsAttention)
     }
 
     /// Whether any one node can be stopped now without making a group unavailable. Never with fewer than three
-    /// replicas.
+    /// replicas. Refused writes do not count: a rolling restart may be their remedy.
     public var isSafeToStopNode: Bool {
-        verdict == .healthy && groups.allSatisfy(\.toleratesFailure)
+        isSettled && groups.allSatisfy(\.toleratesFailure)
     }
 
-    private mutating func judge(_ group: NodeStatus.Group, replicasPossible: Int) -> Group {
+    private mutating func judge(_ group: NodeStatus.Group, in map: NodeStatus) -> Group {
         let replicas = reports.compactMapValues { $0.replicas[group.number] }
         let leader = Self.confirmedLeader(among: replicas)
         let known =
@@ -147,7 +162,10 @@ public struct ClusterStatus: Sendable {
                 inSync.append(voter)
             }
         }
-        let wanted = max(voters.count, group.number == 0 ? 0 : replicasPossible)
+        let isSettled =
+            leader != nil && problems.isEmpty
+            && (group.number == 0 || voters.count >= map.replicasPossible)
+        let wanted = max(voters.count, group.number == 0 ? 0 : map.replicasWanted)
         if voters.count < wanted { problems.insert("too few replicas", at: 0) }
         var verdict: Verdict = problems.isEmpty ? .healthy : .degraded
         if leader == nil {
@@ -174,7 +192,7 @@ public struct ClusterStatus: Sendable {
             number: group.number, slots: group.slots, verdict: verdict,
             leader: leader.map { name(of: $0) }, inSync: voters.count(where: inSync.contains),
             wanted: wanted, problems: problems, replicas: copies, isNew: group.isNew,
-            bytes: group.bytes, rate: leader == nil ? 0 : group.rate,
+            bytes: group.bytes, rate: leader == nil ? 0 : group.rate, isSettled: isSettled,
             toleratesFailure: quorums.allSatisfy {
                 2 * ($0.count(where: inSync.contains) - 1) > $0.count
             })

@@ -65,11 +65,17 @@ public struct NodeStatus: Sendable {
     /// The cluster-wide directives for which its configuration file has another value.
     public let fileDiffers: [String]
     let settingsVersion: Int
+    /// Why it refuses or holds writes, such as `import-mode` or `memory-full`.
+    let refusals: [String]
+    /// Whether the importer of a live import is connected to it.
+    let hasImporter: Bool
     let httpPort: Int?
     /// Nil with `storage-engine memory`.
     let storage: Storage?
     public let replicationFactor: Int
-    let mapVersion, replicasPossible: Int
+    let mapVersion: Int
+    /// The replicas that each group can have on the present nodes, and those that it should have.
+    let replicasPossible, replicasWanted: Int
     /// `ClusterMap.scarceMachines`; 0 if there are enough.
     let scarceMachines: Int
     private(set) var groups: [Group] = []
@@ -95,6 +101,8 @@ public struct NodeStatus: Sendable {
         )
         replicationFactor = own.integer("replication-factor")
         replicasPossible = own.integer("replicas-possible")
+        replicasWanted = own.integer("replicas-wanted")
+        (refusals, hasImporter) = (own.words("refusals"), own.integer("importer") == 1)
         scarceMachines = own.integer("scarce-hosts")
         for line in lines { add(line) }
     }

@@ -64,7 +64,8 @@ public struct RedirectAddress: Equatable, Sendable {
 }
 
 /// The first frame on a link, in both directions. Sent again when `mayLackEntries`, `knownGaps`,
-/// `logSpace`, `redirects`, `events`, `maxMemory`, `isMemoryFull`, `hotBytes`, `processBytes` or `settingsVersion` has changed.
+/// `logSpace`, `redirects`, `events`, `maxMemory`, `isMemoryFull`, `refusesForMemory`, `refusesForDisk`, `hotBytes`,
+/// `processBytes` or `settingsVersion` has changed.
 public struct Hello: Equatable, Sendable {
     /// The versions of the peer protocol and of log entries that this program speaks. The cluster's
     /// version (`ClusterMap.clusterVersion`) is the newest one that all members speak, and
@@ -130,6 +131,8 @@ public struct Hello: Equatable, Sendable {
     public var maxMemory = 0
     /// The node's data exceeds `maxMemory`, and eviction does not help. Set only while some peer has a higher limit.
     public var isMemoryFull = false
+    /// As the leader of some group, the node refuses commands that add data. Only for reports of health; up to a second old.
+    public var refusesForMemory = false, refusesForDisk = false
     /// With tiering, the bytes of its data that the node keeps in memory; otherwise 0.
     public var hotBytes = 0
     /// The memory that the process can have, in bytes; 0 if that is not known, and for a witness.
@@ -199,7 +202,8 @@ public struct Hello: Equatable, Sendable {
         bytes.append(lengthPrefixed: Array(clientHost.utf8).span)
         bytes.append(littleEndian: clientPort)
         bytes.append(syncMode)
-        bytes.append(UInt8(mayLackEntries ? 1 : 0) | (isMemoryFull ? 2 : 0))
+        let refusals: UInt8 = (refusesForMemory ? 4 : 0) | (refusesForDisk ? 8 : 0)
+        bytes.append(UInt8(mayLackEntries ? 1 : 0) | (isMemoryFull ? 2 : 0) | refusals)
         bytes.append(varint: UInt64(knownGaps.count))
         for gap in knownGaps {
             bytes.append(littleEndian: gap.node)
@@ -255,6 +259,7 @@ public struct Hello: Equatable, Sendable {
         syncMode = try reader.read()
         let flags: UInt8 = try reader.read()
         (mayLackEntries, isMemoryFull) = (flags & 1 != 0, flags & 2 != 0)
+        (refusesForMemory, refusesForDisk) = (flags & 4 != 0, flags & 8 != 0)
         let gaps = try reader.readCount()
         guard gaps <= Int(UInt16.max) else { throw .invalid("gaps") }
         for _ in 0..<gaps {

@@ -129,8 +129,15 @@ extension Engine {
         case .changes: return clients.listChanges(index, request, &router, &context)
         case .largestKeys: return clients.listLargestKeys(index, request, &router, &context)
         case .health:
-            let verdict = ClusterHealth(groups.replicas, context).verdict
-            return reply(index) { $0.bulk(verdict.rawValue) }
+            let health = HealthReport(self)
+            if request.count == 1 { return reply(index) { $0.bulk(health.verdict.rawValue) } }
+            guard request.count == 2, request.word(1) == "withreasons" else {
+                return reply(index, "ERR syntax error")
+            }
+            return reply(index) { writer in
+                writer.array(1 + health.reasons.count)
+                for word in [health.verdict.rawValue] + health.reasons { writer.bulk(word) }
+            }
         case .snapshot(let command): return snapshot(index, command, request, spec)
         case .snapshotHelp:
             return reply(index) {

@@ -276,6 +276,11 @@ extension Engine {
         if peers.watch(&context) {
             membership.peersWatched(&groups.replicas, &peers, &context)
             groups.considerPromises(now: context.now.boot, context)
+            // Not in every turn: at the limit it can change with each command.
+            let refusal = context.growthRefusal(asLeaderOf: groups.replicas)
+            if exchange(&context.capacity.announcedRefusal, with: refusal) != refusal {
+                membership.sendHelloAgain(&peers, context)
+            }
         }
         if context.isShuttingDown, membership.state != .empty { considerExit() }
     }

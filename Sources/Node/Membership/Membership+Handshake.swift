@@ -5,6 +5,7 @@ public import NodeCore
 public import PeerProtocol
 public import Peers
 public import Raft
+internal import Replication
 
 /// Decides which nodes may talk to each other.
 ///
@@ -100,6 +101,8 @@ extension Membership {
         (hello.maxMemory, hello.hotBytes) = (context.dataBytesMax, context.hotBytesMax ?? 0)
         hello.processBytes = context.capacity.announcedBytes
         hello.isMemoryFull = context.capacity.isAnnouncedFull
+        hello.refusesForMemory = context.capacity.announcedRefusal == .memory
+        hello.refusesForDisk = context.capacity.announcedRefusal == .disk
         hello.skipList = identity.skipList
         hello.events = me.notifiedEvents.allLetters
         return hello

@@ -166,6 +166,8 @@ public struct Peers: ~Copyable {
         all[at].hello?.settingsVersion = hello.settingsVersion
         all[at].hello?.maxMemory = hello.maxMemory
         all[at].hello?.isMemoryFull = hello.isMemoryFull
+        all[at].hello?.refusesForMemory = hello.refusesForMemory
+        all[at].hello?.refusesForDisk = hello.refusesForDisk
         all[at].hello?.hotBytes = hello.hotBytes
         all[at].hello?.processBytes = hello.processBytes
         isSummaryStale = true

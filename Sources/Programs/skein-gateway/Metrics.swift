@@ -55,6 +55,7 @@ struct Metrics {
         addKeys()
         addReplication()
         addDisk()
+        addRefusals()
         addGroups()
         addPeers()
         addTimes()
@@ -214,6 +215,14 @@ struct Metrics {
             output.gauge(
                 "skein_disk_space", "The state of the node's disk: 1 for one of three",
                 node["disk_space"] == state ? 1 : 0, ["state": state])
+        }
+    }
+
+    private mutating func addRefusals() {
+        for (reason, value) in NodeMetrics.Facts(node["raft_writes_refused"][...]).list {
+            output.gauge(
+                "skein_writes_refused", "1 while writes are refused or held for this reason",
+                value == "1" ? 1 : 0, ["reason": String(reason)])
         }
     }
 

@@ -217,9 +217,12 @@ struct Routes: Sendable {
 
     /// Whether all groups of the cluster serve, as this node sees it.
     private func health() async throws -> Response {
-        let verdict = try await clients.anonymous.node.command("SKEIN.HEALTH").string ?? ""
-        if verdict == "healthy" { return .json(["status": "ok"]) }
-        if verdict == "degraded" { return .json(["status": "degraded"]) }
+        let reply = try await clients.anonymous.node.command("SKEIN.HEALTH", "WITHREASONS")
+        let words = reply.array?.compactMap(\.string) ?? []
+        if words.first == "healthy" { return .json(["status": "ok"]) }
+        if words.first == "degraded" {
+            return .json(["status": "degraded", "reason": words.dropFirst().joined(separator: ",")])
+        }
         throw Failure(.serviceUnavailable, "some groups are unavailable: run 'skein status'")
     }
 

@@ -9,7 +9,10 @@ struct Status: ParsableCommand {
         discussion: """
             Asks every node for its own state, and prints a verdict, the nodes, and the groups that need attention. \
             Exits with 0 if the cluster is healthy, with 1 if it is degraded, and with 2 if some group is unavailable \
-            or the member cannot be asked.
+            or the member cannot be asked. A cluster is also degraded while it refuses writes, or has too few nodes for \
+            its replication-factor.
+
+            With --wait the exit code says only whether a node can be stopped safely.
             """)
 
     @OptionGroup var member: Member
@@ -40,11 +43,11 @@ struct Status: ParsableCommand {
             do {
                 let status = try await admin.status()
                 // With fewer than three replicas, waiting would not help.
-                let isFinal = status.verdict == .healthy && status.groups.contains { $0.wanted < 3 }
+                let isFinal = status.isSettled && status.groups.contains { $0.inSync < 3 }
                 if isLast || isFinal || status.isSafeToStopNode {
                     Output.result(status.json) { Self.lines(status) }
-                    throw ExitCode(
-                        max(status.verdict.code, wait && !status.isSafeToStopNode ? 1 : 0))
+                    guard wait else { throw ExitCode(status.verdict.code) }
+                    throw ExitCode(status.isSafeToStopNode ? 0 : max(1, status.verdict.code))
                 }
                 obstacle = status.summary
             } catch let error as AdminError {
@@ -114,11 +117,7 @@ struct Status: ParsableCommand {
                 if hasStorage { row += storage(of: node) }
                 return hasLabels ? row + [node.member.machine, node.member.zone] : row
             })
-        if let count = status.scarceMachines {
-            lines.append(
-                "too few hosts: \(count) for replication-factor \(status.replicationFactor). Add a host, or lower the factor"
-            )
-        }
+        lines += status.remedies
         for node in status.nodes {
             guard let problem = node.storage.flatMap({ storageProblems[$0.status] }) else {
                 continue

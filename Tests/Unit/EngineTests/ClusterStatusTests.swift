@@ -46,7 +46,7 @@ extension EngineCluster {
     }
 
     private func formed(nodes: Int = 3) throws -> EngineCluster {
-        let cluster = try EngineCluster.formed(nodes: nodes)
+        let cluster = try EngineCluster.formed(nodes: nodes) { $0.replicationFactor = nodes }
         cluster.run(milliseconds: 1000)
         let verdict = try status(cluster).verdict
         try #require(verdict == .healthy)

@@ -76,7 +76,7 @@ extension EngineCluster {
     }
 
     @Test func `a node that loads or waits to join is not ready`() throws {
-        let cluster = try EngineCluster.formed()
+        let cluster = try EngineCluster.formed { $0.replicationFactor = 3 }
         let (node, new) = (cluster.follower(), try cluster.addNode())
         try cluster.restartLoading(node)
         #expect(try ask("SKEIN.READY", node, cluster).hasPrefix("-LOADING"))

@@ -455,6 +455,14 @@ extension Clients {
     /// The import that the connection has joined with CLIENT IMPORT-SOURCE.
     public func importID(of index: Int) -> UInt32? { sessions[index].migration.importID }
 
+    /// Whether some connection has joined the import with this id.
+    public func hasImporter(_ id: UInt32) -> Bool {
+        sessions.openIndices.contains { sessions[$0].migration.importID == id }
+    }
+
+    /// Whether CLIENT PAUSE is holding writes.
+    public var isPaused: Bool { dispatcher.pause.isActive }
+
     /// `CLIENT IMPORT-SOURCE id | ON | OFF`. ON joins the current import. Returns the error, if any.
     private mutating func setImport(
         _ index: Int, _ request: NodeRequest, _ context: borrowing NodeContext

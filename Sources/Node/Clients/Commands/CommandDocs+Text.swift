@@ -411,7 +411,7 @@ extension CommandDocs {
         skein.feed verb [argument]...: Only nodes send this.
         skein.forget node: Removes a node from the cluster.
         skein.groups: Lists the Raft groups.
-        skein.health: Returns the cluster's health in one word.
+        skein.health [WITHREASONS]: Returns the cluster's health in one word, or with the reasons for it.
         skein.hotkeys: Lists the keys that this node's clients use most.
         skein.import (BEGIN | RENEW id | END id | ENDED): Manages the id that shuts out earlier importers.
         skein.largest cursor: Lists the largest keys of one page of a scan.

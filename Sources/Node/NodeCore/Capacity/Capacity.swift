@@ -33,6 +33,8 @@ public struct Capacity {
     public var announcedBytes = 0
     /// See `Hello.isMemoryFull`.
     public var isAnnouncedFull = false
+    /// See `Hello.refusesForMemory`.
+    public var announcedRefusal: GrowthRefusal?
     /// When the WAL's disk became short of space.
     private var shortSince: Instant?
     /// When to retry transferring leadership away because of low disk space.

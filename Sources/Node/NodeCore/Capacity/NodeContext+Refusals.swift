@@ -24,6 +24,14 @@ extension NodeContext {
         return capacity.refusal
     }
 
+    /// The same for the first of the groups that this node leads in which it refuses them.
+    public func growthRefusal(asLeaderOf replicas: borrowing LocalReplicas) -> GrowthRefusal? {
+        for group in replicas.ids.data where replicas[group].isLeader {
+            if let refusal = growthRefusal(in: group) { return refusal }
+        }
+        return nil
+    }
+
     /// Whether a peer might, as leader, add more data than this node may hold.
     public var hasLargerPeer: Bool {
         cluster.peers.contains { Self.isLimit(dataBytesMax, below: $0.hello?.maxMemory ?? 0) }

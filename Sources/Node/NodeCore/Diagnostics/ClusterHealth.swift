@@ -1,11 +1,12 @@
 public import Cluster
+internal import Configuration
 public import Raft
 internal import Replication
 
 /// Whether a cluster serves all of its keys, and whether all replicas are up: the reply to SKEIN.HEALTH.
 public enum HealthVerdict: String, Sendable {
     case healthy
-    /// Every group serves, but some have less redundancy than they should.
+    /// Every group serves, but some have less redundancy than they should, or writes are refused.
     case degraded
     /// Some group does not serve.
     case unavailable
@@ -34,8 +35,11 @@ public struct ClusterHealth {
     public init(_ replicas: borrowing LocalReplicas, _ context: borrowing NodeContext) {
         guard context.whyNoMember == nil, let map = context.map else { return }
         let reached = context.reachedNodes()
-        var loading = reached.filter { context.liveness.isLoading($0) }
-        if context.isLoading { loading.insert(context.id) }
+        var impaired = reached.filter {
+            context.liveness.isLoading($0) || context.cluster.space(of: $0) ?? .ample != .ample
+        }
+        if context.isLoading || context.capacity.onDisk != .ample { impaired.insert(context.id) }
+        let wanted = context.replicasWanted
         for group in [GroupID.system] + map.groups.map({ GroupID($0.id) }) {
             let voters = replicas.voters(of: group, in: map)
             let down = voters.filter { !reached.contains($0) }
@@ -51,8 +55,8 @@ public struct ClusterHealth {
                 } else if !reachesLeader {
                     // Each split begins with a group that has no leader yet.
                     map.group(group.raw)?.parent == nil ? .noLeader : .degraded
-                } else if !down.isEmpty || voters.contains(where: loading.contains)
-                    || group != .system && voters.count < map.replicasPossible()
+                } else if !down.isEmpty || voters.contains(where: impaired.contains)
+                    || group != .system && voters.count < wanted
                 {
                     .degraded
                 } else {
@@ -71,9 +75,19 @@ public struct ClusterHealth {
     }
 }
 
+extension NodeContext {
+    /// How many replicas each group of a healthy cluster has: `replication-factor`. The exception is a standalone node, which
+    /// is configured to run alone and never had a peer.
+    public var replicasWanted: Int {
+        guard let map else { return 0 }
+        return configuration.foundsAlone && map.founders == [map.lastNode]
+            ? 1 : map.replicationFactor
+    }
+}
+
 extension ClusterMap {
-    /// How many replicas each group should have: `replication-factor`, unless the cluster has too few nodes for that.
-    /// Nodes that are merely down count. So do nodes that share a machine: too few machines make a cluster degraded.
+    /// How many replicas each group can have: `replication-factor`, unless the cluster has too few nodes for that.
+    /// Nodes that are merely down count. So do nodes that share a machine.
     public func replicasPossible() -> Int {
         let nodes = staying.filter { !$0.isDrained }
         let withKeys = nodes.count { !$0.isWitness }

@@ -10,7 +10,7 @@ enum Readiness {
             "skein.ready", arity: 1, [.readonly, .noMulti, .noAuth, .fast], [.fast, .connection],
             ready),
         CommandSpec(
-            "skein.health", arity: 1, [.noMulti, .noAuth, .loading, .stale], [.slow, .connection],
+            "skein.health", arity: -1, [.noMulti, .noAuth, .loading, .stale], [.slow, .connection],
             scope: .node(.health), tips: [.nondeterministicOutput]),
     ]
 

@@ -376,7 +376,7 @@ enum InfoReport {
     }
 
     private static func raft(_ engine: borrowing Engine) -> [String] {
-        let health = ClusterHealth(engine.groups.replicas, engine.context)
+        let health = HealthReport(engine)
         var lines = [
             "raft_node_id:\(engine.membership.id.raw)",
             "raft_node_name:\(engine.context.configuration.nodeName)",
@@ -387,8 +387,9 @@ enum InfoReport {
             "raft_groups_active:\(engine.groups.replicas.active.count)",
             "raft_num_nodes:\(engine.membership.members.count { !$0.isLeaving })",
             "raft_health:\(health.verdict.rawValue)",
-            "raft_unavailable_groups:\(health.unavailableCount)",
-            "raft_degraded_groups:\(health.degradedCount)",
+            "raft_unavailable_groups:\(health.cluster.unavailableCount)",
+            "raft_degraded_groups:\(health.cluster.degradedCount)",
+            "raft_writes_refused:\(health.refusalFlags)",
         ]
         for group in engine.groups.replicas.ids {
             let leader =

@@ -1,4 +1,5 @@
 internal import Bytes
+internal import Clients
 internal import Cluster
 internal import Configuration
 internal import Groups
@@ -84,9 +85,13 @@ enum StatusReport {
         // Each change of the map increments one of these counters.
         let changes =
             engine.membership.map.map { $0.epoch + $0.revision + UInt64($0.clusterVersion) } ?? 0
+        let refusals = HealthReport.ownRefusals(engine)
+        let hasImporter =
+            refusals.contains(.importMode)
+            && engine.clients.hasImporter(engine.context.access.importID)
         return Line(
             texts: [
-                ("kind", "self"),
+                ("kind", "self"), ("refusals", refusals.map(\.rawValue).joined(separator: ",")),
                 ("cluster", engine.membership.map.map(PublicID.replicationID) ?? ""),
                 ("state", state), ("reason", engine.context.whyNoMember ?? ""),
                 ("relayed", engine.context.diagnostics.host.relayedPeers.joined(separator: ",")),
@@ -97,6 +102,8 @@ enum StatusReport {
                 ("settings-version", Int(clamping: engine.membership.map?.settings.version ?? 0)),
                 ("replication-factor", engine.membership.map?.replicationFactor ?? 0),
                 ("replicas-possible", engine.membership.map?.replicasPossible() ?? 0),
+                ("replicas-wanted", engine.context.replicasWanted),
+                ("importer", hasImporter ? 1 : 0),
                 ("http-port", engine.context.configuration.httpPorts.first ?? 0),
                 ("scarce-hosts", engine.membership.map?.scarceMachines ?? 0),
             ])
