@@ -235,7 +235,7 @@ prepare_mutate() { need_to_build; }
 
 prepare_security() {
     [ -n "${SKEIN_SERVER:-}" ] || { build_release skein-server skein && build_gateway; } >&2
-    need_redis_cli
+    need_redis_server
     need openssl openssl testssl testssl.sh faketime faketime pgrep procps ip iproute2 unshare util-linux
     install_redis_py
 }

@@ -1,10 +1,11 @@
 """Attacks real nodes, and uses them with TLS, users, tokens and encrypted files."""
 
 from .. import trials
-from . import audit, checklist, encryption, gateway, intruders, memory, peers, permissions, revocation, settings, tls
+from . import audit, checklist, encryption, gateway, intruders, memory, peers, permissions, revocation, settings, subcommands, tls, verdicts
 from .support import Site
 
-MODULES = audit, checklist, encryption, gateway, intruders, memory, peers, permissions, revocation, settings, tls  # they register the trials
+# They register the trials.
+MODULES = audit, checklist, encryption, gateway, intruders, memory, peers, permissions, revocation, settings, subcommands, tls, verdicts
 
 
 def main():
