@@ -57,3 +57,12 @@ enum RawArguments {
     }
     return text
 }
+
+/// Validates the source of an import, or the target of an export.
+func checkFileOrRedisURL(_ text: String) throws {
+    let isRedisURL = ["redis://", "rediss://"].contains { text.utf8.starts(with: $0.utf8) }
+    guard isRedisURL || !isRemoteLocation(text) else {
+        throw ValidationError(
+            "The file must be a local path, and a URL must begin with redis:// or rediss://.")
+    }
+}

@@ -121,8 +121,8 @@ def exit_code_zero_means_done(site):
 
     # From an empty directory, which must stay empty.
     elsewhere = "sh", "-c", 'mkdir -p "$0" && cd "$0" && ! "$@" && rmdir "$0"', site.path("empty")
-    for place in "s3://bucket/x", "file:///backups", "backup@vault:/backups":
-        for words in ["backup", place, "-p", node.port], ["export", place, "-p", node.port], ["recover", node.dir, "--into", place]:
+    for place in "s3://bucket/x", "file:///backups", "redis:/typo", "backup@vault:/backups":
+        for words in [[name, place, "-p", node.port] for name in ("backup", "export", "import")] + [["recover", node.dir, "--into", place]]:
             assert "local path" in run(*elsewhere, TOOL, *words)
         for directive in "--dir", "--backup-dir":
             assert "local path" in run(*elsewhere, SERVER, directive, place, "--check-config")
@@ -157,7 +157,7 @@ def passwords_leave_the_process_list(site):
     address = "127.0.0.1:%d" % listener.getsockname()[1]
     for words in (["status", "-a", "hunter2"], ["status", "--password=hunter2"], ["--url=redis://admin:hunter2@" + address, "get", "k"],
                   ["config", "set", "requirepass", "hunter2"], ["import", "redis://:hunter2@source"]):
-        process = nodes.spawn(site.cleanup, TOOL, *words, "-h", address)
+        process = nodes.spawn(site.cleanup, TOOL, *words, "--host", address)
         with listener.accept()[0]:
             shown = run("cat", "/proc/%d/cmdline" % process.pid)
             process.kill()

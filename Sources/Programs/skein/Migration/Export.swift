@@ -65,10 +65,7 @@ struct Export: ParsableCommand {
     }
 
     func validate() throws {
-        if !file.hasPrefix("redis"), isRemoteLocation(file) {
-            throw ValidationError(
-                "The file must be a local path, and a URL must begin with redis:// or rediss://.")
-        }
+        try checkFileOrRedisURL(file)
         guard file.contains("://") == live.cutOver, !live.cutOver || from == nil else {
             throw ValidationError("A URL and --cut-over go together, and exclude --from.")
         }

@@ -73,6 +73,7 @@ struct Import: ParsableCommand {
     private var isLive: Bool { source.contains("://") }
 
     func validate() throws {
+        try checkFileOrRedisURL(source)
         if merge, flush || isLive {
             throw ValidationError("--merge is for a file, and excludes --flush.")
         }
