@@ -275,7 +275,8 @@ def maximum_size(site):
     errors = write(client, range(COUNT))
     assert errors and all(isinstance(error, Error) and error.startswith("OOM") for error in errors), errors[:1]
     assert 5000 < client("DBSIZE") < 6500
-    assert "storage-max-size is reached" in run(TOOL, "status", "-p", client.port, code=None)
+    report = run(TOOL, "status", "-p", client.port, code=1)
+    assert "storage-max-size is reached" in report and "writes refused (memory-full)" in report, report
     client("CONFIG SET maxmemory-policy allkeys-lru")
     same(write(client, range(COUNT)), [])
     assert number(client, "evicted_keys") > 0 and number(client, "cold_bytes") < 17 << 20
