@@ -65,7 +65,10 @@ public enum JSON: Sendable {
 
 /// Reading a document. What is missing, or has another type, counts as empty.
 extension JSON {
-    public subscript(name: String) -> JSON { fields.first { $0.0 == name }?.1 ?? .null }
+    /// The first field whose name has exactly these bytes.
+    public subscript(name: String) -> JSON {
+        fields.first { $0.0.utf8.elementsEqual(name.utf8) }?.1 ?? .null
+    }
 
     public var fields: [(String, JSON)] {
         if case .object(let fields) = self { fields } else { [] }

@@ -16,7 +16,7 @@ extension ClusterAdmin {
             func shown(_ value: String?) -> JSON {
                 Self.secrets.contains(name) && value?.isEmpty == false ? "(hidden)" : JSON(value)
             }
-            let isUniform = Set(values.map { $0[name] }).count == 1
+            let isUniform = Set(values.map { $0[name].map { Array($0.utf8) } }).count == 1
             return [
                 "name": .string(name), "scope": .string(scopes.fields[name] ?? "restart"),
                 "value": isUniform ? shown(values[0][name]) : .null,

@@ -68,8 +68,11 @@ public struct Command: Sendable, Hashable {
 
     init(words: [[UInt8]]) { self.words = words }
 
-    /// In upper case.
-    var name: String { String(decoding: words[0], as: UTF8.self).uppercased() }
+    /// In upper case. Bytes beyond ASCII become `?`: by Unicode's rules, such a name could pass for another command's.
+    var name: String {
+        String(decoding: words[0].map { $0 < 0x80 ? $0 : UInt8(ascii: "?") }, as: UTF8.self)
+            .uppercased()
+    }
 
     /// Appends the command in RESP.
     func encode(into output: inout ByteBuffer) { Self.encode([], words, into: &output) }

@@ -49,10 +49,12 @@ public enum Reply: Sendable, Hashable {
     /// The elements of an array or a set; nil for any other reply.
     public var array: [Reply]? { if case .array(let elements) = self { elements } else { nil } }
 
-    /// The value of a map's field; nil if there is none.
+    /// The value of the map's field whose name has exactly these bytes; nil if there is none.
     public subscript(name: String) -> Reply? {
         guard case .map(let fields) = self else { return nil }
-        return fields.first { $0.name.string == name }?.value
+        return fields.first {
+            ($0.name.bytes ?? $0.name.string?.argumentBytes) == name.argumentBytes
+        }?.value
     }
 }
 

@@ -116,7 +116,7 @@ public final class SkeinClient: Service, Sendable {
     let sessions: OnceSessions
     let facts = CommandFacts()
     /// The digests of the scripts that the cluster has, by their source.
-    let scriptDigests = NIOLockedValueBox<[String: String]>([:])
+    let scriptDigests = NIOLockedValueBox<[[UInt8]: String]>([:])
     let logger: Logger
     private let shutdown = NIOLockedValueBox<[CheckedContinuation<Void, Never>]?>([])
     private let retries = Counter(label: "skein_client_retries_total")

@@ -11,6 +11,13 @@ public struct Subscription: AsyncSequence, Sendable {
         /// Messages before this one may be missing: the connection was replaced, or the reader fell behind.
         public var followsGap: Bool
 
+        /// Compares the names by their bytes, as the server does.
+        public static func == (left: Message, right: Message) -> Bool {
+            left.channel.argumentBytes == right.channel.argumentBytes
+                && left.pattern?.argumentBytes == right.pattern?.argumentBytes
+                && left.payload == right.payload && left.followsGap == right.followsGap
+        }
+
         /// The payload as text, with invalid UTF-8 repaired.
         public var text: String { String(decoding: payload, as: UTF8.self) }
     }

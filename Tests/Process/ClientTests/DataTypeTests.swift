@@ -31,6 +31,16 @@ extension LiveTests {
         #expect(try await hash.all() == ["a": 3])
         #expect(try await client.type(of: "h") == "hash")
 
+        // These two names are equal as strings.
+        let (kate, kelvin) = ("Kate", "\u{212A}ate")
+        #expect(try await client.hash("twins").set([kate: "1", kelvin: "2"]) == 2)
+        let twins = try await client.hash("twins").all()
+        #expect([twins[kate], twins[kelvin]] == ["1", "2"])
+        #expect(try await client.command("HGETALL", "twins")[kelvin]?.string == "2")
+        for name in [kate, kelvin] {
+            #expect(try await client.evaluate("return '\(name)'").bytes == Array(name.utf8))
+        }
+
         let list = client.list("l")
         try await list.push(["b", "c", "b", "d"])
         try await list.push(["a"], at: .first)

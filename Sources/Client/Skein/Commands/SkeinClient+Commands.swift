@@ -199,7 +199,10 @@ extension Reply {
         }
     }
 
-    func dictionary<Value: CommandResult>() throws -> [String: Value] {
-        Dictionary(try fields.map { (try $0.name.value(), try $0.value.value()) }) { $1 }
+    func namedValues<Value: CommandResult>() throws -> NamedValues<Value> {
+        NamedValues(
+            try fields.map {
+                (key: try $0.name.value([UInt8].self), value: try $0.value.value(Value.self))
+            })
     }
 }

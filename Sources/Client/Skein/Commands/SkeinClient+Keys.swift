@@ -52,9 +52,10 @@ extension SkeinClient {
     /// Stores several strings at once.
     ///
     /// - Throws: `SkeinError`.
-    public func set(_ values: [String: any CommandArgument]) async throws {
+    public func set(_ values: NamedValues<any CommandArgument>) async throws {
         if !values.isEmpty {
-            try await write("MSET", values.flatMap { [$0, $1] as [any CommandArgument] })
+            try await write(
+                "MSET", values.flatMap { [$0.nameBytes, $0.value] as [any CommandArgument] })
         }
     }
 

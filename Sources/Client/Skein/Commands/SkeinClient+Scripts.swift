@@ -28,12 +28,12 @@ extension SkeinClient {
     }
 
     private func digest(of script: String) async throws -> String {
-        if let known = scriptDigests.withLockedValue({ $0[script] }) { return known }
+        if let known = scriptDigests.withLockedValue({ $0[script.argumentBytes] }) { return known }
         // Loading it twice does no harm.
         let digest: String = try await read("SCRIPT", ["LOAD", script]).value()
         scriptDigests.withLockedValue { digests in
             if digests.count >= Self.scriptsMax { digests.removeAll() }
-            digests[script] = digest
+            digests[script.argumentBytes] = digest
         }
         return digest
     }

@@ -26,19 +26,20 @@ public struct SkeinHash<Value: CommandArgument & CommandResult>: Sendable {
     /// All fields with their values.
     ///
     /// - Throws: `SkeinError`; `refused` if the key holds another type, `unexpectedValue` if an element is not a `Value`.
-    public func all() async throws -> [String: Value] {
-        try await client.read("HGETALL", [key]).dictionary()
+    public func all() async throws -> NamedValues<Value> {
+        try await client.read("HGETALL", [key]).namedValues()
     }
 
     /// Stores values, and returns how many of the fields are new.
     ///
     /// - Throws: `SkeinError`; `refused` if the key holds another type.
     @discardableResult
-    public func set(_ values: [String: Value]) async throws -> Int {
+    public func set(_ values: NamedValues<Value>) async throws -> Int {
         values.isEmpty
             ? 0
             : try await client.write(
-                "HSET", [key] + values.flatMap { [$0, $1] as [any CommandArgument] }
+                "HSET",
+                [key] + values.flatMap { [$0.nameBytes, $0.value] as [any CommandArgument] }
             ).value()
     }
 

@@ -5,7 +5,7 @@ public struct SkeinStream<Value: CommandArgument & CommandResult>: Sendable {
     let client: SkeinClient
     let key: [UInt8]
 
-    public typealias Entry = (id: String, fields: [String: Value])
+    public typealias Entry = (id: String, fields: NamedValues<Value>)
 
     /// Appends an entry, and returns its id.
     ///
@@ -13,10 +13,11 @@ public struct SkeinStream<Value: CommandArgument & CommandResult>: Sendable {
     ///
     /// - Throws: `SkeinError`; `refused` if the key holds another type, or there are no fields.
     @discardableResult
-    public func append(_ fields: [String: Value], keeping length: Int? = nil) async throws -> String
+    public func append(_ fields: NamedValues<Value>, keeping length: Int? = nil) async throws
+        -> String
     {
         let limit: [any CommandArgument] = length.map { ["MAXLEN", "~", $0] } ?? []
-        let words = fields.sorted { $0.key < $1.key }.flatMap { [$0, $1] as [any CommandArgument] }
+        let words = fields.flatMap { [$0.nameBytes, $0.value] as [any CommandArgument] }
         return try await client.write("XADD", [key] + limit + ["*"] + words).value()
     }
 
@@ -105,7 +106,7 @@ public struct SkeinStream<Value: CommandArgument & CommandResult>: Sendable {
 
     private static func entries(_ reply: Reply?) throws -> [Entry] {
         try (reply?.array ?? []).map { try $0.elements(2) }.map {
-            (try $0[0].value(), try $0[1].dictionary())
+            (try $0[0].value(), try $0[1].namedValues())
         }
     }
 }
