@@ -4,10 +4,10 @@ internal import NIOConcurrencyHelpers
 final class CommandFacts: Sendable {
     /// These work before the client has logged in, and COMMAND does not.
     private let known = NIOLockedValueBox<[String: Repetition]>([
-        "SKEIN.READY": .harmless, "SKEIN.HEALTH": .harmless,
+        "SKEIN.READY": .harmless, "SKEIN.HEALTH": .harmless, "SKEIN.PROXY": .harmless,
         // These are common among users who may not run COMMAND.
         "SKEIN.SESSION": .harmless, "SKEIN.RANGE": .harmless, "SCAN": .harmless, "GET": .harmless,
-        "MGET": .harmless,
+        "MGET": .harmless, "GETRANGE": .harmless, "SKEIN.CHANGES": .harmless,
         "SET": .once, "DEL": .once,
     ])
 

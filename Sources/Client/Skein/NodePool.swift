@@ -328,6 +328,11 @@ final class NodePool: Sendable {
             _ = try await connection.ask(["RESET"])
             _ = try await connection.ask(["SKEIN.STRICT"])
         }
+        for command in configuration.preamble {
+            if case .error(let error) = try await connection.ask(command) {
+                throw SkeinError.refused(error)
+            }
+        }
         var words = ["HELLO", "3"]
         if let credentials = configuration.credentials {
             words += ["AUTH", credentials.user, credentials.password]
@@ -352,7 +357,9 @@ final class NodePool: Sendable {
 
     /// Learns from a node which nodes there are and who leads.
     private func askForLeaders(over connection: Connection) async {
-        guard let nodes = try? await connection.ask(["SKEIN.NODES"]).array else { return }
+        guard configuration.discoversNodes || state.withLockedValue({ $0.nodes.count > 1 }),
+            let nodes = try? await connection.ask(["SKEIN.NODES"]).array
+        else { return }
         state.withLockedValue { state in
             for node in nodes {
                 guard let host = node["host"]?.string, let port = node["port"]?.integer,
@@ -394,8 +401,12 @@ final class NodePool: Sendable {
 extension Connection {
     /// Sends one command of the client's own.
     func ask(_ words: [String]) async throws -> Reply {
+        try await ask(Command(words: words.map { Array($0.utf8) }))
+    }
+
+    func ask(_ command: Command) async throws -> Reply {
         var bytes = ByteBuffer()
-        Command(words: words.map { Array($0.utf8) }).encode(into: &bytes)
+        command.encode(into: &bytes)
         let delivery = await send(Request(bytes: bytes, replyCount: 1))
         guard let reply = delivery.replies.first else {
             throw SkeinError.notExecuted(delivery.failure ?? "no reply")

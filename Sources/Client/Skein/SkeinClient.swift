@@ -47,6 +47,8 @@ public final class SkeinClient: Service, Sendable {
         /// Whether nodes close the connections as soon as `credentials` would no longer be accepted, instead of letting them
         /// stay logged in. For proxies that share connections among callers.
         public var isLoginStrict = false
+        /// Commands for each new connection, before `credentials`. If one gets an error, the connection is not used.
+        public var preamble: [Command] = []
 
         public init() {}
     }
@@ -158,6 +160,8 @@ public final class SkeinClient: Service, Sendable {
         }
     }
 
+    deinit { Task { [pool] in await pool.close() } }
+
     /// Waits for a graceful shutdown, then closes the client: for `ServiceGroup`. The client also works without.
     ///
     /// - Throws: nothing; `Service` demands the signature.
@@ -184,7 +188,7 @@ public final class SkeinClient: Service, Sendable {
         for continuation in waiting { continuation.resume() }
     }
 
-    /// Closes all connections. Later commands fail with `SkeinError.closed`.
+    /// Closes all connections. Later commands fail with `SkeinError.closed`. Releasing the last reference closes them, too.
     public func close() async {
         endRun()
         await pool.close()

@@ -64,7 +64,11 @@ extension SkeinClient {
             of: Subscription.Message.self, bufferingPolicy: .bufferingOldest(max(1, capacity)))
         let subscriber = Subscriber(pool: pool, channels: channels, patterns: patterns, sink: sink)
         let first = try await subscriber.connect()
-        let task = Task { await subscriber.run(first) }
+        let task = Task {
+            await subscriber.run(first)
+            // Releasing the client would close the connection.
+            withExtendedLifetime(self) {}
+        }
         sink.onTermination = { _ in task.cancel() }
         return Subscription(messages: messages)
     }
