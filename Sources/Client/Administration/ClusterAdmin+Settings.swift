@@ -3,6 +3,13 @@ public import JSONValue
 extension ClusterAdmin {
     private static let secrets: Set = ["requirepass", "masterauth", "tls-key-file-pass"]
 
+    /// Hides a URL's user and password. The user alone may be an API key.
+    private static func withoutCredentials(_ url: String) -> String {
+        guard let at = url.utf8.lastIndex(of: UInt8(ascii: "@")) else { return url }
+        return url.prefix { $0 != ":" } + "://(hidden)"
+            + String(decoding: url.utf8[at...], as: UTF8.self)
+    }
+
     /// `cluster`, `node` or `restart`, by directive.
     private func scopes() async throws -> ReplyFields {
         ReplyFields(try await link.call(["SKEIN.SCOPES"]))
@@ -14,7 +21,9 @@ extension ClusterAdmin {
         let (scopes, values) = (try await scopes(), replies.map { ReplyFields($0.reply).fields })
         let rows: [JSON] = Set(values.flatMap(\.keys)).sorted().map { name in
             func shown(_ value: String?) -> JSON {
-                Self.secrets.contains(name) && value?.isEmpty == false ? "(hidden)" : JSON(value)
+                if name == "otlp-endpoint" { return JSON(value.map(Self.withoutCredentials)) }
+                return Self.secrets.contains(name) && value?.isEmpty == false
+                    ? "(hidden)" : JSON(value)
             }
             let isUniform = Set(values.map { $0[name].map { Array($0.utf8) } }).count == 1
             return [
