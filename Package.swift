@@ -67,12 +67,12 @@ let packages: [(url: String, from: Version)] = [
     ("https://github.com/apple/swift-log", "1.16.0"),
     ("https://github.com/apple/swift-argument-parser", "1.8.0"),
     ("https://github.com/apple/swift-nio", "2.80.0"),
-    ("https://github.com/apple/swift-nio-ssl", "2.30.0"),
-    ("https://github.com/vapor/jwt-kit", "5.1.0"),
+    ("https://github.com/apple/swift-nio-ssl", "2.37.0"),
+    ("https://github.com/vapor/jwt-kit", "5.7.0"),
     ("https://github.com/apple/swift-metrics", "2.7.0"),
     ("https://github.com/apple/swift-distributed-tracing", "1.3.0"),
     ("https://github.com/swift-server/swift-service-lifecycle", "2.8.0"),
-    ("https://github.com/hummingbird-project/hummingbird", "2.20.0"),
+    ("https://github.com/hummingbird-project/hummingbird", "2.28.0"),
 ]
 
 let deque = Target.Dependency.product(name: "DequeModule", package: "swift-collections")
@@ -205,7 +205,7 @@ let targets: [Target] = [
         dependencies: [
             "Skein", "Administration", "JSONValue", "CConsole", tracing,
             .product(name: "NIOHTTP1", package: "swift-nio"), hummingbird,
-            .product(name: "HummingbirdTLS", package: "hummingbird"),
+            .product(name: "NIOSSL", package: "swift-nio-ssl"),
             .product(name: "JWTKit", package: "jwt-kit"), arguments,
         ],
         path: "Sources/Programs/skein-gateway",

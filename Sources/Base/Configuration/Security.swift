@@ -86,6 +86,8 @@ public struct GatewayDirectives: Equatable, Sendable {
     public var usesTLS = false
     /// `http-allowed-hosts`.
     public var hosts: [String] = []
+    /// `http-trusted-proxies`: addresses and networks.
+    public var proxies: [String] = []
     /// `http-jwt-algorithm`; `none` turns tokens off.
     public var algorithm = Algorithm.none
     /// The other `http-jwt-` directives.
@@ -243,6 +245,7 @@ extension Directive {
         .integer("otlp-sample-percent", \.gateway.tracePercent, 0...100, .atStart),
         .flag("http-tls", \.gateway.usesTLS, .atStart),
         list("http-allowed-hosts", \.gateway.hosts),
+        list("http-trusted-proxies", \.gateway.proxies),
         .choice("http-jwt-algorithm", \.gateway.algorithm, .atStart),
         .text("http-jwt-key-file", \.gateway.keyFile, .atStart),
         .text("http-jwt-jwks-file", \.gateway.keySetFile, .atStart),

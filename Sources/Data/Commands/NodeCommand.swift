@@ -11,7 +11,8 @@ public enum NodeCommand: Sendable {
     case command(TableCommand)
     case config(ConfigCommand)
     case access(AccessCommand)
-    case strictLogin
+    /// SKEIN.STRICT and SKEIN.PROXY.
+    case strictLogin, proxy
     case memory(MemoryCommand)
     case info, debug, monitor, backgroundSave, lastSave
     case nodes, meet, forget, transfer

@@ -52,6 +52,8 @@ public final class NodeHost {
     private let reserve: DiskReserve
     private let manager = ServiceManager()
     private var gateway: GatewayKeeper?
+    /// The options for TLS with which it was started.
+    private var gatewayTLS: [String] = []
     private var joining: JoinRequest?
     private var mustRecordJoin = false
 
@@ -88,7 +90,7 @@ public final class NodeHost {
         credentials = places.credentials
         triedSources = credentials.sources
         secrets.seed = secureRandomBytes(32)
-        if configuration.gateway.algorithm != .none {
+        if !configuration.httpPorts.isEmpty {
             secrets.gatewayToken = secureRandomBytes(32).hexadecimal
         }
         auditLog =
@@ -142,7 +144,21 @@ public final class NodeHost {
             program: facts.programBeside("skein-gateway"),
             arguments: GatewayKeeper.arguments(addresses, configuration.httpPorts)
                 + GatewayKeeper.arguments(configuration),
-            token: secrets.gatewayToken, log)
+            secrets: [
+                "SKEIN_GATEWAY_TOKEN=\(secrets.gatewayToken)",
+                "SKEIN_OTLP_ENDPOINT=\(configuration.gateway.traceEndpoint)",
+            ], log)
+        gatewayTLS = GatewayKeeper.tlsArguments(configuration)
+    }
+
+    /// Restarts the gateway if CONFIG SET has changed a TLS directive that it follows.
+    private func updateGateway() {
+        guard let old = gateway, GatewayKeeper.tlsArguments(engine.configuration) != gatewayTLS
+        else { return }
+        do {
+            try startGateway()
+            old.stop()
+        } catch { say(.warning, "gateway-not-started error=\"\(error)\"") }
     }
 
     /// Asks to be taken into a cluster if `join` names members.
@@ -294,6 +310,7 @@ public final class NodeHost {
                 )
             }
         }
+        updateGateway()
         links.probeDirectPaths()
         var facts = facts.reading()
         facts.clientsMax = DescriptorLimit.clientsMax(

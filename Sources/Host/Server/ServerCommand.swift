@@ -110,6 +110,17 @@ public enum ServerCommand {
         if !audit.isEmpty, access(access(audit, F_OK) == 0 ? audit : folder, W_OK) != 0 {
             throw NodeStartError("audit-log-file: \(currentError("write", audit))")
         }
+        for proxy in gateway.proxies {
+            let parts = proxy.split(separator: "/", maxSplits: 1, omittingEmptySubsequences: false)
+            var address = in6_addr()
+            let (family, bits) = proxy.contains(":") ? (AF_INET6, 128) : (AF_INET, 32)
+            guard inet_pton(family, String(parts[0]), &address) == 1,
+                parts.count == 1 || (0...bits).contains(Int(parts[1]) ?? -1)
+            else {
+                throw NodeStartError(
+                    "http-trusted-proxies: '\(proxy)' is neither an IP address nor a network")
+            }
+        }
         guard gateway.algorithm != .none else { return }
         let key = try TextFile.read(gateway.keyFile + gateway.keySetFile)
         if gateway.algorithm.rawValue.hasPrefix("hs"), key.utf8.count(where: { $0 != 0x0A }) < 32 {

@@ -74,6 +74,13 @@ extension Engine {
         case .config(let command): return config(index, command, request)
         case .access(let command): return access(index, command, request)
         case .strictLogin: return clients.makeLoginStrict(index, &context)
+        case .proxy:
+            switch clients.proxy(index, request, &context) {
+            case .done(let step): return step
+            case .askAll(let grant):
+                let words = NodeRequest(words: ["SKEIN.ASK", "ALL"]).arguments + grant.arguments
+                return ask(index, NodeRequest(arguments: words), isGrant: true)
+            }
         case .memory(let command): return memory(index, command)
         case .info:
             let text = InfoReport.text(
@@ -219,7 +226,9 @@ extension Engine {
     // MARK: Other nodes
 
     /// `SKEIN.ASK node | ALL command ...`: a map from each node's number to its reply.
-    private mutating func ask(_ index: Int, _ request: NodeRequest) -> NodeCommandStep? {
+    private mutating func ask(_ index: Int, _ request: NodeRequest, isGrant: Bool = false)
+        -> NodeCommandStep?
+    {
         _ = clients.takeRefusal(index)
         let (session, version) = (clients.sessions[index].id, clients.sessions[index].resp)
         if !clients.inquiries.hasBegun(request, of: session) {
@@ -233,6 +242,7 @@ extension Engine {
             guard let command = Self.commandAboutSelf(inner) else {
                 return reply(index, Self.notAboutSelf)
             }
+            if case .proxy = command, !isGrant { return reply(index, Self.notAboutSelf) }
             if command.needsCurrentUsers, !context.access.isCurrent {
                 return reply(index, "TRYAGAIN This node's users may be outdated")
             }
@@ -273,6 +283,7 @@ extension Engine {
         case .status, .nodes, .metrics, .hotKeys, .info, .commandLog(.get), .config(.get),
             .config(.set):
             return command
+        case .proxy: return command
         default: return nil
         }
     }
@@ -308,6 +319,7 @@ extension Engine {
             } else {
                 writer.ok()
             }
+        case .proxy: clients.grantLogin(request, user: user, now: context.now.boot, to: &writer)
         default: writer.error(text: Self.notAboutSelf)
         }
         return writer.bytes.copyBytes()

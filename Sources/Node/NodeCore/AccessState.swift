@@ -26,7 +26,7 @@ public struct HostSecrets: Sendable {
     public var seed: [UInt8] = []
     /// The passwords of `joinUser`.
     public var joinTokens: [String] = []
-    /// With this password the HTTP gateway logs in as any enabled user, once it has verified a JWT; empty if it may not.
+    /// With this secret the HTTP gateway acts for its callers (`SKEIN.PROXY`); empty if there is no gateway.
     public var gatewayToken = ""
 
     public init() {}

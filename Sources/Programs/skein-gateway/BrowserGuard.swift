@@ -16,6 +16,10 @@ struct BrowserGuard: RouterMiddleware {
         _ request: Request, context: RequestInfo,
         next: (Request, RequestInfo) async throws -> Response
     ) async throws -> Response {
+        // Browsers send names in Punycode. Unicode's case mapping and equivalence would let other names pass for allowed ones.
+        guard request.head.authority?.utf8.allSatisfy({ $0 < 0x80 }) != false,
+            request.head.authority?.utf8.count ?? 0 <= 300
+        else { throw Failure(.badRequest, "the Host header is not a host name") }
         if let origin = request.headers[.origin], !Self.isConsole(request, from: origin) {
             throw Failure(.forbidden, "requests of web pages are refused")
         }
@@ -38,7 +42,10 @@ struct BrowserGuard: RouterMiddleware {
         else {
             return false
         }
-        return ["http://", "https://"].contains { $0 + authority == origin.lowercased() }
+        return ["http://", "https://"].contains {
+            ($0 + authority).utf8.elementsEqual(
+                origin.utf8.lazy.map { (0x41...0x5A).contains($0) ? $0 | 0x20 : $0 })
+        }
     }
 
     private func serves(_ host: String, path: String) async throws -> Bool {
@@ -53,7 +60,7 @@ struct BrowserGuard: RouterMiddleware {
         {
             return true
         }
-        if ["/livez", "/readyz", "/health"].contains(path) { return true }
+        if Routes.probes.contains(path) { return true }
         // A page that does not know the password gets nothing.
         return try await door.state() == .needsLogin
     }

@@ -1,51 +1,130 @@
+import ArgumentParser
+import HTTPTypes
+import Hummingbird
 import Logging
 import NIOSSL
 import Skein
+import X509
 
-/// The node's certificate, which the gateway shows to its callers and to the node. It follows changes of the files.
-struct Certificate: Sendable {
-    private struct Loaded: Sendable {
-        let chain: [NIOSSLCertificateSource]
-        let key: NIOSSLPrivateKeySource
-        let client: NIOSSLContext
+/// The options for TLS, most of them from the node's `tls-` directives.
+struct TLSOptions: ParsableArguments {
+    enum ClientCheck: String, ExpressibleByArgument, CaseIterable { case yes, no, optional }
+    enum UserField: String, ExpressibleByArgument, CaseIterable { case off, cn }
+
+    @Flag(help: "Serve HTTPS, with --cert and --key.")
+    var https = false
+
+    @Flag(help: "Reach the node over TLS. The node must be on this machine.")
+    var nodeTls = false
+
+    @Option(help: "A certificate chain as PEM; read again when it changes.")
+    var cert: String?
+
+    @Option(help: "Its private key as PEM.")
+    var key: String?
+
+    @Option(help: "The CA certificates by which callers are trusted, and by a backup the nodes.")
+    var cacert: String?
+
+    @Option(
+        help: """
+            The node's tls-auth-clients. With yes, the gateway presents --cert to the node, and with --cacert it demands a \
+            certificate of its callers.
+            """)
+    var authClients = ClientCheck.yes
+
+    @Option(help: "With cn, the common name in a caller's certificate is its user.")
+    var authClientsUser = UserField.off
+
+    func validate() throws {
+        if https || nodeTls, cert == nil || key == nil {
+            throw ValidationError("--https and --node-tls need --cert and --key")
+        }
     }
 
-    private let files: WatchedFiles<Loaded>
+    /// A node that does not demand a certificate may not trust its own as a client's.
+    var presentsCertificate: Bool { nodeTls && authClients == .yes }
 
-    init(chain: String, key: String, _ logger: Logger) throws {
-        files = try WatchedFiles([chain, key], logger) {
-            var client = TLSConfiguration.makeClientConfiguration()
-            client.certificateChain = try NIOSSLCertificate.fromPEMFile(chain).map {
-                .certificate($0)
-            }
+    /// What callers' certificates mean. They are asked for one only if it matters, because browsers then prompt their users.
+    var callers: ClientCertificates {
+        let canVerify = https && cacert != nil && authClients != .no
+        return ClientCertificates(
+            areRequired: canVerify && authClients == .yes,
+            nameUsers: canVerify && authClientsUser == .cn)
+    }
+}
+
+/// The TLS contexts for the gateway's callers and for its node. They follow changes of the files.
+struct Certificate: Sendable {
+    private let files: WatchedFiles<(client: NIOSSLContext, server: NIOSSLContext)>
+
+    /// Nil if the gateway does not use TLS.
+    init?(_ options: TLSOptions, _ logger: Logger) throws {
+        guard options.https || options.nodeTls, let chainFile = options.cert,
+            let keyFile = options.key
+        else { return nil }
+        let (callers, isPresented) = (options.callers, options.presentsCertificate)
+        let authorities = callers.areRequired || callers.nameUsers ? options.cacert : nil
+        files = try WatchedFiles([chainFile, keyFile, authorities].compactMap { $0 }, logger) {
+            let chain = try NIOSSLCertificate.fromPEMFile(chainFile).map(
+                NIOSSLCertificateSource.certificate)
             let key = NIOSSLPrivateKeySource.privateKey(
-                try NIOSSLPrivateKey(file: key, format: .pem))
-            client.privateKey = key
+                try NIOSSLPrivateKey(file: keyFile, format: .pem))
+            var client = TLSConfiguration.makeClientConfiguration()
+            if isPresented { (client.certificateChain, client.privateKey) = (chain, key) }
             // The node is on this machine, and its certificate need not name the address at which the gateway reaches it.
             client.certificateVerification = .none
+            // TLS 1.2 and 1.3, with AEADs and forward secrecy only.
+            var server = TLSConfiguration.makeServerConfiguration(
+                certificateChain: chain, privateKey: key)
+            server.minimumTLSVersion = .tlsv12
+            server.cipherSuites = "ECDHE+AESGCM:ECDHE+CHACHA20"
+            if let authorities {
+                // Probes have no certificate, so `ClientCertificates` demands it for the other paths.
+                server.certificateVerification = .optionalVerification
+                server.trustRoots = .certificates(try NIOSSLCertificate.fromPEMFile(authorities))
+                server.sendCANameList = true
+            }
             // This also checks that the key is the certificate's.
-            return Loaded(
-                chain: client.certificateChain, key: key,
-                client: try NIOSSLContext(configuration: client))
+            return (
+                try NIOSSLContext(configuration: client), try NIOSSLContext(configuration: server)
+            )
         }
     }
 
     /// For connections to the gateway's own node.
     var client: SkeinClient.TLS { SkeinClient.TLS { [files] in files.value.client } }
 
-    /// For HTTPS: TLS 1.2 and 1.3, with AEADs and forward secrecy only.
-    var server: TLSConfiguration {
-        let first = files.value
-        var server = TLSConfiguration.makeServerConfiguration(
-            certificateChain: first.chain, privateKey: first.key)
-        server.minimumTLSVersion = .tlsv12
-        server.cipherSuites = "ECDHE+AESGCM:ECDHE+CHACHA20"
-        server.sslContextCallback = { [files] _, promise in
-            let current = files.value
-            var changes = NIOSSLContextConfigurationOverride()
-            (changes.certificateChain, changes.privateKey) = (current.chain, current.key)
-            promise.succeed(changes)
+    /// For the next HTTPS connection.
+    var server: NIOSSLContext { files.value.server }
+}
+
+/// Applies `tls-auth-clients` and `tls-auth-clients-user` to the gateway's callers. The handshake has verified their certificates.
+struct ClientCertificates: RouterMiddleware {
+    let areRequired, nameUsers: Bool
+
+    func handle(
+        _ request: Request, context: RequestInfo,
+        next: (Request, RequestInfo) async throws -> Response
+    ) async throws -> Response {
+        if areRequired, !Routes.probes.contains(request.uri.path),
+            await certificate(of: Caller.current) == nil
+        {
+            throw Failure(.forbidden, "a client certificate is required (tls-auth-clients)")
         }
-        return server
+        return try await next(request, context)
+    }
+
+    /// The user that the caller's certificate names, if any. Like the node, it takes the first common name.
+    func user(of caller: Caller?) async -> [UInt8]? {
+        guard nameUsers, let encoded = try? await certificate(of: caller)?.toDERBytes(),
+            let subject = try? X509.Certificate(derEncoded: encoded).subject,
+            let name = subject.joined().first(where: { $0.type == .RDNAttributeType.commonName })
+        else { return nil }
+        return String(name.value).map { Array($0.utf8) }
+    }
+
+    private func certificate(of caller: Caller?) async -> NIOSSLCertificate? {
+        try? await caller?.channel.nioSSL_peerCertificate().get()
     }
 }

@@ -5,19 +5,21 @@ import NIOConcurrencyHelpers
 import ServiceLifecycle
 import Skein
 
-/// The connections to the cluster. Each caller's credentials are passed on to the nodes, so that HTTP opens no door that
-/// RESP keeps shut.
+/// The connections to the cluster. Each caller's credentials and address are passed on to the node, so that HTTP opens no door
+/// that RESP keeps shut.
+///
+/// Requests share connections only if both their login and their address are the same. So a password that was accepted from one
+/// address does not let a guesser at another one bypass the node's login throttle.
 final class Clients: Service, Sendable {
-    /// The clients with the same credentials. They connect when they are used.
+    /// The clients of one caller. They connect when they are used, and disconnect with their last reference.
     struct Pair {
-        /// To the whole cluster: for keys.
+        /// For keys.
         let cluster: SkeinClient
-        /// Only to the gateway's own node: for its state.
+        /// Only to the gateway's own node, with a short timeout: for its state.
         let node: SkeinClient
-        /// Nil for callers without credentials.
-        let credentials: SkeinClient.Credentials?
+        let login: Login
 
-        var user: String { credentials?.user ?? "default" }
+        var user: [UInt8] { login.user }
 
         func close() async {
             await cluster.close()
@@ -25,136 +27,202 @@ final class Clients: Service, Sendable {
         }
     }
 
-    /// For callers without credentials.
-    let anonymous: Pair
-    private let node: String
-    private let settings: SkeinClient.Configuration
-    private let tokens: Tokens?
-    private let logger: Logger
-    /// By credentials that a node has accepted, the last used at the end.
-    private let known = NIOLockedValueBox<[(user: String, password: String, pair: Pair)]>([])
-    let logins = ConsoleLogins()
-    private static let knownMax = 100
+    private struct Key: Hashable {
+        let login: Login
+        /// Nil if the node cannot be told.
+        let address: IPAddress?
+    }
+
+    /// Forgets the least recently used pair when it is full.
+    private struct Cache {
+        private static let countMax = 500
+        var entries: [Key: (pair: Pair, usedAt: ContinuousClock.Instant)] = [:]
+
+        mutating func use(_ key: Key) -> Pair? {
+            entries[key]?.usedAt = .now
+            return entries[key]?.pair
+        }
+
+        /// Returns the pair that another request has added meanwhile, or else `pair`.
+        mutating func add(_ pair: Pair, for key: Key) -> Pair {
+            if let known = use(key) { return known }
+            if entries.count >= Self.countMax,
+                let oldest = entries.min(by: { $0.value.usedAt < $1.value.usedAt })
+            {
+                entries[oldest.key] = nil
+            }
+            entries[key] = (pair, .now)
+            return pair
+        }
+    }
+
+    private static let idleTimeout = Duration.seconds(300)
     /// A longer body is read only after the node has confirmed the caller's login.
     private static let uncheckedBodyBytes = 16 << 10
 
+    /// For the gateway's own requests, without a login.
+    let anonymous: Pair
+    /// For `SKEIN.PROXY`. Nil unless the node has started this gateway.
+    let secret: String?
+    let logins = ConsoleLogins()
+    private let node: String
+    private let settings: SkeinClient.Configuration
+    private let tokens: Tokens?
+    private let certificates: ClientCertificates
+    private let revocations: Revocations
+    private let logger: Logger
+    /// Separate, so that callers without a login cannot push out those with one.
+    private let accepted = NIOLockedValueBox(Cache())
+    private let unauthenticated = NIOLockedValueBox(Cache())
+
     /// - Parameter settings: whether to use TLS and other nodes.
-    init(node: String, _ settings: SkeinClient.Configuration, _ tokens: Tokens?, logger: Logger)
-        throws
-    {
-        (self.node, self.settings, self.tokens, self.logger) = (node, settings, tokens, logger)
-        anonymous = try Self.pair(node, settings, nil, logger)
+    init(
+        node: String, secret: String?, _ settings: SkeinClient.Configuration, _ tokens: Tokens?,
+        _ certificates: ClientCertificates, logger: Logger
+    ) throws {
+        (self.node, self.secret, self.settings) = (node, secret, settings)
+        (self.tokens, self.certificates, self.logger) = (tokens, certificates, logger)
+        anonymous = try Self.pair(node, settings, .anonymous, preamble: [], logger)
+        revocations = Revocations(node: anonymous.node, secret: secret)
+    }
+
+    // MARK: Requests
+
+    /// Call it before reading the request's body: it throws if the caller is not logged in.
+    func client(for request: Request) async throws -> SkeinClient {
+        let client = try await pair(for: request).cluster
+        try await admitBody(of: request, client)
+        return client
+    }
+
+    /// The clients with the login of a request.
+    func pair(for request: Request) async throws -> Pair {
+        try await pair(for: try await identify(request).login)
+    }
+
+    /// For a request that streams its body or its response.
+    func permit(for request: Request) async throws -> Permit {
+        let (login, recheck) = try await identify(request)
+        // First, so that no revocation falls between the login and the beginning of the stream.
+        let version = await revocations.version()
+        let pair = try await pair(for: login)
+        try await admitBody(of: request, pair.cluster)
+        return Permit(pair, Caller.current, revocations, since: version, recheck: recheck)
+    }
+
+    private func admitBody(of request: Request, _ client: SkeinClient) async throws {
+        let length =
+            request.headers[.contentLength].flatMap { Int($0) }
+            ?? (request.headers[.transferEncoding] == nil ? 0 : .max)
+        guard length > Self.uncheckedBodyBytes else { return }
+        try await client.checkLogin()
+        Caller.current?.channel.triggerUserOutboundEvent(BodyAdmitted(), promise: nil)
+    }
+
+    /// The login that a request claims: by `Basic`; by `Bearer` with the token of a console's login, a JWT or the password of the
+    /// default user; or else by its certificate.
+    ///
+    /// - Returns: also a function that throws once the token has ended.
+    private func identify(_ request: Request) async throws -> (
+        login: Login, recheck: Permit.Check
+    ) {
+        guard let header = request.headers[.authorization] else {
+            let user = await certificates.user(of: Caller.current)
+            return (user.map { Login(user: $0, proof: .certificate) } ?? .anonymous, {})
+        }
+        switch Authorization(header) {
+        case nil: throw Failure(.badRequest, "the Authorization header is neither Basic nor Bearer")
+        case .basic(let login): return (login, {})
+        case .bearer(let text):
+            if ConsoleLogins.isToken(text) {
+                return (try logins.login(of: text), { [logins] in _ = try logins.login(of: text) })
+            }
+            guard let tokens, Tokens.isToken(text) else {
+                return (Login(user: Login.defaultUser, password: text), {})
+            }
+            let verified = try await tokens.verify(text)
+            return (
+                Login(user: verified.user, proof: .token), { try await tokens.recheck(verified) }
+            )
+        }
+    }
+
+    // MARK: Connections
+
+    /// The clients of the current caller with this login. Throws if it is new, and the node refuses it.
+    func pair(for login: Login) async throws -> Pair {
+        let key = Key(
+            login: login, address: secret == nil ? nil : Caller.current?.address ?? .unknown)
+        let cache = login == .anonymous ? unauthenticated : accepted
+        if let pair = cache.withLockedValue({ $0.use(key) }) { return pair }
+        let new = try Self.pair(node, settings, login, preamble: try preamble(key), logger)
+        do {
+            // Wrong passwords must not push the right ones out.
+            if login != .anonymous { try await new.cluster.checkLogin() }
+        } catch SkeinError.refused(let error)
+            where login.proof == .certificate && error.code == "WRONGPASS"
+        {
+            // As on the node's TLS port, a certificate that names no user is no login.
+            return try await pair(for: .anonymous)
+        }
+        return cache.withLockedValue { $0.add(new, for: key) }
+    }
+
+    /// The commands that tell the node who is calling.
+    private func preamble(_ key: Key) throws -> [Command] {
+        var (verified, password): ([any CommandArgument], [UInt8]?) = ([], nil)
+        switch key.login.proof {
+        case .nothing: break
+        case .password(let bytes): password = bytes
+        case .token: verified = ["jwt", key.login.user]
+        case .certificate: verified = ["certificate", key.login.user]
+        }
+        guard max(key.login.user.count, password?.count ?? 0) <= Login.bytesMax else {
+            throw Failure(unauthorized: "the user or the password is too long")
+        }
+        var commands: [Command] = []
+        if let secret, let address = key.address {
+            commands.append(
+                Command("SKEIN.PROXY", [secret, "CALLER", address.withPort] + verified))
+        }
+        if let password { commands.append(Command("AUTH", key.login.user, password)) }
+        return commands
     }
 
     private static func pair(
-        _ node: String, _ settings: SkeinClient.Configuration,
-        _ credentials: SkeinClient.Credentials?, isOwnNodeOnly: Bool = false, _ logger: Logger
+        _ node: String, _ settings: SkeinClient.Configuration, _ login: Login, preamble: [Command],
+        _ logger: Logger
     ) throws -> Pair {
         var configuration = settings
         configuration.name = "skein-gateway"
-        configuration.credentials = credentials
+        configuration.preamble = preamble
         // HTTP authenticates each request, so a changed password must not live on in a shared connection.
         configuration.isLoginStrict = true
-        if isOwnNodeOnly { configuration.discoversNodes = false }
         let cluster = try SkeinClient(nodes: [node], configuration: configuration, logger: logger)
         configuration.discoversNodes = false
         configuration.timeout = .seconds(2)
         return Pair(
             cluster: cluster,
             node: try SkeinClient(nodes: [node], configuration: configuration, logger: logger),
-            credentials: credentials)
+            login: login)
     }
 
-    /// Call it before reading the request's body: it throws if the caller is not logged in.
-    func client(for request: Request) async throws -> SkeinClient {
-        let client = try await pair(for: request).cluster
-        let length =
-            request.headers[.contentLength].flatMap { Int($0) }
-            ?? (request.headers[.transferEncoding] == nil ? 0 : .max)
-        if length > Self.uncheckedBodyBytes { try await client.checkLogin() }
-        return client
-    }
-
-    /// The clients with the credentials of a request: `Basic`, or `Bearer` with a JWT, the token of a console's login, or
-    /// the password of the default user.
-    func pair(for request: Request) async throws -> Pair {
-        guard let header = request.headers[.authorization] else { return anonymous }
-        guard var (user, password) = Self.credentials(in: header) else {
-            throw Failure(.badRequest, "the Authorization header is neither Basic nor Bearer")
-        }
-        if password.hasPrefix(ConsoleLogins.prefix), header.lowercased().hasPrefix("bearer") {
-            (user, password) = try logins.credentials(of: password)
-        } else if let tokens, header.lowercased().hasPrefix("bearer"), Tokens.isToken(password) {
-            (user, password) = (try await tokens.user(of: password), tokens.nodePassword)
-        }
-        return try await pair(user: user, password: password)
-    }
-
-    func pair(user: String, password: String) async throws -> Pair {
-        if let pair = remember(user, password, nil) { return pair }
-        // Wrong passwords must not push the right ones out.
-        let new = try Self.pair(
-            node, settings, .init(user: user, password: password),
-            // Other nodes have other passwords for their gateways.
-            isOwnNodeOnly: password == tokens?.nodePassword, logger)
-        do { try await new.cluster.checkLogin() } catch {
-            await new.close()
-            throw error
-        }
-        let pair = remember(user, password, new) ?? new
-        if pair.cluster !== new.cluster { await new.close() }
-        return pair
-    }
-
-    /// Returns the clients for these credentials. If there are none, `new` becomes them.
-    private func remember(_ user: String, _ password: String, _ new: Pair?) -> Pair? {
-        known.withLockedValue { known in
-            if let at = known.firstIndex(where: {
-                $0.user == user && Self.areEqual($0.password, password)
-            }) {
-                known.append(known.remove(at: at))
-                return known[known.count - 1].pair
-            }
-            guard let new else { return nil }
-            known.append((user, password, new))
-            if known.count > Self.knownMax {
-                let oldest = known.removeFirst().pair
-                Task {
-                    // Requests in progress may still use it.
-                    try? await Task.sleep(for: .seconds(60))
-                    await oldest.close()
+    /// Forgets idle callers, and closes all connections at the end.
+    func run() async throws {
+        try? await cancelWhenGracefulShutdown { [self] in
+            while true {
+                try await Task.sleep(for: Self.idleTimeout / 10)
+                for cache in [accepted, unauthenticated] {
+                    cache.withLockedValue {
+                        $0.entries = $0.entries.filter { $0.value.usedAt + Self.idleTimeout > .now }
+                    }
                 }
             }
-            return new
         }
-    }
-
-    /// Takes the same time wherever the two differ.
-    private static func areEqual(_ left: String, _ right: String) -> Bool {
-        zip(left.utf8, right.utf8).reduce(left.utf8.count ^ right.utf8.count) {
-            $0 | Int($1.0 ^ $1.1)
-        } == 0
-    }
-
-    static func credentials(in header: String) -> (user: String, password: String)? {
-        let words = header.split(separator: " ", maxSplits: 1)
-        guard words.count == 2 else { return nil }
-        switch words[0].lowercased() {
-        case "bearer": return ("default", String(words[1]))
-        case "basic":
-            guard let bytes = Base64.decode(String(words[1])) else { return nil }
-            let parts = String(decoding: bytes, as: UTF8.self).split(
-                separator: ":", maxSplits: 1, omittingEmptySubsequences: false)
-            guard parts.count == 2 else { return nil }
-            return (parts[0].isEmpty ? "default" : String(parts[0]), String(parts[1]))
-        default: return nil
-        }
-    }
-
-    func run() async throws {
-        try? await gracefulShutdown()
         await anonymous.close()
-        for (_, _, pair) in known.withLockedValue({ $0 }) { await pair.close() }
+        for cache in [accepted, unauthenticated] {
+            for entry in cache.withLockedValue(\.entries.values) { await entry.pair.close() }
+        }
     }
 }
 

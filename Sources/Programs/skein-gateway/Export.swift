@@ -29,25 +29,33 @@ extension Routes {
         let query = try Query(request)
         let encoding = try Encoding(query)
         let prefix = query.bytes("prefix") ?? []
-        let client = try await clients.client(for: request)
+        let permit = try await clients.permit(for: request)
+        let client = permit.pair.cluster
         // A failure before the first byte still has a status.
         let first = try await client.part(prefix: prefix, cursor: "0")
+        let probe: Permit.Check = { [key = first?.pieces.first?.key ?? prefix] in
+            _ = try await client.keyPage(prefix: prefix, limit: 1)
+            try await client.command("GETRANGE", key, 0, 0)
+        }
         let body = ResponseBody { writer in
-            var rest = first
-            while let part = rest {
-                async let next = client.part(prefix: prefix, cursor: part.cursor)
-                var output = ByteBuffer()
-                for piece in part.pieces {
-                    guard let pair = try await client.pair(from: piece) else { continue }
-                    output.writeBytes(try JSONEncoder.compact.encode(Line(pair, encoding)))
-                    output.writeInteger(UInt8(ascii: "\n"))
-                    if output.readableBytes >= 1 << 16 {
-                        try await writer.write(output)
-                        output.clear()
+            try await permit.enforce(probe: probe) {
+                var rest = first
+                while let part = rest {
+                    async let next = client.part(prefix: prefix, cursor: part.cursor)
+                    var output = ByteBuffer()
+                    for piece in part.pieces {
+                        try permit.check()
+                        guard let pair = try await client.pair(from: piece) else { continue }
+                        output.writeBytes(try JSONEncoder.compact.encode(Line(pair, encoding)))
+                        output.writeInteger(UInt8(ascii: "\n"))
+                        if output.readableBytes >= 1 << 16 {
+                            try await permit.write(output, to: &writer)
+                            output.clear()
+                        }
                     }
+                    try await permit.write(output, to: &writer)
+                    rest = try await next
                 }
-                try await writer.write(output)
-                rest = try await next
             }
             try await writer.finish(nil)
         }

@@ -3,6 +3,7 @@ import HTTPTypes
 import Hummingbird
 import JSONValue
 import NIOCore
+import NIOHTTP1
 import Skein
 
 /// A reply other than success: a status, and a JSON object with the reason.
@@ -35,6 +36,7 @@ extension Failure {
         case let error as AdminError: self.init(error)
         case let error as HTTPError:
             self.init(error.status, error.body ?? error.status.reasonPhrase)
+        case is HTTPParserError: self.init(.badRequest, "the body is malformed or incomplete")
         case is NIOTooManyBytesError: self.init(.contentTooLarge, "the body is too large")
         default: self.init(.badGateway, "\(error)")
         }

@@ -2,7 +2,6 @@ import ArgumentParser
 import Foundation
 import Hummingbird
 import HummingbirdCore
-import HummingbirdTLS
 import Logging
 import NIOCore
 import ServiceLifecycle
@@ -52,20 +51,11 @@ import Tracing
     )
     var allowedHost: [String] = []
 
-    @Flag(help: "Serve HTTPS, with --cert and --key.")
-    var https = false
-
-    @Flag(
+    @Option(
         help:
-            "Reach the node over TLS, with --cert and --key as the client certificate. The node must be on this machine."
+            "The address or network of a reverse proxy whose X-Forwarded-For names the caller; may be given several times."
     )
-    var nodeTls = false
-
-    @Option(help: "A certificate chain as PEM; read again when it changes.")
-    var cert: String?
-
-    @Option(help: "Its private key as PEM.")
-    var key: String?
+    var trustedProxy: [IPNetwork] = []
 
     @Flag(help: "Send all commands to --node, and none directly to the nodes that lead.")
     var ownNodeOnly = false
@@ -76,7 +66,11 @@ import Tracing
     )
     var unprotected = false
 
-    @Option(help: "Collector of traces, for OTLP over HTTP, such as http://127.0.0.1:4318.")
+    @Option(
+        help: """
+            Collector of traces, for OTLP over HTTP, such as http://127.0.0.1:4318. Default: $SKEIN_OTLP_ENDPOINT, which keeps \
+            a password in it out of the process list.
+            """)
     var otlpEndpoint: String?
 
     @Option(help: "The percentage of requests that are traced, unless their traceparent decides.")
@@ -85,15 +79,26 @@ import Tracing
     @Option(help: "The node's name, for traces.")
     var nodeName: String?
 
+    @OptionGroup(title: "TLS") var tls: TLSOptions
+
     @OptionGroup(title: "Backups") var backups: BackupOptions
 
     @OptionGroup(title: "Log") var log: LogOptions
 
     @OptionGroup(title: "JSON Web Tokens") var tokens: TokenOptions
 
+    /// See `Clients.secret`.
+    private static let secret = environment("SKEIN_GATEWAY_TOKEN")
+
+    /// The node puts its variables before those that it has inherited, and `getenv` finds the first.
+    private static func environment(_ name: String) -> String? {
+        getenv(name).map { String(cString: $0) }.flatMap { $0.isEmpty ? nil : $0 }
+    }
+
     func validate() throws {
-        if https || nodeTls, cert == nil || key == nil {
-            throw ValidationError("--https and --node-tls need --cert and --key")
+        if Self.secret == nil, tokens.jwtAlgorithm != nil || tls.callers.nameUsers {
+            throw ValidationError(
+                "logins by JWT or by certificate need a gateway that its node has started")
         }
         guard (0...100).contains(otlpSamplePercent) else {
             throw ValidationError("--otlp-sample-percent must be from 0 to 100")
@@ -114,32 +119,36 @@ import Tracing
         // What libraries have to say below that level is about single requests, and `RequestLog` says it better.
         var logger = requestLog
         logger.logLevel = max(logger.logLevel, .notice)
-        let exporter = try otlpEndpoint.map {
+        let exporter = try (otlpEndpoint ?? Self.environment("SKEIN_OTLP_ENDPOINT")).map {
             try SpanExporter(endpoint: $0, node: nodeName, logger)
         }
         if let exporter {
             InstrumentationSystem.bootstrap(OTLPTracer(exporter, percent: otlpSamplePercent))
         }
-        let certificate =
-            https || nodeTls ? try Certificate(chain: cert ?? "", key: key ?? "", logger) : nil
+        let certificate = try Certificate(tls, logger)
         var settings = SkeinClient.Configuration()
-        settings.tls = nodeTls ? certificate?.client : nil
-        settings.discoversNodes = !ownNodeOnly && !nodeTls
-        let clients = try Clients(node: node, settings, Tokens(tokens, logger), logger: logger)
+        settings.tls = tls.nodeTls ? certificate?.client : nil
+        // Only its own node knows the secret, and so can be told who is calling.
+        settings.discoversNodes = !ownNodeOnly && !tls.nodeTls && Self.secret == nil
+        let clients = try Clients(
+            node: node, secret: Self.secret, settings, Tokens(tokens, logger), tls.callers,
+            logger: logger)
         let door = NodeDoor(node: clients.anonymous.node, isUnprotected: unprotected)
         let router = Router(context: RequestInfo.self, options: .autoGenerateHeadEndpoints)
+        router.add(middleware: CallerAddresses(trustedProxies: trustedProxy))
         router.add(middleware: RequestLog(logger: requestLog))
+        router.add(middleware: tls.callers)
         router.add(
             middleware: BrowserGuard(
                 isLocal: bind.allSatisfy { ["127.0.0.1", "localhost", "::1"].contains($0) },
                 allowedHosts: allowedHost.map { $0.lowercased() }, door: door))
         router.add(middleware: AddressGuard(addresses: bind))
         router.add(middleware: ProtectedMode(door: door))
+        router.add(middleware: clients.logins)
         Routes(clients: clients, bodyBytesMax: maxBody).add(to: router)
         WatchRoute(clients: clients, watchersMax: max(1, maxConnections / 2)).add(to: router)
         ConsoleRoutes(clients: clients).add(to: router)
-        let tool = BackupTool(
-            backups, node: node, certificate: nodeTls ? (cert ?? "", key ?? "") : nil)
+        let tool = BackupTool(backups, tls, node: node, secret: Self.secret)
         AdminRoutes(clients: clients, backups: tool, operations: Operations(requestLog)).add(
             to: router)
         router.add(middleware: OtherMethods(router))
@@ -148,10 +157,8 @@ import Tracing
         for (host, port) in AddressGuard.sockets(for: bind)
             .flatMap({ host in port.map { (host, $0) } })
         {
-            var server = HTTPServerBuilder.http1(idleTimeout: .seconds(Int64(idleTimeout)))
-            if https, let certificate {
-                server = try .tls(server, tlsConfiguration: certificate.server)
-            }
+            let server = HTTPServerBuilder.http1(
+                idleTimeout: .seconds(Int64(idleTimeout)), tls: tls.https ? certificate : nil)
             services.append(
                 Application(
                     router: router, server: server,
@@ -182,10 +189,12 @@ struct RequestInfo: RequestContext {
     var coreContext: CoreRequestContextStorage
     /// Who sent it, and to which address.
     let peer, local: SocketAddress?
+    let channel: any Channel
 
     init(source: ApplicationRequestContextSource) {
         coreContext = .init(source: source)
         peer = source.channel.remoteAddress
         local = source.channel.localAddress
+        channel = source.channel
     }
 }

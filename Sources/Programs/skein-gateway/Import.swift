@@ -7,14 +7,24 @@ extension Routes {
     /// The reply comes at the end: many clients read nothing before they have sent everything.
     func importPairs(_ request: Request) async throws -> Response {
         let encoding = try Encoding(try Query(request))
-        var upload = Upload(client: try await clients.client(for: request))
+        let permit = try await clients.permit(for: request)
+        return try await permit.enforce(probe: { try await permit.pair.node.checkLogin() }) {
+            try await upload(request.body, encoding, permit)
+        }
+    }
+
+    private func upload(_ body: RequestBody, _ encoding: Encoding, _ permit: Permit) async throws
+        -> Response
+    {
+        var upload = Upload(client: permit.pair.cluster)
         var number = 0
         // The limit also counts what has arrived behind a line.
-        let lines = request.body.splitLines(
+        let lines = body.splitLines(
             omittingEmptySubsequences: false, maximumBufferSize: bodyBytesMax + 1 << 16)
         let tooLong = Failure(.contentTooLarge, "the line is too long")
         do {
             for try await line in lines {
+                try permit.check()
                 number += 1
                 guard line.readableBytes > 0 else { continue }
                 let command = Result {

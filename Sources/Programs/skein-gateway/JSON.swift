@@ -69,7 +69,8 @@ enum Encoding: String, Codable {
     func decode(_ string: String) throws -> [UInt8] {
         guard self == .base64 else { return Array(string.utf8) }
         guard let bytes = Base64.decode(string) else {
-            throw Failure(.badRequest, "not base64: \(string.prefix(40))")
+            // It is not quoted, because it may be a password, and errors are logged.
+            throw Failure(.badRequest, "a string is not base64")
         }
         return bytes
     }
@@ -89,11 +90,19 @@ enum Base64 {
 
 /// The query of a URL, decoded.
 struct Query {
+    private static let fieldsMax = 64
+
     private var fields: [(name: String, value: [UInt8])] = []
 
     init(_ request: Request) throws {
-        for field in (request.uri.query ?? "").split(separator: "&") {
-            let parts = field.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
+        let texts = Array((request.uri.query ?? "").utf8).split(
+            separator: UInt8(ascii: "&"), maxSplits: Self.fieldsMax)
+        guard texts.count <= Self.fieldsMax else {
+            throw Failure(.badRequest, "the query has more than \(Self.fieldsMax) fields")
+        }
+        for field in texts {
+            let parts = field.split(
+                separator: UInt8(ascii: "="), maxSplits: 1, omittingEmptySubsequences: false)
             let name = String(
                 decoding: try PercentEncoding.decode(parts[0], plusIsSpace: true), as: UTF8.self)
             let value =
@@ -120,9 +129,9 @@ struct Query {
 
 enum PercentEncoding {
     /// Keys are bytes, so they are not restricted to UTF-8.
-    static func decode(_ text: some StringProtocol, plusIsSpace: Bool = false) throws -> [UInt8] {
+    static func decode(_ text: ArraySlice<UInt8>, plusIsSpace: Bool = false) throws -> [UInt8] {
         var bytes: [UInt8] = []
-        var rest = Array(text.utf8)[...]
+        var rest = text
         while let byte = rest.popFirst() {
             if byte == UInt8(ascii: "+"), plusIsSpace {
                 bytes.append(UInt8(ascii: " "))

@@ -1,8 +1,7 @@
 import Hummingbird
-import NIOCore
 import Skein
 
-/// Applies the node's `protected-mode` to the gateway's callers. To the node, all of them are on its own machine.
+/// Applies the node's `protected-mode` to the gateway's callers. The node applies it only when it accepts a connection.
 struct ProtectedMode: RouterMiddleware {
     let door: NodeDoor
 
@@ -10,20 +9,14 @@ struct ProtectedMode: RouterMiddleware {
         _ request: Request, context: RequestInfo,
         next: (Request, RequestInfo) async throws -> Response
     ) async throws -> Response {
-        if !Self.isThisMachine(context.peer), try await door.state() == .protected {
+        if Caller.current?.address.isLoopback != true, try await door.state() == .protected {
             throw Failure(
                 .forbidden,
-                "Skein is running in protected mode: it has no password, so only clients on this machine are served. "
+                "Skein is running in protected mode: it has no password, so only clients on this machine are served, and none through a proxy. "
                     + "To be reached from elsewhere, set protected-mode no in the node's configuration file, but only "
                     + "in a network that strangers cannot enter.")
         }
         return try await next(request, context)
-    }
-
-    /// False also if the address is not known.
-    static func isThisMachine(_ peer: SocketAddress?) -> Bool {
-        guard let address = peer?.ipAddress else { return false }
-        return address == "::1" || address.hasPrefix("127.") || address.hasPrefix("::ffff:127.")
     }
 }
 

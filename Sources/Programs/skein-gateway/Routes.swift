@@ -10,6 +10,8 @@ struct Routes: Sendable {
     /// Bytes of values in one reply to a batch or a listing, unless a single value is longer. Building the JSON takes
     /// several times as much memory.
     static let valueBytesMax = 8 << 20
+    /// The paths for load balancers and monitors, which need no login.
+    static let probes = ["/livez", "/readyz", "/health"]
 
     func add(to router: Router<RequestInfo>) {
         router.post("/api/set") { request, _ in try await set(request) }
@@ -157,11 +159,11 @@ struct Routes: Sendable {
 
     /// The key in a path: everything behind the route's name, so that it may contain slashes.
     private func key(in request: Request, after route: String) throws -> [UInt8] {
-        let path = request.uri.path
-        guard path.hasPrefix(route), path.utf8.count > route.utf8.count else {
+        let path = request.uri.path.utf8
+        guard path.starts(with: route.utf8), path.count > route.utf8.count else {
             throw Failure(.badRequest, "the path has no key")
         }
-        return try PercentEncoding.decode(path.dropFirst(route.count))
+        return try PercentEncoding.decode(Array(path).dropFirst(route.utf8.count))
     }
 
     private func store(_ request: Request) async throws -> Response {

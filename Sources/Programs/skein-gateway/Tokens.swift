@@ -1,5 +1,6 @@
 import ArgumentParser
 import Foundation
+import JSONValue
 import JWTKit
 import Logging
 
@@ -28,12 +29,25 @@ struct TokenOptions: ParsableArguments {
 }
 
 /// Verifies JSON Web Tokens, following RFC 8725: one fixed algorithm, and issuer, audience and expiry are all required.
+///
+/// JWTKit provides only the keys and the signature check. Its parser traps on large numbers, takes seconds for nested headers, and
+/// compares names as strings.
 struct Tokens: Sendable {
-    /// Clocks of different machines may differ by this much, in seconds.
-    private static let leeway: Double = 5
+    /// A token whose signature and claims were accepted.
+    struct Verified {
+        let user: [UInt8]
+        fileprivate let text: [UInt8]
+        /// In seconds since 1970.
+        fileprivate let expiry: Double
+        fileprivate let keys: Task<JWTKeyCollection, any Error>
+    }
 
-    /// With this the node lets the gateway log in as any user.
-    let nodePassword: String
+    /// The issuer's clock may be ahead by this much, in seconds.
+    private static let leeway: Double = 5
+    private static let bytesMax = 16 << 10
+    /// Of the header, which is parsed before the signature is verified.
+    private static let headerBytesMax = 8 << 10
+
     private let algorithm, issuer, audience, userClaim: String
     private let keys: WatchedFiles<Task<JWTKeyCollection, any Error>>
 
@@ -41,15 +55,9 @@ struct Tokens: Sendable {
     init?(_ options: TokenOptions, _ logger: Logger) throws {
         guard let algorithm = options.jwtAlgorithm?.uppercased() else { return nil }
         guard let path = options.jwtKeyFile ?? options.jwtJwksFile, !options.jwtIssuer.isEmpty,
-            !options.jwtAudience.isEmpty,
-            let password = ProcessInfo.processInfo.environment["SKEIN_GATEWAY_TOKEN"],
-            !password.isEmpty
-        else {
-            throw ValidationError(
-                "JWT needs a key, an issuer and an audience, and a gateway that its node has started"
-            )
-        }
-        (self.algorithm, nodePassword) = (algorithm, password)
+            !options.jwtAudience.isEmpty
+        else { throw ValidationError("JWT needs a key, an issuer and an audience") }
+        self.algorithm = algorithm == "EDDSA" ? "EdDSA" : algorithm
         (issuer, audience, userClaim) = (
             options.jwtIssuer, options.jwtAudience, options.jwtUserClaim
         )
@@ -101,68 +109,85 @@ struct Tokens: Sendable {
         }
     }
 
-    /// The claims of a token. Those of other types than these are left out.
-    private struct Claims: JWTPayload {
-        var texts: [String: [String]] = [:]
-        var numbers: [String: Double] = [:]
-
-        private struct Name: CodingKey {
-            let stringValue: String
-            var intValue: Int? { nil }
-            init(stringValue: String) { self.stringValue = stringValue }
-            init?(intValue: Int) { nil }
-        }
-
-        init(from decoder: any Decoder) throws {
-            let claims = try decoder.container(keyedBy: Name.self)
-            for name in claims.allKeys {
-                texts[name.stringValue] =
-                    (try? [claims.decode(String.self, forKey: name)])
-                    ?? (try? claims.decode([String].self, forKey: name))
-                numbers[name.stringValue] = try? claims.decode(Double.self, forKey: name)
-            }
-        }
-
-        func encode(to encoder: any Encoder) {}
-        func verify(using algorithm: some JWTAlgorithm) {}
-    }
-
     /// Whether a bearer token has the form of a JWT, and so is no password.
-    static func isToken(_ text: String) -> Bool {
-        text.hasPrefix("ey") && text.utf8.count { $0 == UInt8(ascii: ".") } == 2
+    static func isToken(_ text: [UInt8]) -> Bool {
+        text.starts(with: "ey".utf8) && text.count { $0 == UInt8(ascii: ".") } == 2
     }
 
-    /// The ACL user that a valid token names. Throws 401 for any other.
-    func user(of token: String) async throws -> String {
-        func refusal(_ reason: String) -> Failure {
-            var failure = Failure(.unauthorized, "the token is refused: \(reason)")
-            failure.headers[.wwwAuthenticate] = "Bearer error=\"invalid_token\""
-            return failure
-        }
-        guard let header = try? DefaultJWTParser().parse(Array(token.utf8), as: Claims.self).header
-        else {
-            throw refusal("it cannot be read")
-        }
-        guard header.alg?.uppercased() == algorithm else {
-            throw refusal("its algorithm is not \(algorithm)")
-        }
-        guard let claims = try? await keys.value.value.verify(token, as: Claims.self) else {
-            throw refusal("its signature is wrong")
-        }
+    /// Throws 401 unless the token is valid.
+    func verify(_ token: [UInt8]) async throws -> Verified {
+        let keys = keys.value
+        let claims = try await signedClaims(in: token, keys)
         let now = Date().timeIntervalSince1970
-        guard let expiry = claims.numbers["exp"], now < expiry + Self.leeway else {
-            throw refusal("it has expired, or has no expiry")
+        guard case .number(let expiry) = claims["exp"], now < expiry else { throw Self.expired }
+        switch claims["nbf"] {
+        case .null: break
+        case .number(let start) where start <= now + Self.leeway: break
+        default: throw Self.refusal("it is not valid yet")
         }
-        guard claims.numbers["nbf"] ?? 0 <= now + Self.leeway else {
-            throw refusal("it is not valid yet")
+        guard Self.texts(claims["iss"]) == [Array(issuer.utf8)] else {
+            throw Self.refusal("it is from another issuer")
         }
-        guard claims.texts["iss"] == [issuer] else { throw refusal("it is from another issuer") }
-        guard claims.texts["aud"]?.contains(audience) == true else {
-            throw refusal("it is for another audience")
+        guard Self.texts(claims["aud"]).contains(Array(audience.utf8)) else {
+            throw Self.refusal("it is for another audience")
         }
-        guard let names = claims.texts[userClaim], names.count == 1 else {
-            throw refusal("its claim \(userClaim) names no user")
+        guard case let names = Self.texts(claims[userClaim]), names.count == 1, let user = names[0]
+        else { throw Self.refusal("its claim \(userClaim) names no user") }
+        return Verified(user: user, text: token, expiry: expiry, keys: keys)
+    }
+
+    /// Throws 401 if the token has expired, or its key has been removed.
+    func recheck(_ token: Verified) async throws {
+        guard Date().timeIntervalSince1970 < token.expiry else { throw Self.expired }
+        if keys.value != token.keys { _ = try await verify(token.text) }
+    }
+
+    private func signedClaims(in token: [UInt8], _ keys: Task<JWTKeyCollection, any Error>)
+        async throws -> JSON
+    {
+        guard token.count <= Self.bytesMax else { throw Self.refusal("it is too long") }
+        let parts = token.split(separator: UInt8(ascii: "."), omittingEmptySubsequences: false)
+        guard parts.count == 3, parts[0].count <= Self.headerBytesMax,
+            let header = Self.decode(parts[0]).flatMap(JSONReader.object),
+            let signature = Self.decode(parts[2])
+        else { throw Self.refusal("it cannot be read") }
+        guard case .string(algorithm) = header["alg"] else {
+            throw Self.refusal("its algorithm is not \(algorithm)")
         }
-        return names[0]
+        guard case .null = header["crit"] else { throw Self.refusal("it demands an extension") }
+        let id: JWKIdentifier? =
+            if case .string(let text) = header["kid"] { JWKIdentifier(string: text) } else { nil }
+        guard let key = try? await keys.value.getKey(for: id, alg: algorithm),
+            (try? key.verify(signature, signs: Array(token[..<parts[1].endIndex]))) == true
+        else { throw Self.refusal("its signature is wrong") }
+        guard let claims = Self.decode(parts[1]).flatMap(JSONReader.object) else {
+            throw Self.refusal("its claims cannot be read")
+        }
+        return claims
+    }
+
+    /// Decodes base64url.
+    private static func decode(_ text: ArraySlice<UInt8>) -> [UInt8]? {
+        let standard = text.map {
+            $0 == UInt8(ascii: "-")
+                ? UInt8(ascii: "+") : $0 == UInt8(ascii: "_") ? UInt8(ascii: "/") : $0
+        }
+        let padding = [UInt8](repeating: UInt8(ascii: "="), count: -text.count & 3)
+        return Data(base64Encoded: Data(standard + padding)).map { Array($0) }
+    }
+
+    /// The bytes of a string, or of each element of an array; nil for what is no string.
+    private static func texts(_ claim: JSON) -> [[UInt8]?] {
+        (claim.elements.isEmpty ? [claim] : claim.elements).map {
+            if case .string(let text) = $0 { Array(text.utf8) } else { nil }
+        }
+    }
+
+    private static let expired = refusal("it has expired, or has no expiry")
+
+    private static func refusal(_ reason: String) -> Failure {
+        var failure = Failure(.unauthorized, "the token is refused: \(reason)")
+        failure.headers[.wwwAuthenticate] = "Bearer error=\"invalid_token\""
+        return failure
     }
 }

@@ -53,37 +53,46 @@ struct WatchRoute: Sendable {
             failure.headers[.retryAfter] = "1"
             throw failure
         }
+        let permit = try await clients.permit(for: request)
         // A failure before the first byte still has a status.
-        let first = try await clients.pair(for: request).cluster.changes(
-            prefix: prefix, after: after)
+        let first = try await permit.pair.cluster.changes(prefix: prefix, after: after)
+        // A node checks permissions before arguments, and these ones read nothing.
+        let probe: Permit.Check = {
+            try await permit.pair.node.command("SKEIN.CHANGES", prefix, "COUNT", 0)
+        }
         let body = ResponseBody { writer in
             defer { withExtendedLifetime(seat) {} }
-            var page = first
-            // Its id must not pass changes that the caller has yet to get.
-            var text =
-                "retry: 1000\nevent: ready\ndata: {}\nid: \(page.changes.isEmpty ? page.cursor : after ?? "")\n\n"
-            while true {
-                // Also while nothing changes, so that a caller that is gone is noticed.
-                try await writer.write(
-                    ByteBuffer(string: text + Self.events(page.changes) + "id: \(page.cursor)\n\n"))
-                let left = deadline.map { $0 - .now } ?? .seconds(2)
-                guard left > .zero, !Task.isShuttingDownGracefully, !Task.isCancelled else { break }
-                // Lets a batch gather.
-                if (1..<500).contains(page.changes.count) {
-                    try await Task.sleep(for: .milliseconds(5))
-                }
-                (page.changes, text) = ([], "")
-                do {
-                    // The login is checked each time, because a token may expire.
-                    page = try await clients.pair(for: request).cluster.changes(
-                        prefix: prefix, after: page.cursor, waitingUpTo: min(left, .seconds(2)))
-                } catch SkeinError.notExecuted {
-                    text = ": some group is unavailable\n"
-                } catch {
-                    let report: JSON = ["error": .string(Failure(any: error).message)]
-                    try await writer.write(
-                        ByteBuffer(string: "event: error\ndata: \(report.text)\n\n"))
-                    break
+            try await permit.enforce(probe: probe) {
+                var page = first
+                // Its id must not pass changes that the caller has yet to get.
+                var text =
+                    "retry: 1000\nevent: ready\ndata: {}\nid: \(page.changes.isEmpty ? page.cursor : after ?? "")\n\n"
+                while true {
+                    // Also while nothing changes, so that a caller that is gone is noticed.
+                    text += Self.events(page.changes) + "id: \(page.cursor)\n\n"
+                    try await permit.write(ByteBuffer(string: text), to: &writer)
+                    let left = deadline.map { $0 - .now } ?? .seconds(2)
+                    guard left > .zero, !Task.isShuttingDownGracefully, !Task.isCancelled else {
+                        break
+                    }
+                    // Lets a batch gather.
+                    if (1..<500).contains(page.changes.count) {
+                        try await Task.sleep(for: .milliseconds(5))
+                    }
+                    (page.changes, text) = ([], "")
+                    do {
+                        page = try await permit.unlessRevoked { [cursor = page.cursor] in
+                            try await permit.pair.cluster.changes(
+                                prefix: prefix, after: cursor, waitingUpTo: min(left, .seconds(2)))
+                        }
+                    } catch SkeinError.notExecuted {
+                        text = ": some group is unavailable\n"
+                    } catch {
+                        let report: JSON = ["error": .string(Failure(any: error).message)]
+                        try await writer.write(
+                            ByteBuffer(string: "event: error\ndata: \(report.text)\n\n"))
+                        break
+                    }
                 }
             }
             try await writer.finish(nil)

@@ -105,8 +105,11 @@ struct Login: ParsableArguments {
             tls || location?.usesTLS == true || !files.authorities.isEmpty || !files.chain.isEmpty
         let connection: NodeConnection
         do {
-            let session =
-                usesTLS ? TLSSession(try TLSContext(files), as: .client(host: sni ?? host)) : nil
+            // The gateway reaches its own node at an address that the node's certificate need not name.
+            let own = Self.environment("SKEIN_GATEWAY_NODE").flatMap { NodePlace($0) }
+            let role: TLSSession.Role =
+                own?.host == host && own?.port == port ? .localClient : .client(host: sni ?? host)
+            let session = usesTLS ? TLSSession(try TLSContext(files), as: role) : nil
             connection = try NodeConnection(host: host, port: port, session, seconds: seconds)
         } catch let error as UVError { throw ConnectionError("\(host):\(port): \(error)") }
         let user = user.map { Array($0.utf8) } ?? location?.user ?? Self.bytes(of: "SKEIN_USER")

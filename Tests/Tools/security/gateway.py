@@ -24,7 +24,9 @@ def bodies_wait_for_the_login(site):
         except GONE:
             pass
     assert resident(gateway) - before < 20 << 20, "%d MB more" % (resident(gateway) - before >> 20)
-    same(node.request("PUT", "/set/key", json.dumps("x" * 1_000_000), "secret")[0], 200)
+    same(node.request("PUT", "/set/key", json.dumps("x" * 6_000_000), "secret")[0], 200)
+    # A chunk for each line.
+    same(json.loads(node.request("POST", "/api/import", iter([b'{"key":"%d","value":""}\n' % at for at in range(3000)]), "secret")[1])["succeeded"], 3000)
 
 
 @trial
@@ -47,14 +49,15 @@ def https_and_a_node_with_tls_only(site):
                         "tls-ca-cert-file " + site.file("both.crt", run("cat", authority.file, other.file)),
                         "tls-auth-clients-user cn", "user node on ~* +@all", "initial-groups 4", "http-port {http}", "http-tls yes")
     node = [each.start() for each in node][0]
-    context = authority.context()
+    certificate = authority.issue("caller")
+    context = authority.context(*certificate)
     node.serves_http(context)
     for key in "abcd":
         same(node.request("PUT", "/set/" + key, '"value"', "secret", context)[0], 200)
     # The gateway's certificate names a user, but its callers must not become that user.
     same(node.request("GET", "/get/a", tls=context)[0], 401)
     site.file("node.pem", run("cat", *other.issue("node")))
-    wait(lambda: node.request("GET", "/get/a", None, "secret", other.context()) == (200, b'"value"'), "the new certificate is shown")
+    wait(lambda: node.request("GET", "/get/a", None, "secret", other.context(*certificate)) == (200, b'"value"'), "the new certificate is shown")
 
 
 def encode(data):
@@ -92,13 +95,30 @@ def tokens(site):
     same([status(good), status(good, "other"), status("secret", "other"), status(token(sign, "RS256", aud="skein"))], [200, 403, 200, 200])
     public_as_secret = lambda data: hmac.digest(run("cat", public).encode(), data, hashlib.sha256)
     for bad in [token(forge, "RS256"), token(lambda _: b"", "none"), token(public_as_secret, "HS256"), good[:-8], "ey.ey.ey",
+                "eyJ4IjoxZTE5fQ.e30.AA", token(sign, "RS256", {"crit": ["b64"]}),
                 *[token(sign, "RS256", **change) for change in (
-                    {"exp": time.time() - 60}, {"exp": None}, {"exp": "never"}, {"nbf": time.time() + 60}, {"iss": "other"},
+                    {"exp": time.time() - 60}, {"exp": None}, {"exp": "never"}, {"nbf": time.time() + 60}, {"nbf": "later"}, {"iss": "other"},
                     {"iss": None}, {"aud": "other"}, {"aud": None}, {"name": None}, {"name": "nobody"}, {"name": "gone"},
                     {"name": "skein join"}, {"name": ["app", "default"]})]]:
         same(status(bad), 401, bad)
     node.client("secret").ok("ACL", "SETUSER", "app", "off")
     same(status(good), 401)
+
+
+@trial
+def tokens_of_each_algorithm(site):
+    def ecdsa(key, data):
+        """Returns the two integers that OpenSSL wraps in DER."""
+        der = subprocess.check_output(["openssl", "dgst", "-sha256", "-sign", key], input=data)
+        return b"".join(part[-32:].rjust(32, b"\0") for part in (der[4:4 + der[3]], der[6 + der[3]:]))
+
+    def eddsa(key, data):
+        return subprocess.check_output(["openssl", "pkeyutl", "-sign", "-rawin", "-inkey", key, "-in", site.file("data", data.decode())])
+    for algorithm, kind, sign in ("ES256", ["ec", "-pkeyopt", "ec_paramgen_curve:P-256"], ecdsa), ("EdDSA", ["ed25519"], eddsa):
+        right, wrong = (site.file(name, run("openssl", "genpkey", "-algorithm", *kind)) for name in ("right", "wrong"))
+        _, status = start_with_tokens(site, "http-jwt-algorithm " + algorithm.lower(),
+                                      "http-jwt-key-file " + site.file(algorithm, run("openssl", "pkey", "-pubout", "-in", right)))
+        same([status(token(lambda data: sign(key, data), algorithm, {"x": 1e19}, exp=1e300, other=[{"a": "\U0001f600"}])) for key in (right, wrong)], [200, 401])
 
 
 @trial

@@ -12,7 +12,7 @@ from .support import NOAUTH, Client, fields, same, trial
 NO_KEY = b"-NOPERM No permissions to access a key"
 ABORTED = b"-EXECABORT Transaction discarded because of previous errors."
 # Redis's own, and what load balancers, Sentinel clients and connection pools need.
-WITHOUT_LOGIN = {b"auth", b"hello", b"quit", b"reset", b"sentinel", b"skein.ready", b"skein.health", b"skein.strict", b"skein.tag"}
+WITHOUT_LOGIN = {b"auth", b"hello", b"quit", b"reset", b"sentinel", b"skein.ready", b"skein.health", b"skein.proxy", b"skein.strict", b"skein.tag"}
 # They touch nothing by themselves; SKEIN.ONCE and SKEIN.ASK need the permission of the command that they carry.
 WITHOUT_PERMISSION = {b"skein.once", b"skein.ask", b"skein.session|open", b"skein.session|help"}
 MINE = [b"mine:%d" % number for number in range(8)]  # in several groups

@@ -67,12 +67,12 @@ class Authority:
         run("openssl", "req", "-x509", *self.KEY, "-subj", "/CN=" + name, "-keyout", self.stem + ".key", "-out", self.file,
             "-addext", "keyUsage=keyCertSign")
 
-    def issue(self, name, expired=False):
+    def issue(self, name, expired=False, names="DNS:localhost,IP:127.0.0.1"):
         """Returns the paths of a new certificate with this common name, and of its key."""
         stem = "%s-%s-%s" % (self.stem, name, secrets.token_hex(4))
         run(*(["faketime", "-10 days"] if expired else []), "openssl", "req", "-x509", *self.KEY, "-subj", "/CN=" + name,
             "-CA", self.file, "-CAkey", self.stem + ".key", "-days", 5, "-keyout", stem + ".key", "-out", stem + ".crt",
-            "-addext", "subjectAltName=DNS:localhost,IP:127.0.0.1", "-addext", "basicConstraints=CA:FALSE")
+            "-addext", "subjectAltName=" + names, "-addext", "basicConstraints=CA:FALSE")
         return stem + ".crt", stem + ".key"
 
     def context(self, *certificate):
@@ -145,13 +145,14 @@ class Node:
         wait(lambda: Client(self.tls if tls else self.port, tls=tls)("SKEIN.READY") == b"+OK", self.name + " is ready", 40)
         return self
 
-    def request(self, method, path, body=None, login=None, tls=None, **headers):
-        """Returns the status and the body of an HTTP request. `login` is a bearer token, or a user and a password."""
+    def request(self, method, path, body=None, login=None, tls=None, source="127.0.0.1", **headers):
+        """Returns the status and the body of an HTTP request. `login` is a bearer token, or a user and a password. Without
+        TLS it comes from the address `source`."""
         if login:
             headers["Authorization"] = "Bearer " + login if isinstance(login, str) else (
                 "Basic " + base64.b64encode(":".join(login).encode()).decode())
         connection = (http.client.HTTPSConnection("localhost", self.http, timeout=20, context=tls) if tls
-                      else http.client.HTTPConnection("127.0.0.1", self.http, timeout=20))
+                      else http.client.HTTPConnection("127.0.0.1", self.http, timeout=20, source_address=(source, 0)))
         try:
             connection.request(method, path, body, headers)
             response = connection.getresponse()

@@ -16,15 +16,17 @@ final class GatewayKeeper {
 
     /// Throws if the thread cannot be started.
     ///
-    /// - Parameter token: see `HostSecrets.gatewayToken`. It is passed in the environment, which other users cannot read.
-    init(program: String, arguments: [String], token: String = "", _ log: Logger) throws(UVError) {
+    /// - Parameter secrets: `NAME=value` each. They are passed in the environment, which other users cannot read.
+    init(program: String, arguments: [String], secrets: [String] = [], _ log: Logger)
+        throws(UVError)
+    {
         var ends: [Int32] = [-1, -1]
         guard pipe(&ends) == 0 else { throw UVError(code: -errno, operation: "create a pipe") }
         // The gateway must not hold its own lifeline.
         for end in ends { _ = fcntl(end, F_SETFD, FD_CLOEXEC) }
         lifeline = ends[1]
         let run = GatewayRun(
-            program: program, arguments: arguments, token: token, input: ends[0], log: log)
+            program: program, arguments: arguments, secrets: secrets, input: ends[0], log: log)
         do throws(UVError) {
             try Thread(name: "skein-gateway") { run.keep() }.detach()
         } catch {
@@ -46,19 +48,17 @@ final class GatewayKeeper {
 
     /// The gateway's options for the directives that concern it.
     static func arguments(_ configuration: Configuration) -> [String] {
-        let (gateway, files) = (configuration.gateway, configuration.tls.files)
+        let gateway = configuration.gateway
         let flags = [
             ("--https", gateway.usesTLS), ("--node-tls", configuration.port == 0),
-            ("--own-node-only", configuration.tls.isOn),
             ("--unprotected", !configuration.protectedMode),
         ]
         var options =
-            [("--cert", files.certificate), ("--key", files.key)]
-            + gateway.hosts.map { ("--allowed-host", $0) }
+            gateway.hosts.map { ("--allowed-host", $0) }
+            + gateway.proxies.map { ("--trusted-proxy", $0) }
         options += [
             ("--backup-dir", gateway.backupDirectory),
             ("--encryption-key-file", configuration.encryptionKeyFile),
-            ("--cacert", files.authorities), ("--otlp-endpoint", gateway.traceEndpoint),
             ("--otlp-sample-percent", "\(gateway.tracePercent)"),
             ("--node-name", configuration.nodeName),
             ("--logfile", configuration.logfile),
@@ -74,7 +74,25 @@ final class GatewayKeeper {
                 ("--jwt-user-claim", gateway.userClaim),
             ]
         }
-        return flags.filter(\.1).map(\.0) + options.filter { !$1.isEmpty }.map { "\($0)=\($1)" }
+        return flags.filter(\.1).map(\.0) + words(options) + tlsArguments(configuration)
+    }
+
+    /// The options for the directives that can change at run time.
+    static func tlsArguments(_ configuration: Configuration) -> [String] {
+        let tls = configuration.tls
+        guard configuration.gateway.usesTLS || configuration.port == 0 else { return [] }
+        // Without a TLS port, the default `yes` has no effect on other clients either.
+        let check: TLSDirectives.ClientCheck =
+            !tls.isOn && tls.clientCheck == .yes ? .optional : tls.clientCheck
+        return words([
+            ("--cert", tls.files.certificate), ("--key", tls.files.key),
+            ("--cacert", tls.files.authorities), ("--auth-clients", check.rawValue),
+            ("--auth-clients-user", tls.userField.rawValue),
+        ])
+    }
+
+    private static func words(_ options: [(String, String)]) -> [String] {
+        options.filter { !$1.isEmpty }.map { "\($0)=\($1)" }
     }
 
     /// Tells the gateway to end, and does not wait for it. Call it once.
@@ -85,7 +103,7 @@ final class GatewayKeeper {
 private struct GatewayRun: Sendable {
     let program: String
     let arguments: [String]
-    let token: String
+    let secrets: [String]
     /// The reading end of the pipe; the gateway's standard input.
     let input: Int32
     let log: Logger
@@ -126,12 +144,13 @@ private struct GatewayRun: Sendable {
         var words = ([program] + arguments).map { strdup($0) }
         words.append(nil)
         defer { for word in words { free(word) } }
-        let variable = strdup("SKEIN_GATEWAY_TOKEN=\(token)")
-        defer { free(variable) }
+        // Of two variables with the same name, `getenv` finds the first.
+        let variables = secrets.map { strdup($0) }
+        defer { for variable in variables { free(variable) } }
         let inherited = sequence(first: environ) { $0 + 1 }.prefix { $0.pointee != nil }.map(
             \.pointee)
         let code = posix_spawn(
-            &process, program, &actions, nil, words, [variable] + inherited + [nil])
+            &process, program, &actions, nil, words, variables + inherited + [nil])
         return code == 0
             ? .success(process) : .failure(UVError(code: -code, operation: "start a process"))
     }

@@ -6,6 +6,8 @@ public final class TLSSession {
     public enum Role {
         /// - Parameter host: the name or address that the server's certificate must have; nil to check only its issuer.
         case client(host: String?)
+        /// A client that accepts any certificate, because the server is on the same machine.
+        case localClient
         case server
     }
 
@@ -38,6 +40,9 @@ public final class TLSSession {
             }
             SSL_set1_host(raw, host)
             skein_tls_server_name(raw, host)
+        case .localClient:
+            SSL_set_connect_state(raw)
+            SSL_set_verify(raw, SSL_VERIFY_NONE, nil)
         case .server:
             SSL_set_accept_state(raw)
             let required = context.clientCheck == .required ? SSL_VERIFY_FAIL_IF_NO_PEER_CERT : 0

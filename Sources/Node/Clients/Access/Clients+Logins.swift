@@ -1,11 +1,11 @@
 internal import Access
-internal import Bytes
+public import Bytes
 public import Commands
 internal import Configuration
 internal import Cryptography
 internal import DequeModule
 public import NodeCore
-internal import RESP
+public import RESP
 
 /// Logins, and the limits of clients that have none.
 extension Clients {
@@ -32,11 +32,19 @@ extension Clients {
         _ session: SessionID, byCertificate name: [UInt8], _ context: inout NodeContext
     ) {
         guard let index = sessions.index(of: session) else { return }
+        _ = logIn(index, asVerified: name, method: "certificate", context)
+    }
+
+    /// Logs a client in whose identity was proven without a password. Returns false if the user is missing or disabled.
+    mutating func logIn(
+        _ index: Int, asVerified name: Word, method: String, _ context: borrowing NodeContext
+    ) -> Bool {
         let user = context.access.users[name].flatMap { $0.rules.isEnabled ? $0 : nil }
         dispatcher.gate.audit.record(
             "login", result: user == nil ? "refused" : "ok", user: name,
-            [("method", "\"certificate\"")], of: sessions[index].audited, context)
+            [("method", AuditTrail.json(method.utf8))], of: sessions[index].audited, context)
         if let user { dispatcher.setUser(user, .host, of: &sessions[index], now: context.now.boot) }
+        return user != nil
     }
 
     /// Executes `AUTH [user] password`.
@@ -68,6 +76,11 @@ extension Clients {
             user: context.access.users[name]?.name ?? [])
         // The throttle's delay is not subject to `request-timeout`.
         _ = takeRefusal(index)
+        if let caller = dispatcher.gate.grants.address(user: name, password: password, now: now) {
+            sessions[index].info.address = caller
+            return logIn(index, asVerified: name, method: "gateway", context)
+                ? .accepted : .refused(Login.refused)
+        }
         guard
             let due = sessions[index].login.attemptAt.take()
                 ?? dispatcher.gate.throttle.admit(
@@ -120,7 +133,6 @@ extension Clients {
         }
         let digest = Digest.sha256(password)
         guard let user = access.users[name], user.rules.isEnabled else { return nil }
-        if matches(access.secrets.gatewayToken) { return (user, .host, "jwt") }
         return user.accepts(digest: digest) ? (user, .password(digest), "password") : nil
     }
 
@@ -133,6 +145,72 @@ extension Clients {
         dispatcher.gate.write(
             command, request, of: sessions[index].login.name, context, to: &writer)
         return reply(index, &context) { $0.raw(writer.bytes.readable) }
+    }
+
+    // MARK: Gateways
+
+    /// The result of `proxy`.
+    public enum ProxyStep {
+        case done(NodeCommandStep?)
+        /// Every node must execute this request with `grantLogin`.
+        case askAll(NodeRequest)
+    }
+
+    /// Executes `SKEIN.PROXY secret ...`, with which the node's HTTP gateway acts for its callers. Only the gateway has the secret.
+    ///
+    ///     CALLER address [method user]   From now on the connection counts as coming from this address, also after RESET. With
+    ///                                    a user, whose token or certificate the gateway has verified, it is logged in.
+    ///     GRANT password                 All nodes accept this password for the connection's user, for a minute.
+    ///     USERS                          A value that changes whenever a permission may have been revoked; -1 beyond
+    ///                                    `acl-max-staleness`.
+    public mutating func proxy(_ index: Int, _ request: NodeRequest, _ context: inout NodeContext)
+        -> ProxyStep
+    {
+        let secret = Array(context.access.secrets.gatewayToken.utf8)
+        guard !secret.isEmpty, Digest.areEqual(secret, request.arguments[1]) else {
+            return .done(reply(index, "ERR Only this node's gateway may use SKEIN.PROXY", &context))
+        }
+        switch (request.word(2), request.count) {
+        case ("caller", 4), ("caller", 6):
+            let error = adoptCaller(index, request, context)
+            return .done(reply(index, error, &context))
+        case ("grant", 4):
+            guard sessions[index].login.user != nil else {
+                return .done(reply(index, Login.required.description, &context))
+            }
+            let address = Array(sessions[index].info.address.utf8)
+            return .askAll(
+                NodeRequest(arguments: [request.arguments[0], request.arguments[3], address]))
+        case ("users", 3):
+            let version = dispatcher.gate.isStale ? -1 : dispatcher.gate.userChanges
+            return .done(reply(index, &context) { $0.integer(version) })
+        default: return .done(reply(index, "ERR syntax error", &context))
+        }
+    }
+
+    /// Returns the error, if any.
+    private mutating func adoptCaller(
+        _ index: Int, _ request: NodeRequest, _ context: borrowing NodeContext
+    ) -> String? {
+        // Both appear in logs without quotes.
+        guard request.arguments[3...].prefix(2).allSatisfy(ClientName.isValid) else {
+            return "ERR syntax error"
+        }
+        sessions[index].info.address = request.text(3)
+        guard request.count == 6 else { return nil }
+        return logIn(index, asVerified: request.arguments[5], method: request.word(4), context)
+            ? nil : Login.refused
+    }
+
+    /// Executes this node's part of SKEIN.PROXY GRANT.
+    ///
+    /// - Parameter request: from `ProxyStep.askAll`.
+    public mutating func grantLogin(
+        _ request: NodeRequest, user: [UInt8], now: Instant, to reply: inout ReplyWriter
+    ) {
+        dispatcher.gate.grants.add(
+            user: user, password: request.arguments[1], address: request.text(2), now: now)
+        reply.ok()
     }
 
     /// SKEIN.STRICT

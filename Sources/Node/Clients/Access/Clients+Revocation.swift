@@ -12,6 +12,7 @@ public import Routing
 extension Clients {
     /// Applies the current users to all connections.
     public mutating func usersChanged(_ router: inout Router, _ context: inout NodeContext) {
+        dispatcher.gate.userChanges += 1
         let targets = dispatcher.feeds.tracker.redirectTargets
         for index in sessions.openIndices
         where !sessions[index].isClosing && sessions[index].login.user !== Self.joinUser {

@@ -10,6 +10,9 @@ internal import RESP
 struct Gatekeeper {
     var throttle = LoginThrottle()
     var denials = DenialLog()
+    /// For SKEIN.PROXY: the logins that gateways have granted, and how often the users have changed.
+    var grants = LoginGrants()
+    var userChanges: Int64 = 0
     var audit: AuditTrail
     /// The clients without a user, oldest first. Some may have logged in or gone since.
     var anonymous = Deque<SessionID>()

@@ -292,6 +292,7 @@ extension CommandDocs {
         select database: Chooses the database.
         skein.consistency [LINEARIZABLE | BOUNDED milliseconds | EVENTUAL] [CATCHUP]: Chooses how stale the connection's reads may be.
         skein.once session sequence command [argument]...: Executes a command exactly once, however often it is sent.
+        skein.proxy secret subcommand [argument]...: Lets the node's HTTP gateway act for its callers.
         skein.session: Manages the sessions of SKEIN.ONCE.
         skein.session|open [WINDOW count]: Opens a session for SKEIN.ONCE.
         skein.strict: Ties the connection's login to its credentials, for gateways.

@@ -34,6 +34,8 @@ extension Dispatcher {
         else { return }
         // It carries administrative commands, and with them passwords.
         if case .node(.ask) = spec.scope { return }
+        // It carries the gateway's secret.
+        if case .node(.proxy) = spec.scope { return }
         var text = ByteBuffer()
         text.append("[\(session.database) \(session.info.address)]")
         MonitorLine.write(request, hiding: Redaction.secrets(in: request), to: &text)

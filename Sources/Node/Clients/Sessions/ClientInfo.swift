@@ -4,7 +4,8 @@ internal import Bytes
 public struct ClientInfo {
     /// The CLIENT ID, never reused within a process.
     let id: Int64
-    let address: String
+    /// On a connection of the HTTP gateway, its caller's.
+    var address: String
     public let localAddress: String
     let descriptor: Int32
     let openedAt: Instant

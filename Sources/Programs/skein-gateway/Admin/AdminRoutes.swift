@@ -21,7 +21,8 @@ struct AdminRoutes: Sendable {
 
         func parameter(_ name: String) throws -> String {
             String(
-                decoding: try PercentEncoding.decode(try context.parameters.require(name)),
+                decoding: try PercentEncoding.decode(
+                    ArraySlice(try context.parameters.require(name).utf8)),
                 as: UTF8.self)
         }
 
@@ -34,15 +35,17 @@ struct AdminRoutes: Sendable {
 
         /// No body counts as an empty object. A field that is not in `fields` is refused: it may be a mistyped safeguard.
         func body<Body: Decodable>(_: Body.Type, fields: Set<String>) async throws -> Body {
+            try await pair.node.checkLogin()
             var bytes = try await request.body.collect(upTo: 16 << 10)
             if bytes.readableBytes == 0 { bytes.writeString("{}") }
-            let object =
-                try? JSONSerialization.jsonObject(with: Data(bytes.readableBytesView))
-                as? [String: Any]
-            for (name, value) in object ?? [:] where !fields.contains(name) || value is NSNull {
-                throw Failure(
-                    .badRequest,
-                    fields.contains(name) ? "\"\(name)\" is null" : "there is no field \"\(name)\"")
+            guard let object = JSONReader.object(in: Array(bytes.readableBytesView)) else {
+                throw Failure(.badRequest, "the body is not a JSON object with distinct fields")
+            }
+            for (name, value) in object.fields {
+                guard fields.contains(name) else {
+                    throw Failure(.badRequest, "there is no field \"\(name)\"")
+                }
+                if case .null = value { throw Failure(.badRequest, "\"\(name)\" is null") }
             }
             return try Body.read(bytes)
         }
@@ -148,8 +151,8 @@ struct AdminRoutes: Sendable {
             try await backups.checkPermission(of: call.pair)
             try operations.checkCapacity(alone: "backup")
             return operations.begin("backup", user: call.pair.user) {
-                [credentials = call.pair.credentials] progress in
-                try await backups.take(keep: keep, as: credentials, progress)
+                [pair = call.pair] progress in
+                try await backups.take(keep: keep, as: pair, progress)
             }
         }
 

@@ -11,23 +11,27 @@ struct BackupOptions: ParsableArguments {
 
     @Option(help: "The file with the key that encrypts them.")
     var encryptionKeyFile: String?
-
-    @Option(help: "With --node-tls: the CA certificates by which a backup trusts the nodes.")
-    var cacert: String?
 }
 
 /// Takes and lists backups by running the `skein` beside this program, which knows their format.
 struct BackupTool: Sendable {
+    /// A grant lasts a minute.
+    private static let renewalInterval = Duration.seconds(10)
+
     private let options: BackupOptions
+    private let node: String
+    private let secret: String?
     private let connection: [String]
 
-    /// - Parameter certificate: the files for reaching the node over TLS.
-    init(_ options: BackupOptions, node: String, certificate: (chain: String, key: String)?) {
-        self.options = options
-        connection =
-            ["--host", node]
-            + (certificate.map { ["--tls", "--cert", $0.chain, "--key", $0.key] } ?? [])
-            + (certificate == nil ? [] : options.cacert.map { ["--cacert", $0] } ?? [])
+    /// - Parameter secret: see `Clients.secret`.
+    init(_ options: BackupOptions, _ tls: TLSOptions, node: String, secret: String?) {
+        (self.options, self.node, self.secret) = (options, node, secret)
+        var connection = ["--host", node]
+        if tls.nodeTls { connection += ["--tls"] + (tls.cacert.map { ["--cacert", $0] } ?? []) }
+        if tls.presentsCertificate, let chain = tls.cert, let key = tls.key {
+            connection += ["--cert", chain, "--key", key]
+        }
+        self.connection = connection
     }
 
     private var directory: String {
@@ -36,6 +40,13 @@ struct BackupTool: Sendable {
                 throw Failure(
                     .conflict,
                     "this node has no backup-dir: set it in the configuration file, and restart the node"
+                )
+            }
+            // `s3://bucket` would otherwise be a local folder named `s3:`.
+            guard directory.prefix(while: { $0 != "/" }).last != ":" else {
+                throw Failure(
+                    .conflict,
+                    "backup-dir must be a local directory, not a URL: copy backups to an object store afterwards"
                 )
             }
             return directory
@@ -64,7 +75,7 @@ struct BackupTool: Sendable {
 
     /// Returns a line about the backup.
     func take(
-        keep: Int?, as credentials: SkeinClient.Credentials?,
+        keep: Int?, as pair: Clients.Pair,
         _ progress: @escaping @Sendable (ClusterChange.Progress) -> Void
     ) async throws -> String {
         struct Taken: Decodable {
@@ -76,6 +87,25 @@ struct BackupTool: Sendable {
             ["take"] + connection
             + (options.encryptionKeyFile.map { ["--encryption-key-file", $0] } ?? [])
             + (keep.map { ["--keep", "\($0)"] } ?? []) + ["--", try directory]
+        var credentials: SkeinClient.Credentials?
+        var renewal: Task<Void, any Error>?
+        defer { renewal?.cancel() }
+        let user = String(decoding: pair.user, as: UTF8.self)
+        if let secret {
+            // The program logs in to every node, and the others know nothing of the caller's token or certificate.
+            let password = (0..<4).map { _ in hexadecimal(.random(in: 0 ... .max)) }.joined()
+            let grant = Command("SKEIN.PROXY", secret, "GRANT", password)
+            try await pair.node.command(grant)
+            renewal = Task {
+                while true {
+                    try await Task.sleep(for: Self.renewalInterval)
+                    _ = try? await pair.node.command(grant)
+                }
+            }
+            credentials = .init(user: user, password: password)
+        } else if case .password(let password) = pair.login.proof {
+            credentials = .init(user: user, password: String(decoding: password, as: UTF8.self))
+        }
         let output = try await run(arguments, as: credentials) { line in
             let words = line.split(separator: " ", maxSplits: 2)
             guard words.count == 3, words[0] == "progress", let percent = Int(words[1]) else {
@@ -104,7 +134,7 @@ struct BackupTool: Sendable {
         var environment = ProcessInfo.processInfo.environment.filter {
             !$0.key.hasPrefix("SKEIN_") && $0.key != "REDISCLI_AUTH"
         }
-        environment["SKEIN_PROGRESS"] = "lines"
+        (environment["SKEIN_PROGRESS"], environment["SKEIN_GATEWAY_NODE"]) = ("lines", node)
         (environment["SKEIN_USER"], environment["SKEIN_PASSWORD"]) = (
             credentials?.user, credentials?.password
         )

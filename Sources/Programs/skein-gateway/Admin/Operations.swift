@@ -13,7 +13,8 @@ final class Operations: Sendable {
     private struct Operation {
         let id = hexadecimal(.random(in: 1 ... .max))
         let begun = Int(Date().timeIntervalSince1970)
-        let title, user: String
+        let title: String
+        let user: [UInt8]
         let warning: String?
         var progress = ClusterChange.Progress(0, of: 1, "")
         var error: String?
@@ -40,7 +41,7 @@ final class Operations: Sendable {
     init(_ logger: Logger) { self.logger = logger }
 
     /// Newest first.
-    func all(of user: String) -> [JSON] {
+    func all(of user: [UInt8]) -> [JSON] {
         list.withLockedValue { $0.filter { $0.user == user } }.reversed().map(\.json)
     }
 
@@ -59,7 +60,7 @@ final class Operations: Sendable {
 
     /// Runs `work`, which returns its result, in the background. Returns the response 202.
     func begin(
-        _ title: String, warning: String? = nil, user: String,
+        _ title: String, warning: String? = nil, user: [UInt8],
         _ work:
             @escaping @Sendable (_ progress: @escaping @Sendable (ClusterChange.Progress) -> Void)
             async throws -> String
@@ -72,7 +73,7 @@ final class Operations: Sendable {
             list.append(operation)
         }
         let fields: Logger.Metadata = [
-            "operation": "\(title)", "user": "\(user)",
+            "operation": "\(title)", "user": "\(String(decoding: user, as: UTF8.self))",
             "request_id": "\(SkeinClient.requestID ?? "")",
         ]
         logger.notice("operation-begun", metadata: fields)

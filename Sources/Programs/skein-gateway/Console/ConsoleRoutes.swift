@@ -41,9 +41,7 @@ struct ConsoleRoutes: Sendable {
         router.get("/api/session") { request, _ in try await describeSession(request) }
         router.post("/api/session") { request, _ in try await logIn(request) }
         router.delete("/api/session") { request, _ in
-            if let token = request.headers[.authorization].flatMap(Clients.credentials)?.password {
-                clients.logins.end(token)
-            }
+            clients.logins.end(of: request)
             return Response.json(["success": true])
         }
         router.post("/api/commands") { request, _ in try await execute(request) }
@@ -52,19 +50,20 @@ struct ConsoleRoutes: Sendable {
     private func describeSession(_ request: Request) async throws -> Response {
         let pair = try await clients.pair(for: request)
         try await pair.node.checkLogin()
-        return .json(["user": pair.user])
+        return .json(["user": String(decoding: pair.user, as: UTF8.self)])
     }
 
     private func logIn(_ request: Request) async throws -> Response {
-        struct Login: Decodable {
+        struct Body: Decodable {
             let user: String?
             let password: String
         }
-        let login = try Login.read(try await request.body.collect(upTo: 16 << 10))
-        let user = login.user.flatMap { $0.isEmpty ? nil : $0 } ?? "default"
-        try await clients.pair(user: user, password: login.password).node.checkLogin()
+        let body = try Body.read(try await request.body.collect(upTo: 16 << 10))
+        let login = Login(user: (body.user ?? "").utf8, password: body.password.utf8)
+        try await clients.pair(for: login).node.checkLogin()
         var response = Response.json([
-            "user": user, "token": clients.logins.begin(user: user, password: login.password),
+            "user": String(decoding: login.user, as: UTF8.self),
+            "token": clients.logins.begin(login),
         ])
         response.headers[.cacheControl] = "no-store"
         return response
@@ -109,6 +108,12 @@ struct ConsoleRoutes: Sendable {
                 throw Failure(
                     .unprocessableContent,
                     "\(names[0]) needs a connection that lasts: use redis-cli")
+            }
+            // Without the secret, the node takes every caller for the gateway, which may be local.
+            if names[0] == "DEBUG", clients.secret == nil,
+                Caller.current?.address.isLoopback != true
+            {
+                throw Failure(.forbidden, "DEBUG is only for callers on this machine")
             }
             return Command(String(decoding: words[0], as: UTF8.self), Array(words[1...]))
         }

@@ -16,6 +16,7 @@ extension SpanIdentity: ServiceContextKey {
 
     /// Nil for a malformed header, which begins a new trace.
     init?(traceparent: String) {
+        guard traceparent.utf8.count <= 512 else { return nil }
         let parts = traceparent.split(separator: "-", omittingEmptySubsequences: false)
         // Later versions may have more parts.
         guard parts.prefix(4).map(\.utf8.count) == [2, 32, 16, 2], parts[0] != "ff",

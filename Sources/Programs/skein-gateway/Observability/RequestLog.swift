@@ -10,7 +10,7 @@ extension HTTPField.Name {
     static let console = Self("Skein-Console")!
 }
 
-/// The outermost middleware. It gives each request an id, a span and a line in the log, and every failure the same form.
+/// Gives each request an id, a span and a line in the log, and every failure the same form.
 struct RequestLog: RouterMiddleware {
     let logger: Logger
 
@@ -48,6 +48,7 @@ struct RequestLog: RouterMiddleware {
                 "status": "\(status)",
                 "microseconds": "\(Int((.now - begun) / .microseconds(1)))",
             ]
+            fields["client"] = Caller.current.map { "\($0.address)" }
             fields["trace_id"] = span?.context.spanIdentity.map { "\($0.traceText)" }
             fields["error"] = failure.map { "\($0.message)" }
             logger.log(level: level, "http-request", metadata: fields)

@@ -212,6 +212,10 @@ enum Connection {
             "skein.strict", arity: 1, [.noscript, .loading, .stale, .fast, .noAuth],
             [.fast, .connection], scope: .node(.strictLogin)),
         CommandSpec(
+            "skein.proxy", arity: -3,
+            [.noscript, .loading, .stale, .noAuth, .noMulti, .skipMonitor, .skipSlowlog],
+            [.slow, .connection], scope: .node(.proxy)),
+        CommandSpec(
             "skein.consistency", arity: -1, [.noscript, .loading, .stale, .fast],
             [.fast, .connection], scope: .node(.consistency)),
         CommandSpec(
