@@ -49,6 +49,7 @@ SUBCOMMANDS = {
     "migration": ("migration.main:main", "import, export, eviction, tracking and newer commands, with real Redis and Valkey"),
     "mutate": ("mutate:main", "deliberate bugs that the simulator must find"),
     "security": ("security.main:main", "attacks on all ports; TLS, users, tokens and encrypted files"),
+    "security --fuzz": ("security.fuzzing:main", "random tokens, headers, paths and bodies for the HTTP gateway, without a login"),
     "tiering": ("tiering:main", "nodes with more data than memory: snapshots, damage, full disks and a change of engine"),
     "torture": ("torture:main", "five real nodes under load, with injected faults"),
     "upgrade": ("upgrade:main", "a rolling upgrade under load"),

@@ -1,12 +1,12 @@
 """Attacks real nodes, and uses them with TLS, users, tokens and encrypted files."""
 
 from .. import trials
-from . import (audit, callers, checklist, encryption, endpoints, gateway, intruders, memory, peers, permissions, revocation, settings,
-               subcommands, tls, verdicts)
+from . import (audit, callers, checklist, encryption, endpoints, fuzzing, gateway, intruders, memory, peers, permissions, revocation,
+               settings, subcommands, tls, verdicts)
 from .support import Site
 
 # They register the trials.
-MODULES = (audit, callers, checklist, encryption, endpoints, gateway, intruders, memory, peers, permissions, revocation, settings,
+MODULES = (audit, callers, checklist, encryption, endpoints, fuzzing, gateway, intruders, memory, peers, permissions, revocation, settings,
            subcommands, tls, verdicts)
 
 
