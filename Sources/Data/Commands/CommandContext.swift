@@ -70,6 +70,8 @@ public struct CommandContext: ~Copyable {
     public var journal: ChangeJournal?
     /// The recent changes that watchers read. Part of the replicated state.
     public var retained = RetainedChanges()
+    /// The flushes that the node has not reported yet.
+    public var flushes: [AppliedFlush] = []
     /// Identifies the client of the logged command in the journal; 0 unless it tracks keys with NOLOOP.
     public var writer: UInt64 = 0
     /// The log entry that is being applied, or was applied last.

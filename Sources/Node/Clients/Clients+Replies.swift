@@ -173,6 +173,7 @@ extension Clients {
             } else {
                 for count in dispatcher.gate.scriptCalls {
                     dispatcher.gate.audit.record(count, of: nil, context)
+                    OperatorActions.log(count, of: nil, &context)
                 }
                 (dispatcher.gate.scriptDenials, dispatcher.gate.scriptCalls) = ([], [])
             }

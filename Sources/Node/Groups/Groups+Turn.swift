@@ -40,6 +40,7 @@ extension Groups {
         }
         if let failure = replicas[group].state.failure { context.fail(failure) }
         reportConsistencyChecks(group, &peers, &context)
+        if !replicas[group].state.context.flushes.isEmpty { reportFlushes(of: group, &context) }
         replicas[group].evictLog(
             toBytes: min(context.configuration.raftLogCache, context.capacity.memory.logCacheBytes)
                 / replicas.ids.count)
@@ -47,6 +48,16 @@ extension Groups {
             holdsPeers: context.clientMemory.isFullOfPeerReplies, context.moment)
         sendIndexReplies(group, &peers)
         return hasApplied
+    }
+
+    /// Only the client's node knows who asked for a flush, and logs that as `flush-requested`.
+    private mutating func reportFlushes(of group: GroupID, _ context: inout NodeContext) {
+        for flush in replicas[group].takeFlushes(clock: context.clusterTime) {
+            let database = flush.database.map { "\($0)" } ?? "all"
+            context.log(
+                .notice,
+                "flushed group=\(group) index=\(flush.entry) db=\(database) keys=\(flush.keys)")
+        }
     }
 
     private mutating func note(

@@ -69,6 +69,8 @@ public struct Replica: ~Copyable {
     public var scriptInstructions = 0
     /// The replica is arriving on this node or leaving it, so clients should not be sent here for it.
     public var isMoving = false
+    /// The flushes up to this entry are not news: they were reported, or were in the log at the start.
+    var reportedFlushes: LogIndex
 
     private var scratch = ByteBuffer()
     private let addressOnly = AddressOnly()
@@ -81,6 +83,7 @@ public struct Replica: ~Copyable {
         scriptMemory: ScriptMemory = ScriptMemory()
     ) {
         machine = ScriptMachine(memory: scriptMemory)
+        reportedFlushes = core.lastIndex
         self.core = core
         self.state = state
         random = SeededGenerator(seed: seed)

@@ -50,6 +50,8 @@ extension Clients {
         }
         audit(index, command.request, command.spec, step, context)
         if dispatcher.feeds.tracker.isActive { track(index, command, step) }
+        sessions[index].logAction(
+            command.request, command.spec, step, transaction: command.transaction, &context)
         if case .done = step, !command.spec.flags.contains(.skipSlowlog) {
             let since = sessions[index].pipeline.task?.startedAt ?? context.now.boot
             let bytes = sessions[index].output.count - command.outputBefore

@@ -246,6 +246,7 @@ extension Clients {
         sessions[index].pipeline.endNodeCommand()
         audit(index, request, spec, .done(kind), context)
         context.diagnostics.commands.repliedWithin(UInt16(spec.id), kind)
+        sessions[index].logAction(request, spec, .done(kind), transaction: nil, &context)
     }
 
     /// Publishes the messages of the transaction's scripts, up to and including the command at `position`.

@@ -69,6 +69,7 @@ extension Dispatcher {
         }
         for count in exchange(&gate.scriptCalls, with: []) {
             gate.audit.record(count, of: session.audited, context)
+            OperatorActions.log(count, of: session.audited, &context)
         }
     }
 }

@@ -69,7 +69,9 @@ extension Dispatcher {
         do throws(DecodeError) {
             try CallReport.readCounts(from: &reader) {
                 context.diagnostics.commands.add($0)
-                if gate.audit.isOn { gate.scriptCalls.append($0) }
+                if gate.audit.isOn || OperatorActions.isFlush($0.command) {
+                    gate.scriptCalls.append($0)
+                }
             }
             while reader.remaining > 0 {
                 let line = try reader.readLengthPrefixed()

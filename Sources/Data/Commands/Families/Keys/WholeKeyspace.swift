@@ -117,6 +117,7 @@ enum WholeKeyspace {
     @Sendable
     static func flushall(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
         guard isFlush(&context, request) else { return .done }
+        context.noteFlush(of: nil)
         context.keyspace.removeAll()
         context.noteChangeOfAll("flush", in: nil)
         for database in 0..<Keyspace.databaseCount {
@@ -129,6 +130,7 @@ enum WholeKeyspace {
     @Sendable
     static func flushdb(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
         guard isFlush(&context, request) else { return .done }
+        context.noteFlush(of: context.database)
         context.keyspace.removeAll(in: context.database)
         context.noteChangeOfAll("flush", in: context.database)
         context.changes?.noteFlush(
