@@ -1,5 +1,6 @@
 """Real nodes whose data is larger than their memory, with RocksDB and with SQLite."""
 
+import contextlib
 import functools
 import glob
 import json
@@ -7,7 +8,9 @@ import os
 import random
 import shutil
 import signal
+import sqlite3
 import subprocess
+import threading
 import time
 
 from . import SERVER, nodes, trials
@@ -151,6 +154,47 @@ def damage(site, engine):
         assert sum("the value store has failed" in line for line in cluster.log()) > failures, cluster.log()[-3:]
         cluster.start()
         verify(site.client(cluster.base))
+    same(sum(b"the value store has failed" in line for _, _, line in site.client(cluster.base)("SKEIN.EVENTS")), 3)
+
+
+@with_engines
+def stall(site, engine):
+    cluster = tiered(site, 1, engine)
+    client, cold = site.client(cluster.base), cluster.dir + "/node1/cold/"
+    if engine == "rocksdb":
+        # Its first flush blocks while it opens its file, and fails afterwards.
+        pipes = [cold + "%06d.sst" % each for each in range(1, 30)]
+        for pipe in pipes:
+            os.mkfifo(pipe)
+    else:
+        database = sqlite3.connect(cold + "values.db")
+        site.cleanup.callback(database.close)
+        database.execute("BEGIN IMMEDIATE")
+
+    def load():
+        with contextlib.suppress(*trials.GONE):
+            write(site.client(cluster.base), range(COUNT * 3 // 2 if engine == "rocksdb" else COUNT // 3))
+    writer = threading.Thread(target=load, daemon=True)
+    writer.start()
+    events = lambda: b"\n".join(line for _, _, line in site.client(cluster.base)("SKEIN.EVENTS")).decode()
+    cause = "store-stalled engine=%s waits-for=%s" % (engine, "flush" if engine == "rocksdb" else "disk")
+    wait(lambda: any(cause in line for line in cluster.log()), "the stall is logged", seconds=60)
+    wait(lambda: number(client, "storage_write_stalls") and number(client, "storage_write_stall_usec") >= 1e6 and cause in events(), "INFO and the events have it")
+    if engine == "sqlite":
+        database.rollback()
+        writer.join()
+        wait(lambda: "store-resumed" in events(), "the stall is over")
+        return same(number(client, "storage_errors"), 0)
+    pid = cluster.pid(1)
+
+    def fail_flush():
+        for pipe in pipes:
+            with contextlib.suppress(OSError):
+                os.close(os.open(pipe, os.O_RDONLY | os.O_NONBLOCK))
+        return has_ended(pid)
+    wait(fail_flush, "the node stops")
+    cluster.start()
+    assert "the value store has failed: RocksDB: IO error" in events(), events()
 
 
 def on_small_disk(site, engine, megabytes, *directives):

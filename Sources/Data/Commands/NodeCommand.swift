@@ -20,7 +20,7 @@ public enum NodeCommand: Sendable {
     /// SKEIN.IMPORT
     case importing
     case health
-    case status, scopes, metrics, hotKeys, largestKeys
+    case status, scopes, metrics, events, hotKeys, largestKeys
     /// SKEIN.ASK, SKEIN.TAG and SKEIN.CHANGES.
     case ask, tag, changes
     case snapshot(SnapshotRequest)

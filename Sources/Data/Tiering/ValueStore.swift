@@ -23,6 +23,26 @@ public protocol ValueStore: AnyObject, Sendable {
     /// Returns the space of deleted values to the file system. Called after mass deletions and on a full disk; it may
     /// take long.
     func reclaimSpace() throws(ValueStoreError)
+
+    /// What the engine knows of its own stalls and background errors. Called about once a second.
+    var condition: StoreCondition { get }
+}
+
+extension ValueStore {
+    /// For engines without background work.
+    public var condition: StoreCondition { StoreCondition() }
+}
+
+/// A storage engine's report about itself.
+public struct StoreCondition: Equatable, Sendable {
+    /// How long it has delayed or stopped writes on purpose, since it was opened.
+    public var stallMicroseconds = 0
+    /// Why it does so now; nil if it does not.
+    public var stallCause: String?
+    /// Failures of its background work, since it was opened.
+    public var backgroundErrors = 0
+
+    public init() {}
 }
 
 public enum ValueStoreError: Error, Equatable, Sendable, CustomStringConvertible {

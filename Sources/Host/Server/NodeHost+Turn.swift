@@ -61,7 +61,9 @@ extension NodeHost {
         guard !engine.outbox.lines.isEmpty else { return }
         let lines = engine.outbox.lines
         engine.outbox.lines = []
-        for line in lines { say(line.level, line.text) }
+        for line in lines { writeLine(line.level, line.text) }
+        // At once: an event may be the last thing that this process does.
+        history.append(engine.takeHistory())
     }
 
     private func readLog() {

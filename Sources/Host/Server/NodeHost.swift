@@ -25,6 +25,7 @@ internal import WAL
 ///     logLink         the log's threads             LogLink, LogThread
 ///     snapshotLink    the snapshots' thread         SnapshotLink, SnapshotThread
 ///     storeThreads    the value store's threads     StoreThreads, StoreDirectory
+///     history         events and metrics on disk    HistoryThread, HistoryFile
 public final class NodeHost {
     let loop: Loop
     let log: Logger
@@ -47,6 +48,8 @@ public final class NodeHost {
     private var triedSources: Credentials.Sources
     private var secrets = HostSecrets()
     let auditLog: AuditLog?
+    let history: HistoryThread
+    private let storeWatch: StoreWatch?
     private let directory: DataDirectory
     private let bind: BindAddresses
     private let reserve: DiskReserve
@@ -74,13 +77,15 @@ public final class NodeHost {
     init(
         _ configuration: Configuration, file: String, sink: LogSink, _ loop: Loop,
         _ places: NodePlaces, _ liveness: PairLiveness, _ store: StoreDirectory?,
-        _ engine: consuming Engine
+        _ history: HistoryThread, _ engine: consuming Engine
     ) throws(UVError) {
         self.loop = loop
         self.sink = sink
         log = Logger(sink)
         self.liveness = liveness
         self.engine = engine
+        self.history = history
+        storeWatch = store?.watch
         facts = ProcessFacts(configurationFile: file)
         configurationFile = file
         turn = TurnTimers(loop)
@@ -292,12 +297,29 @@ public final class NodeHost {
         }
     }
 
-    /// Writes a line to the diagnostic log, unless this second's limit is reached.
+    /// Logs a line of the host. It may also become an event.
     func say(_ level: LogLine.Level, _ text: String) {
+        sink.keep(LogLine(level, text))
+        writeLine(level, text)
+    }
+
+    /// Writes a line to the diagnostic log, unless this second's limit is reached.
+    func writeLine(_ level: LogLine.Level, _ text: String) {
         let isAdmitted = lines.admits(now: bootInstant()) { omitted in
             log.warning("log-lines-omitted count=\(omitted)")
         }
-        if isAdmitted { log.log(level: level.loggerLevel, "\(text)") }
+        if isAdmitted, level.loggerLevel >= sink.level { sink.append(level.loggerLevel, text) }
+    }
+
+    /// Gives the engine the host's events, and brings the history file up to date.
+    private func saveHistory(isLast: Bool) {
+        engine.addEvents(sink.takeEvents(), now: SystemClock.reading())
+        let records = engine.takeHistory(isLast: isLast)
+        if history.wantsReplacement {
+            history.replace(with: engine.wholeHistory)
+        } else {
+            history.append(records)
+        }
     }
 
     private func secondPassed() {
@@ -318,12 +340,18 @@ public final class NodeHost {
         facts.diskFreeBytes = directory.freeBytes ?? 0
         facts.diskTotalBytes = directory.totalBytes ?? 0
         facts.diskReserveBytes = reserve.heldBytes
+        (facts.diskUsedBytes, facts.diskDataBytes) = history.directoryBytes
+        if let counts = storeWatch?.counts {
+            (facts.storeStalls, facts.storeErrors) = (counts.stalls, counts.errors)
+            facts.storeStallMicroseconds = counts.stallMicroseconds
+        }
         facts.syncTimes = logLink.syncTimes
         facts.auditLinesLost = auditLog?.lostLines ?? 0
         facts.relayedPeers = engine.peerAddresses.filter { links.relayedPeers.contains($0.node) }
             .map(\.name)
         tellReserve(isWhole: reserve.isWhole)
         engine.update(facts, now: SystemClock.reading())
+        saveHistory(isLast: false)
         sink.level = .init(engine.configuration.loglevel)
         sink.role = engine.leadsKeys ? "M" : engine.hasReplicas ? "S" : "X"
     }
@@ -359,6 +387,8 @@ public final class NodeHost {
         storeThreads?.stop()
         logLink.stop()
         auditLog?.stop()
+        saveHistory(isLast: true)
+        history.stop()
     }
 
     /// Ends the threads and closes the loop's handles. Waits for running name lookups.

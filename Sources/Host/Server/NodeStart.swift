@@ -108,32 +108,49 @@ extension NodeHost {
         if store != nil {
             log.notice("store-opened engine=\(configuration.storage.engine.rawValue)")
         }
+        let historyFile = HistoryFile(in: places.directory)
+        let (records, historyBytes) = historyFile.read()
+        let history: HistoryThread
+        do throws(UVError) {
+            history = try HistoryThread(
+                historyFile, fileBytes: historyBytes, directory: places.directory.path, store, log)
+        } catch { throw NodeStartError(error) }
+        var hasStarted = false
+        defer { if !hasStarted { history.stop() } }
         let now = SystemClock.reading()
         let liveness: PairLiveness
-        let engine: Engine
+        var engine: Engine
         do throws(StartError) {
             liveness = PairLiveness(
                 configuration, boot: try Engine.nextBoot(after: recovered), now: now.boot)
             engine = try Engine(
                 configuration: configuration, recovered: recovered, snapshots: snapshots,
                 seed: random.next(), machine: MachineBoot.current(), now: now,
-                liveness: liveness, tier: store.map { coldTier($0, configuration, sink) })
+                liveness: liveness, tier: store.map { coldTier($0, configuration, sink, history) })
+            engine.restoreHistory(records)
             if !engine.isUnderRepair { try? places.directory.removeSetAside() }
         } catch { throw NodeStartError(error, in: configuration.dir) }
         if lacksJoin { recordJoin(in: file, log) }
         do throws(UVError) {
-            return try NodeHost(
-                configuration, file: file, sink: sink, loop, places, liveness, store, engine)
+            let host = try NodeHost(
+                configuration, file: file, sink: sink, loop, places, liveness, store, history,
+                engine)
+            hasStarted = true
+            return host
         } catch { throw NodeStartError(error) }
     }
 
     private static func coldTier(
-        _ store: StoreDirectory, _ configuration: Configuration, _ sink: LogSink
+        _ store: StoreDirectory, _ configuration: Configuration, _ sink: LogSink,
+        _ history: HistoryThread
     ) -> ColdTier {
         let limits =
             configuration.storage.spillsEverything ? .spillingEverything : ColdTier.Limits()
         return ColdTier(store, limits: limits) { reason in
             Logger(sink).critical("stopped reason=\"\(reason)\"")
+            let line = LogLine(.warning, "fatal \(reason)")
+            history.append([EventLog.record(of: line, now: SystemClock.reading().wall)])
+            history.stop()
             sink.flush()
             // Exiting at any moment is as safe for the write-ahead log as a kill.
             _exit(1)

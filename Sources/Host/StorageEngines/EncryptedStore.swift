@@ -48,4 +48,6 @@ public final class EncryptedStore: ValueStore {
     public func delete(_ ids: [ValueID]) throws(ValueStoreError) { try inner.delete(ids) }
 
     public func reclaimSpace() throws(ValueStoreError) { try inner.reclaimSpace() }
+
+    public var condition: StoreCondition { inner.condition }
 }

@@ -23,6 +23,7 @@ public final class RocksDBStore: ValueStore, @unchecked Sendable {
         let bytes: @convention(c) (Object, UnsafeMutablePointer<Int>) -> UnsafePointer<UInt8>?
         let unpin: @convention(c) (Object) -> Void
         let compact: @convention(c) (Object, UnsafeRawPointer?, Int, UnsafeRawPointer?, Int) -> Void
+        let property: @convention(c) (Object, UnsafePointer<CChar>) -> UnsafeMutablePointer<CChar>?
         let free: @convention(c) (UnsafeMutableRawPointer) -> Void
         let destroyReadOptions: @convention(c) (Object) -> Void
         let destroyWriteOptions: @convention(c) (Object) -> Void
@@ -38,6 +39,7 @@ public final class RocksDBStore: ValueStore, @unchecked Sendable {
             bytes = try library.function("rocksdb_pinnableslice_value")
             unpin = try library.function("rocksdb_pinnableslice_destroy")
             compact = try library.function("rocksdb_compact_range")
+            property = try library.function("rocksdb_property_value")
             free = try library.function("rocksdb_free")
             destroyReadOptions = try library.function("rocksdb_readoptions_destroy")
             destroyWriteOptions = try library.function("rocksdb_writeoptions_destroy")
@@ -94,6 +96,8 @@ public final class RocksDBStore: ValueStore, @unchecked Sendable {
         }
     }
 
+    private static let writeBuffers = 2
+
     private let api: API
     private let database: Object
     private let reading: Object
@@ -146,7 +150,7 @@ public final class RocksDBStore: ValueStore, @unchecked Sendable {
         try table.destroy()
         try options.set("set_create_if_missing", flag: true)
         try options.set("set_write_buffer_size", size: 16 << 20)
-        try options.set("set_max_write_buffer_number", int: 2)
+        try options.set("set_max_write_buffer_number", int: Int32(writeBuffers))
         try options.set("set_level_compaction_dynamic_level_bytes", flag: true)
         try options.set("set_max_open_files", int: Int32(openFiles))
         // A compaction needs free space for all that it rewrites, also when it is to free some. One from level 0 rewrites
@@ -160,7 +164,7 @@ public final class RocksDBStore: ValueStore, @unchecked Sendable {
         // Bursts of writeback would delay the WAL's syncs.
         try options.set("set_bytes_per_sync", size: 1 << 20)
         // NUM_INFO_LOG_LEVELS, which is above every level. Debian's build keeps its assertions, and aborts when it logs a line
-        // after one that did not fit on the disk. Errors reach our log through the calls that fail.
+        // after one that did not fit on the disk. Errors reach our log through the calls that fail, and `condition`.
         try options.set("set_info_log_level", int: 6)
         return options
     }
@@ -211,4 +215,31 @@ public final class RocksDBStore: ValueStore, @unchecked Sendable {
     }
 
     public func reclaimSpace() { api.compact(database, nil, 0, nil, 0) }
+
+    /// The C API has no event listener, so this polls.
+    public var condition: StoreCondition {
+        func number(_ name: String) -> Int { Int(property(name)) ?? 0 }
+        var condition = StoreCondition()
+        condition.backgroundErrors = number("background-errors")
+        if number("num-immutable-mem-table") >= Self.writeBuffers {
+            condition.stallCause = "flush"
+        } else if number("is-write-stopped") > 0 || number("actual-delayed-write-rate") > 0 {
+            condition.stallCause = "compaction"
+        }
+        // "Cumulative stall: 00:01:2.345 H:M:S, 0.7 percent"
+        let line = property("dbstats").split(separator: "\n").first {
+            $0.hasPrefix("Cumulative stall: ")
+        }
+        let parts = line?.split(separator: " ").dropFirst(2).first?.split(separator: ":") ?? []
+        let seconds = parts.reduce(0.0) { 60 * $0 + (Double($1) ?? 0) }
+        condition.stallMicroseconds = Int(exactly: (seconds * 1e6).rounded()) ?? 0
+        return condition
+    }
+
+    /// Empty if this version does not have it.
+    private func property(_ name: String) -> String {
+        guard let value = api.property(database, "rocksdb." + name) else { return "" }
+        defer { api.free(value) }
+        return String(cString: value)
+    }
 }

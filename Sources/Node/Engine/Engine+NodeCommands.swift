@@ -116,7 +116,7 @@ extension Engine {
         case .status:
             let lines = StatusReport.lines(self, secure: clients.sessions[index].info.isSecure)
             return reply(index) { ClusterReport.write(lines, to: &$0) }
-        case .metrics, .hotKeys:
+        case .metrics, .events, .hotKeys:
             let bytes = replyAboutSelf(
                 request, user: clients.userName(index), clients.sessions[index].resp)
             return reply(index) { $0.raw(bytes.span) }
@@ -271,7 +271,7 @@ extension Engine {
     }
 
     private static let notAboutSelf =
-        "ERR SKEIN.ASK takes SKEIN.STATUS, SKEIN.NODES, SKEIN.METRICS, SKEIN.HOTKEYS, INFO, SLOWLOG GET, CONFIG GET or CONFIG SET"
+        "ERR SKEIN.ASK takes SKEIN.STATUS, SKEIN.NODES, SKEIN.METRICS, SKEIN.EVENTS, SKEIN.HOTKEYS, INFO, SLOWLOG GET, CONFIG GET or CONFIG SET"
 
     /// The command, if it is one that needs no session.
     private static func commandAboutSelf(_ request: NodeRequest) -> NodeCommand? {
@@ -280,7 +280,7 @@ extension Engine {
             case .node(let command) = spec.scope
         else { return nil }
         switch command {
-        case .status, .nodes, .metrics, .hotKeys, .info, .commandLog(.get), .config(.get),
+        case .status, .nodes, .metrics, .events, .hotKeys, .info, .commandLog(.get), .config(.get),
             .config(.set):
             return command
         case .proxy: return command
@@ -305,7 +305,15 @@ extension Engine {
                 writer.error("ERR Use SKEIN.METRICS [seconds], with a positive number")
                 break
             }
-            context.diagnostics.history.write(last: Int(count), now: context.now.boot, to: &writer)
+            context.diagnostics.history.write(last: Int(count), now: context.now, to: &writer)
+        case .events:
+            guard request.count <= 2, let seconds = request.count == 2 ? request.integer(1) : .max,
+                seconds > 0
+            else {
+                writer.error("ERR Use SKEIN.EVENTS [seconds], with a positive number")
+                break
+            }
+            context.diagnostics.events.write(last: seconds, now: context.now.wall, to: &writer)
         case .info:
             let text = InfoReport.text(
                 sections: words.map { $0.asciiLowercased() }, self, inClusterMode: false)
@@ -317,6 +325,7 @@ extension Engine {
             if let error = setOwnDirectives(Array(words.dropFirst())) {
                 writer.error(text: error)
             } else {
+                OperatorActions.logSettings(request, askedBy: user, &context)
                 writer.ok()
             }
         case .proxy: clients.grantLogin(request, user: user, now: context.now.boot, to: &writer)

@@ -359,7 +359,7 @@ extension Engine {
         groups.flush(into: &outbox, &context)
         peers.flush(into: &outbox, context)
         membership.flush(into: &outbox, context)
-        context.diagnostics.takeLines(into: &outbox.lines)
+        context.diagnostics.takeLines(into: &outbox.lines, now: context.now)
         if let fatal = context.diagnostics.fatal {
             outbox.exit = .fatal(fatal)
         } else if context.isShuttingDown, self.shutdown.mayExit || membership.state == .empty {

@@ -192,14 +192,15 @@ public struct Engine: ~Copyable {
         context.diagnostics.sample(
             groups.replicas, crossGroup: router.coordinated.coordinator?.counts.commands ?? 0,
             gauges: [
-                ("clients", clients.sessions.count), ("memory", facts.residentBytes),
-                ("dataset", groups.keyBytes()),
-                (
-                    "capacity",
-                    limit > 0 ? limit : MemoryLimits.capacity(ofProcess: facts.memoryBytes)
-                ),
-                ("disk_free", facts.diskFreeBytes), ("disk_total", facts.diskTotalBytes),
-            ], now: now.boot)
+                .clients: clients.sessions.count, .memory: facts.residentBytes,
+                .dataset: groups.keyBytes(),
+                .capacity: limit > 0 ? limit : MemoryLimits.capacity(ofProcess: facts.memoryBytes),
+                // The WAL's files are preallocated, so their size says little.
+                .diskData: facts.diskDataBytes + groups.wal.heldBytes,
+                .diskUsed: facts.diskUsedBytes, .diskFree: facts.diskFreeBytes,
+                .diskTotal: facts.diskTotalBytes,
+            ], now: now)
+        context.watchOutages(groups.replicas)
     }
 
     /// Gives the engine the host's secrets, at the start and whenever they change.
@@ -226,6 +227,28 @@ public struct Engine: ~Copyable {
             groups.replicas[group].transferLeadership(context.moment)
         }
     }
+
+    // MARK: The history file
+
+    /// Takes the events and metrics of earlier processes. Call it before the first turn.
+    public mutating func restoreHistory(_ records: [String]) {
+        context.diagnostics.restore(records)
+    }
+
+    /// Keeps those of the host's own log lines that are events.
+    public mutating func addEvents(_ lines: [LogLine], now: ClockReading) {
+        for line in lines { context.diagnostics.addEvent(line, now: now) }
+    }
+
+    /// The records to append to the history file.
+    ///
+    /// - Parameter isLast: the process is ending.
+    public mutating func takeHistory(isLast: Bool = false) -> [String] {
+        context.diagnostics.takeRecords(isLast: isLast)
+    }
+
+    /// The records of a history file that has nothing superfluous.
+    public var wholeHistory: [String] { context.diagnostics.allRecords }
 
     // MARK: The directory
 

@@ -51,6 +51,15 @@ extension Metrics {
             "storage_blocking_loads", "skein_storage_blocking_loads_total",
             "Loads for which the event loop has waited", .counter),
         Row(
+            "storage_write_stalls", "skein_storage_write_stalls_total",
+            "Periods in which the storage engine has stalled writes", .counter),
+        Row(
+            "storage_write_stall_usec", "skein_storage_write_stall_seconds_total",
+            "How long the storage engine has stalled writes", .counter, scale: 1e-6),
+        Row(
+            "storage_errors", "skein_storage_errors_total", "Errors of the storage engine", .counter
+        ),
+        Row(
             "storage_throttling_writes", "skein_storage_throttling_writes",
             "Whether writes wait for spilling"),
         Row("maxmemory", "redis_memory_max_bytes", "The directive maxmemory; 0: no limit"),

@@ -1,10 +1,11 @@
 internal import Glibc
 
 /// Formats and parses UTC times such as `2026-12-18T01:00:04.120Z`.
-enum UTCTime {
+public enum UTCTime {
     static func text(seconds: Int64) -> String { format(seconds, "%Y-%m-%dT%H:%M:%SZ") }
 
-    static func text(milliseconds: Int64) -> String {
+    /// With milliseconds.
+    public static func text(milliseconds: Int64) -> String {
         let fraction = String(1000 + milliseconds % 1000).dropFirst()
         return format(milliseconds / 1000, "%Y-%m-%dT%H:%M:%S") + ".\(fraction)Z"
     }
@@ -19,7 +20,7 @@ enum UTCTime {
     }
 
     /// Parses either format above, to milliseconds since 1970; nil for any other text.
-    static func milliseconds(_ text: String) -> Int64? {
+    public static func milliseconds(_ text: String) -> Int64? {
         let numbers = text.split { !$0.isASCII || !$0.isNumber }.compactMap { Int32($0) }
         guard numbers.count == 6 || numbers.count == 7 else { return nil }
         var parts = tm()

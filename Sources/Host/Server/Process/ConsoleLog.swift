@@ -2,6 +2,7 @@ public import Bytes
 internal import Glibc
 internal import JSONValue
 public import Logging
+internal import NodeCore
 internal import Synchronization
 
 /// The diagnostic log: writes to standard output or a file, in Redis's line format, which log tools
@@ -18,6 +19,8 @@ public final class LogSink: Sendable {
     /// The least urgent level that is written. All loggers share it, so that it can change at run
     /// time.
     private let minimum: Mutex<Logger.Level>
+    /// The host's lines that are events, until the loop hands them to the engine.
+    private let events = Mutex<[LogLine]>([])
 
     /// - Parameter path: the file to append to; empty for standard output.
     /// - Parameter isJSON: write each line as an object with `time`, `level`, `pid`, `role`, `event` and the event's fields.
@@ -59,6 +62,14 @@ public final class LogSink: Sendable {
     }
 
     func append(_ level: Logger.Level, _ text: String) { writer.append(style.line(level, text)) }
+
+    /// Keeps a line of the host for `takeEvents`, if it is an event.
+    func keep(_ line: LogLine) {
+        guard EventLog.keeps(line) else { return }
+        events.withLock { if $0.count < ServerLimits.logLinesPerSecond { $0.append(line) } }
+    }
+
+    func takeEvents() -> [LogLine] { events.withLock { exchange(&$0, with: []) } }
 }
 
 /// Formats log lines.
@@ -193,7 +204,11 @@ public struct ConsoleLog: LogHandler {
     public func log(event: LogEvent) {
         let fields = metadata.merging(event.metadata ?? [:]) { _, new in new }
         let suffix = fields.sorted { $0.key < $1.key }.map { " \($0.key)=\($0.value)" }
-        sink.append(event.level, "\(event.message)" + suffix.joined())
+        let text = "\(event.message)" + suffix.joined()
+        sink.append(event.level, text)
+        // The engine has its own line for a shutdown.
+        guard event.level >= .notice, !text.hasPrefix("shutdown ") else { return }
+        sink.keep(LogLine(event.level == .notice ? .notice : .warning, text))
     }
 }
 

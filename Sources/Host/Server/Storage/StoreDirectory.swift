@@ -23,6 +23,7 @@ final class StoreDirectory: ValueStore {
 
     private static func tableFiles(limit: Int) -> Int { min(max(limit / 4, 32), 1000) }
 
+    let watch: StoreWatch
     private let path: String
     private let engine: any ValueStore
     /// Free space that puts leave alone; urgent ones may take a quarter. Deleting needs some, too, before it frees any.
@@ -56,6 +57,7 @@ final class StoreDirectory: ValueStore {
             throw NodeStartError("storage-engine \(kind.rawValue): \(error)")
         }
         self.path = path
+        watch = StoreWatch(engine: kind.rawValue)
         engine = configuration.encryptionKeyFile.isEmpty ? plain : EncryptedStore(plain)
         reservedBytes = min(256 << 20, (diskSpace(at: path)?.total ?? .max) / 2)
     }
@@ -79,7 +81,7 @@ final class StoreDirectory: ValueStore {
             free = try freeBytes()
         }
         guard free > needed else { throw .full }
-        try engine.put(batch)
+        try watch.put { () throws(ValueStoreError) in try engine.put(batch) }
         isExhausted.withLock { $0 = false }
     }
 
@@ -105,16 +107,18 @@ final class StoreDirectory: ValueStore {
     }
 
     func get(_ id: ValueID, into bytes: inout ByteBuffer) throws(ValueStoreError) -> Bool {
-        try engine.get(id, into: &bytes)
+        try watch.call { () throws(ValueStoreError) in try engine.get(id, into: &bytes) }
     }
 
     func delete(_ ids: [ValueID]) throws(ValueStoreError) {
-        try engine.delete(ids)
+        try watch.call { () throws(ValueStoreError) in try engine.delete(ids) }
         hasGarbage.withLock { $0 = true }
     }
 
     func reclaimSpace() throws(ValueStoreError) {
         hasGarbage.withLock { $0 = false }
-        try engine.reclaimSpace()
+        try watch.call { () throws(ValueStoreError) in try engine.reclaimSpace() }
     }
+
+    var condition: StoreCondition { engine.condition }
 }

@@ -23,7 +23,7 @@ struct Gatekeeper {
     var isStale = false
     /// For ACL GENPASS.
     var generatedPasswords: UInt64 = 0
-    /// What scripts were denied, and with an audit log what they called: from the reply that is being delivered.
+    /// What scripts were denied, and their flushes or, with an audit log, all calls: from the reply that is being delivered.
     var scriptDenials: [Denial] = []
     var scriptCalls: [CallReport.Count] = []
 }
@@ -73,6 +73,7 @@ extension Dispatcher {
     private func refusesAsStale(_ spec: CommandSpec) -> Bool {
         switch spec.scope {
         case .node(.ping), .node(.info), .node(.status), .node(.nodes), .node(.metrics): false
+        case .node(.events): false
         default: gate.isStale
         }
     }

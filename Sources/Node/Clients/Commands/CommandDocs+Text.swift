@@ -409,6 +409,7 @@ extension CommandDocs {
         skein.delifsame key checksum: The last step of MIGRATE: deletes a key that has not changed.
         skein.digest key unix-time-milliseconds: Returns a digest of a value, without the fields that expire by then.
         skein.drain node [ON | OFF]: Moves all replicas away from a node, or stops doing so.
+        skein.events [seconds]: Lists this node's recent events.
         skein.feed verb [argument]...: Only nodes send this.
         skein.forget node: Removes a node from the cluster.
         skein.groups: Lists the Raft groups.
@@ -417,7 +418,7 @@ extension CommandDocs {
         skein.import (BEGIN | RENEW id | END id | ENDED): Manages the id that shuts out earlier importers.
         skein.largest cursor: Lists the largest keys of one page of a scan.
         skein.meet host port [cluster-port]: Adds a node to the cluster.
-        skein.metrics [seconds]: Returns this node's load over the last minutes.
+        skein.metrics [seconds]: Returns this node's load over the last minutes or hours.
         skein.nodes: Lists the nodes.
         skein.range first last [LIMIT limit] [REV]: Lists keys in the order of their names.
         skein.ready: Succeeds if clients should use this node.

@@ -8,6 +8,7 @@ public struct Diagnostics: ~Copyable {
     public var commands = CommandStatistics()
     public var commandLog = CommandLog()
     public private(set) var history = MetricsHistory()
+    public private(set) var events = EventLog()
     public private(set) var counts = EventCounts()
     public private(set) var turns = TurnTimes()
     public private(set) var rates = Rates()
@@ -17,7 +18,10 @@ public struct Diagnostics: ~Copyable {
     /// Why the node must stop. Only the first reason is kept, since later ones are its consequences.
     public private(set) var fatal: String?
     private var lines: [LogLine] = []
+    /// New events and metrics for the history file.
+    private var records: [String] = []
     var scriptLog = ScriptLog()
+    var outages = OutageWatch()
 
     public init(startedAt: Instant) { self.startedAt = startedAt }
 
@@ -34,10 +38,40 @@ public struct Diagnostics: ~Copyable {
         log(.warning, "fatal \(reason)")
     }
 
-    public mutating func takeLines(into list: inout [LogLine]) {
+    /// Hands over the turn's lines, and keeps those that are events.
+    public mutating func takeLines(into list: inout [LogLine], now: ClockReading) {
         guard !lines.isEmpty else { return }
+        for line in lines { addEvent(line, now: now) }
         list.append(contentsOf: lines)
         lines.removeAll(keepingCapacity: true)
+    }
+
+    // MARK: The history file
+
+    /// Keeps a line that is logged already, if it is an event.
+    public mutating func addEvent(_ line: LogLine, now: ClockReading) {
+        guard let record = events.add(line, now: now.wall) else { return }
+        // A simulator takes no records.
+        if records.count < EventLog.eventsMax { records.append(record) }
+    }
+
+    /// The records that the history file lacks.
+    ///
+    /// - Parameter isLast: the process is ending, so the current minute ends early.
+    public mutating func takeRecords(isLast: Bool) -> [String] {
+        if isLast, let record = history.endMinute() { records.append(record) }
+        return exchange(&records, with: [])
+    }
+
+    /// The records of all that is still kept, for a new history file.
+    public var allRecords: [String] { events.records + history.records }
+
+    /// Takes the records of earlier processes, before this one has any.
+    public mutating func restore(_ records: [String]) {
+        for record in records {
+            events.restore(record)
+            history.restore(record)
+        }
     }
 
     // MARK: Metrics
@@ -64,10 +98,12 @@ public struct Diagnostics: ~Copyable {
 
     /// Adds a sample to `history`.
     public mutating func sample(
-        _ replicas: borrowing LocalReplicas, crossGroup: Int, gauges: [(String, Int)], now: Instant
+        _ replicas: borrowing LocalReplicas, crossGroup: Int, gauges: [MetricsSample.Field: Int],
+        now: ClockReading
     ) {
-        history.sample(
+        let record = history.sample(
             commands, replicas, host: host, crossGroup: crossGroup, gauges: gauges, now: now)
+        if let record, records.count < EventLog.eventsMax { records.append(record) }
     }
 
     /// CONFIG RESETSTAT: resets the counters that Redis resets, and Skein's own.

@@ -27,6 +27,13 @@ public struct HostFacts: Sendable {
     public var diskFreeBytes = 0
     public var diskTotalBytes = 0
     public var diskReserveBytes = 0
+    /// Bytes that the files in the data directory take; and the part of it in snapshots and the value store.
+    public var diskUsedBytes = 0
+    public var diskDataBytes = 0
+    /// Since the start: how often and how long the storage engine has stalled writes, and its errors.
+    public var storeStalls = 0
+    public var storeStallMicroseconds = 0
+    public var storeErrors = 0
     /// The names of the peers that this node reaches only through another member.
     public var relayedPeers: [String] = []
     /// Lines that the audit log has lost since the start.

@@ -230,6 +230,10 @@ enum Connection {
         CommandSpec(
             "skein.metrics", arity: -1, [.noscript, .loading, .stale], [.slow, .dangerous],
             scope: .node(.metrics), tips: [.nondeterministicOutput]),
+        // Without the flag `admin`, or a console that polls it would fill the audit log.
+        CommandSpec(
+            "skein.events", arity: -1, [.noscript, .loading, .stale, .skipMonitor],
+            [.admin, .slow, .dangerous], scope: .node(.events), tips: [.nondeterministicOutput]),
         CommandSpec(
             "skein.scopes", arity: 1, [.loading, .stale], [.slow], scope: .node(.scopes)),
         CommandSpec(

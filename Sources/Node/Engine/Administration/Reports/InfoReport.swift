@@ -152,7 +152,7 @@ enum InfoReport {
     private static func storage(_ engine: borrowing Engine) -> [String] {
         let directives = engine.context.configuration.storage
         guard let tier = engine.context.tier else { return ["storage_engine:memory"] }
-        let counts = tier.statistics
+        let (counts, host) = (tier.statistics, engine.context.diagnostics.host)
         let uses = counts.hits + counts.misses
         return [
             "storage_engine:\(directives.engine.rawValue)",
@@ -169,6 +169,9 @@ enum InfoReport {
             "storage_snapshot_loads:\(counts.backgroundLoads)",
             "storage_blocking_loads:\(counts.blockingLoads)",
             "storage_blocking_writes:\(counts.blockingWrites)",
+            "storage_write_stalls:\(host.storeStalls)",
+            "storage_write_stall_usec:\(host.storeStallMicroseconds)",
+            "storage_errors:\(host.storeErrors)",
             "storage_load_p50_usec:\(Int(counts.loadTimes.percentile(0.5)))",
             "storage_load_p99_usec:\(Int(counts.loadTimes.percentile(0.99)))",
         ]

@@ -1,0 +1,139 @@
+internal import Glibc
+internal import Logging
+internal import Tiering
+internal import UV
+
+/// Does the disk work behind events and metrics, so that the loop never waits for it. It writes the `HistoryFile`, and once a
+/// second measures the data directory and checks the value store.
+final class HistoryThread: Sendable {
+    /// The file is compacted when it has grown by this much. That much may also wait for the disk.
+    private static let growthBytesMax = 1 << 20
+    private static let second: UInt64 = 1_000_000_000
+
+    private struct State {
+        var backlog: [String] = []
+        var backlogBytes = 0
+        /// The backlog is all of the history, and replaces the file.
+        var isWhole = false
+        var isWriting = false
+        /// From when on the file should be replaced, in nanoseconds; nil if it need not.
+        var compactionAt: UInt64?
+        var directoryBytes = (all: 0, data: 0)
+        var isStopping = false
+    }
+
+    private let state = Monitor(State())
+
+    /// - Parameter fileBytes: the size of the file; nil if it is damaged.
+    init(
+        _ file: HistoryFile, fileBytes: Int?, directory: String, _ store: StoreDirectory?,
+        _ log: Logger
+    ) throws(UVError) {
+        if fileBytes == nil { state.withLock { $0.compactionAt = 0 } }
+        try UV.Thread(name: "skein-history") { [state] in
+            // It is not known how much of an earlier process's file is still needed.
+            var writer = Writer(file: file, log: log, growth: (fileBytes ?? 0) / 2)
+            var (checkAt, checks) = (UInt64(0), 0)
+            while !state.withLock({ $0.isStopping }) {
+                if monotonicNanoseconds() >= checkAt {
+                    if let store { store.watch.check(store.condition, log) }
+                    if checks.isMultiple(of: 3) {
+                        let own = Self.bytes(in: directory)
+                        let cold = Self.bytes(in: "\(directory)/\(StoreDirectory.name)").all
+                        state.withLock {
+                            $0.directoryBytes = (own.all + cold, own.snapshots + cold)
+                        }
+                    }
+                    (checkAt, checks) = (monotonicNanoseconds() + Self.second, checks + 1)
+                }
+                writer.writeBacklog(of: state, deadline: checkAt)
+            }
+        }.detach()
+    }
+
+    private struct Writer {
+        let file: HistoryFile
+        let log: Logger
+        var growth: Int
+        var isFailing = false
+
+        mutating func writeBacklog(of monitor: Monitor<State>, deadline: UInt64) {
+            let work = monitor.wait(deadline: deadline) { state -> ([String], Bool)? in
+                guard !state.backlog.isEmpty else { return state.isStopping ? ([], false) : nil }
+                (state.backlogBytes, state.isWriting) = (0, true)
+                return (exchange(&state.backlog, with: []), exchange(&state.isWhole, with: false))
+            }
+            guard let (records, isWhole) = work, !records.isEmpty else { return }
+            var compactionAt: UInt64?
+            do {
+                if isWhole {
+                    try file.replace(with: records)
+                    (growth, isFailing) = (0, false)
+                } else if !isFailing {
+                    growth += try file.append(records)
+                }
+                if growth > HistoryThread.growthBytesMax { (growth, compactionAt) = (0, 0) }
+            } catch {
+                if !isFailing {
+                    log.warning(
+                        "history-not-saved error=\"\(error)\" effect=\"a restart may lose recent events and metrics\""
+                    )
+                }
+                (isFailing, compactionAt) = (
+                    true, monotonicNanoseconds() + 30 * HistoryThread.second
+                )
+            }
+            monitor.update {
+                $0.isWriting = false
+                $0.compactionAt = compactionAt ?? $0.compactionAt
+            }
+        }
+    }
+
+    /// The disk space that the files directly in a directory take.
+    private static func bytes(in directory: String) -> (all: Int, snapshots: Int) {
+        var bytes = (all: 0, snapshots: 0)
+        for name in (try? DataDirectory.names(in: directory)) ?? [] {
+            var status = stat()
+            guard stat("\(directory)/\(name)", &status) == 0 else { continue }
+            bytes.all += 512 * status.st_blocks
+            if name.hasSuffix(".snap") { bytes.snapshots += 512 * status.st_blocks }
+        }
+        return bytes
+    }
+
+    /// The disk space that the node's files took a few seconds ago: all, and the snapshots and the value store.
+    var directoryBytes: (all: Int, data: Int) { state.withLock { $0.directoryBytes } }
+
+    /// Whether the file is too long, is damaged or lacks records, so that it is time to `replace` it.
+    var wantsReplacement: Bool {
+        state.withLock { $0.compactionAt.map { $0 <= monotonicNanoseconds() } ?? false }
+    }
+
+    func append(_ records: [String]) {
+        guard !records.isEmpty else { return }
+        state.update { state in
+            guard state.backlogBytes < Self.growthBytesMax else {
+                state.compactionAt = 0
+                return
+            }
+            state.backlog += records
+            state.backlogBytes += records.reduce(0) { $0 + $1.utf8.count }
+        }
+    }
+
+    /// Replaces the file, and whatever waits to be appended.
+    func replace(with records: [String]) {
+        state.update {
+            ($0.backlog, $0.backlogBytes, $0.isWhole, $0.compactionAt) = (records, 0, true, nil)
+        }
+    }
+
+    /// Waits up to a second for the backlog to be written, and lets the thread end.
+    func stop() {
+        _ = state.wait(deadline: monotonicNanoseconds() + Self.second) {
+            $0.backlog.isEmpty && !$0.isWriting ? true : nil
+        }
+        state.update { $0.isStopping = true }
+    }
+}
