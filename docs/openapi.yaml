@@ -669,13 +669,33 @@ paths:
         '401': { $ref: '#/components/responses/Unauthorized' }
         '403': { $ref: '#/components/responses/Forbidden' }
         '503': { $ref: '#/components/responses/Unavailable' }
+  /api/admin/events:
+    get:
+      operationId: events
+      tags: [admin]
+      summary: Lists the recent events of all nodes, oldest first
+      parameters:
+        - name: seconds
+          in: query
+          description: How far to look back; by default as far as the nodes remember
+          schema: { type: integer, minimum: 1, maximum: 1000000000 }
+      responses:
+        '200':
+          description: The report
+          content:
+            application/json:
+              schema: { $ref: '#/components/schemas/Events' }
+        '400': { $ref: '#/components/responses/Malformed' }
+        '401': { $ref: '#/components/responses/Unauthorized' }
+        '403': { $ref: '#/components/responses/Forbidden' }
+        '503': { $ref: '#/components/responses/Unavailable' }
   /api/admin/metrics:
     get:
       operationId: load
       tags: [admin]
-      summary: Shows the load in each of the last seconds
+      summary: Shows the load of the last seconds, up to a day
       parameters:
-        - { name: seconds, in: query, schema: { type: integer, minimum: 1, maximum: 300, default: 60 } }
+        - { name: seconds, in: query, schema: { type: integer, minimum: 1, maximum: 86400, default: 60 } }
       responses:
         '200':
           description: The report
@@ -1357,18 +1377,36 @@ components:
         client_name: { type: string }
         request_id: { type: [string, 'null'] }
         phases: { type: object, additionalProperties: { type: integer }, description: 'Microseconds in queue, sync, replication and apply' }
+    Events:
+      type: object
+      required: [events, missing]
+      properties:
+        events: { type: array, items: { $ref: '#/components/schemas/Event' } }
+        missing: { $ref: '#/components/schemas/Missing' }
+    Event:
+      type: object
+      required: [time_ms, level, kind, message, nodes, fields, ids]
+      properties:
+        time_ms: { type: integer, description: 'Milliseconds since 1970, by the clock of the first node that saw it' }
+        level: { type: string, enum: [notice, warning] }
+        kind: { type: string, description: 'The first word of its log line, such as leader or flushed' }
+        message: { type: string, description: 'A sentence for people' }
+        nodes: { type: array, items: { type: string }, description: 'The nodes that saw it' }
+        fields: { type: object, additionalProperties: { type: string } }
+        ids: { type: array, items: { type: string }, description: 'Events of two reports are the same if they share an id' }
     Load:
       type: object
-      required: [samples, nodes, missing]
+      required: [step, samples, nodes, missing]
       properties:
+        step: { type: integer, description: 'The seconds that each sample covers: 1 for up to five minutes, and whole minutes beyond' }
         samples: { type: array, items: { $ref: '#/components/schemas/Sample' } }
         nodes: { type: array, items: { $ref: '#/components/schemas/Sample' } }
         missing: { $ref: '#/components/schemas/Missing' }
     Sample:
       type: object
-      description: One second of the cluster, or the latest of one node. Counts are per second, and sizes in bytes
-      required: [commands, writes, cross_group, cpu_usec, clients, memory, dataset, capacity, disk_free, disk_total, p50,
-        p99, p999]
+      description: One step of the cluster, or the latest of one node. Counts are per second, and sizes in bytes
+      required: [commands, writes, cross_group, cpu_usec, hits, misses, evicted, clients, memory, dataset, capacity, disk_data,
+        disk_used, disk_free, disk_total, p50, p99, p999]
       properties:
         time: { type: integer, description: 'Seconds since 1970' }
         name: { type: string }
@@ -1376,12 +1414,17 @@ components:
         writes: { type: integer }
         cross_group: { type: integer }
         cpu_usec: { type: integer }
+        hits: { type: number, description: 'Lookups that found their key' }
+        misses: { type: number }
+        evicted: { type: number }
         clients: { type: integer }
         memory: { type: integer, description: 'Resident' }
         dataset: { type: integer }
         capacity: { type: integer, description: 'What keys may take' }
-        disk_free: { type: integer }
-        disk_total: { type: integer }
+        disk_data: { type: integer, description: 'Snapshots, the value store, and the entries of the WAL that are still needed' }
+        disk_used: { type: integer, description: 'All files in the data directories, with reserved and preallocated space' }
+        disk_free: { type: integer, description: 'Of the file system of the node that has least' }
+        disk_total: { type: integer, description: 'Of the same file system' }
         p50: { type: [integer, 'null'], description: 'Microseconds, rounded up by at most a quarter' }
         p99: { type: [integer, 'null'] }
         p999: { type: [integer, 'null'] }

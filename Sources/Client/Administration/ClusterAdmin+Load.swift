@@ -2,22 +2,49 @@ public import JSONValue
 
 /// How busy the cluster is. Each report lists under `missing` the nodes that did not reply.
 extension ClusterAdmin {
-    /// The load of each of the last seconds, summed over the nodes; and each node's latest sample.
+    /// The load of the last seconds, summed over the nodes; and each node's latest sample. Each sample covers `step` seconds: one
+    /// for up to five minutes, and whole minutes beyond.
     ///
     /// - Parameters:
-    ///   - seconds: from 1 to 300.
+    ///   - seconds: from 1 to 86400.
     ///   - now: the caller's clock, in milliseconds since 1970. The nodes' clocks are not used.
     public func metrics(seconds: Int, now: @Sendable () -> Int) async throws -> JSON {
-        guard (1...300).contains(seconds) else {
-            throw AdminError(.invalid, "the number of seconds must be from 1 to 300")
+        guard (1...86400).contains(seconds) else {
+            throw AdminError(.invalid, "the number of seconds must be from 1 to 86400")
         }
         let asked = now()
-        let (replies, missing) = try await askAll(["SKEIN.METRICS", "\(seconds + 2)"])
+        let step = seconds <= 300 ? 1 : (seconds + 17_999) / 18_000 * 60
+        let (replies, missing) = try await askAll([
+            "SKEIN.METRICS", "\(step == 1 ? seconds + 2 : max(600, seconds))",
+        ])
         let series = replies.map { $0.reply.elements.map { Sample($0.bytes ?? [], now: asked) } }
+        let points =
+            step == 1
+            ? Self.seconds(of: series, count: seconds, now: asked)
+            : Self.steps(of: series, step: step, now: asked).filter {
+                $0.time > asked / 1000 - seconds
+            }
+        let nodes: [JSON] = zip(replies, series).compactMap { reply, samples in
+            samples.last.map {
+                .object([("name", .string(reply.node))] + Sample.sum([$0]).dropLast())
+            }
+        }
+        return [
+            "step": .integer(step),
+            "samples": .array(
+                points.map { .object([("time", .integer($0.time))] + Sample.sum($0.samples)) }),
+            "nodes": .array(nodes), "missing": JSON(missing),
+        ]
+    }
+
+    /// The nodes' samples for a time, in seconds since 1970.
+    private typealias Point = (time: Int, samples: [Sample])
+
+    private static func seconds(of series: [[Sample]], count: Int, now: Int) -> [Point] {
         // Every node that runs has a sample for this second.
-        let last = (asked - 1200) / 1000
+        let last = (now - 1200) / 1000
         var positions = series.map { _ in 0 }
-        let points: [JSON] = (last - seconds + 1...last).compactMap { second in
+        return (last - count + 1...last).compactMap { second in
             var samples: [Sample] = []
             for (node, all) in series.enumerated() {
                 while positions[node] < all.count, all[positions[node]].end < second * 1000 {
@@ -29,15 +56,23 @@ extension ClusterAdmin {
                     samples.append(sample)
                 }
             }
-            return samples.isEmpty
-                ? nil : .object([("time", .integer(second))] + Sample.sum(samples))
+            return samples.isEmpty ? nil : (second, samples)
         }
-        let nodes: [JSON] = zip(replies, series).compactMap { reply, samples in
-            samples.last.map {
-                .object([("name", .string(reply.node))] + Sample.sum([$0]).dropLast())
+    }
+
+    /// Groups the samples by the step that their middle is in. Each point has the time at which its step begins.
+    private static func steps(of series: [[Sample]], step: Int, now: Int) -> [Point] {
+        var points: [Int: [Int: Sample]] = [:]
+        for (node, samples) in series.enumerated() {
+            for sample in samples {
+                let time = (sample.end - sample["span"] / 2 + 500) / 1000 / step * step
+                // Some nodes have no sample yet for a step that has just begun.
+                guard time <= now / 1000 - 3, sample["span"] > points[time]?[node]?["span"] ?? 0
+                else { continue }
+                points[time, default: [:]][node] = sample
             }
         }
-        return ["samples": .array(points), "nodes": .array(nodes), "missing": JSON(missing)]
+        return points.sorted { $0.key < $1.key }.map { ($0.key, Array($0.value.values)) }
     }
 
     /// The most used keys that the user may read, among all commands and among cross-group ones, with their uses per second.
@@ -167,8 +202,20 @@ private struct Sample {
         ] {
             fields.append((name, .integer(samples.reduce(0) { $0 + $1.perSecond($1[source]) })))
         }
-        for name in ["clients", "memory", "dataset", "capacity", "disk_free", "disk_total"] {
+        // With fractions: a few evictions in a minute are not none.
+        for name in ["hits", "misses", "evicted"] {
+            let rate = samples.reduce(0.0) {
+                $0 + Double($1[name]) * 1000 / Double(max(1, $1["span"]))
+            }
+            fields.append((name, .number((rate * 1000).rounded() / 1000)))
+        }
+        for name in ["clients", "memory", "dataset", "capacity", "disk_data", "disk_used"] {
             fields.append((name, .integer(samples.reduce(0) { $0 + $1[name] })))
+        }
+        // Nodes may share a file system, and one node's free space does not help another.
+        let fullest = samples.min { $0["disk_free"] < $1["disk_free"] }
+        for name in ["disk_free", "disk_total"] {
+            fields.append((name, .integer(fullest?[name] ?? 0)))
         }
         let latency = pairs("latency", of: samples, perSecond: false)
         let total = latency.reduce(0) { $0 + $1.value }

@@ -27,7 +27,13 @@ public struct ClusterAdmin: Sendable {
     func askAll(_ words: [String]) async throws -> (
         replies: [(node: String, reply: NodeReply)], missing: [String]
     ) {
-        let members = try await memberStatus().members
+        try await askAll(words, try await memberStatus().members)
+    }
+
+    /// The same, if the members are known.
+    func askAll(_ words: [String], _ members: [NodeStatus.Member]) async throws -> (
+        replies: [(node: String, reply: NodeReply)], missing: [String]
+    ) {
         var (replies, missing): ([(String, NodeReply)], [String]) = ([], [])
         for (member, outcome) in zip(members, try await link.ask(members, words)) {
             switch outcome {

@@ -52,7 +52,7 @@ def bad_input(site):
         ("PATCH settings", {"settings": {"busy-reply-threshold": "1", "maxclients": "many"}}, 400, "maxclients"),
         ("PATCH settings", {"settings": {"port": "1"}}, 400, "port"), ("PATCH settings", {"settings": {"requirepass": "x"}, "node": "n2"}, 400, "cluster-wide"),
         ("PATCH settings", {"settings": {"maxclients": "5"}, "nod": "n2"}, 400, "nod"), ("POST backups", {"keep": 0}, 400, "keep"),
-        ("metrics?seconds=0", None, 400, "1 to 300"), ("slowlog?count=x", None, 400, "count"), ("largest-keys?cursor=-1", None, 400, "cursor"),
+        ("metrics?seconds=0", None, 400, "1 to 86400"), ("slowlog?count=x", None, 400, "count"), ("largest-keys?cursor=-1", None, 400, "cursor"),
         ("operations/7", None, 404, "operation"), ("PUT nodes/n1/drain", None, 405, "method"), ("/api/watch?after=x", None, 400, "cursor"),
         ("/api/watch?prefix=" + "a" * 1025, None, 400, "1024"), ("POST /api/commands", {"commands": [["SET", "a", "1"], []]}, 400, "name"),
         ("POST /api/commands", {"commands": [["SET", "a", "1"], ["monitor"]]}, 422, "redis-cli"),
@@ -73,7 +73,7 @@ def permissions(site):
     changes = [("POST nodes", {"address": "127.0.0.1:1"}), ("DELETE nodes/n3", None), ("POST nodes/n3/drain", None), ("POST groups/1/split", None),
                ("POST groups/1/transfer", {"node": "n1"}), ("PATCH settings", {"settings": {"maxclients": "5"}}),
                ("PATCH settings", {"settings": {"maxclients": "5"}, "node": "n2"}), ("POST backups", None),
-               ("settings", None), ("slowlog", None), ("backups", None)]
+               ("settings", None), ("slowlog", None), ("events", None), ("backups", None)]
     for line, body in changes + [(name, None) for name in "status nodes groups balance metrics hot-keys".split()]:
         anonymous(line, body, 401)
         app(line, body, 403)
@@ -141,4 +141,4 @@ def description(site):
     output = run("env", "-C", site.dir, os.path.join(ROOT, ".build/schemathesis/bin/schemathesis"), "--config-file", here + "/schemathesis.toml", "run",
                  "--checks", "all", "--no-color", *[word for tag in ("admin", "console", "watch") for word in ("--include-tag", tag)],
                  "--url", cluster.gateways[0].url, os.path.join(ROOT, "docs/openapi.yaml"))
-    assert "Tested: 25" in output, output
+    assert "Tested: 26" in output, output

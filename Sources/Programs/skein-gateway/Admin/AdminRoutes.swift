@@ -104,13 +104,19 @@ struct AdminRoutes: Sendable {
         report("slowlog") {
             try await $0.admin.slowCommands(count: try $0.query.integer("count", in: 1...128) ?? 20)
         }
+        report("events") {
+            try await $0.admin.events(
+                seconds: try $0.query.integer("seconds", in: 1...1_000_000_000)
+            ).json
+        }
         report("hot-keys") { try await $0.admin.hotKeys() }
         report("largest-keys") {
             try await $0.admin.largestKeys(from: try $0.query["cursor"] ?? "0")
         }
         report("metrics") {
-            try await $0.admin.metrics(seconds: try $0.query.integer("seconds", in: 1...300) ?? 60)
-            {
+            try await $0.admin.metrics(
+                seconds: try $0.query.integer("seconds", in: 1...86400) ?? 60
+            ) {
                 Int(Date().timeIntervalSince1970 * 1000)
             }
         }
