@@ -32,6 +32,9 @@ static const unsigned char actions_js[] = {
 static const unsigned char overview_js[] = {
 #embed "web/overview.js"
 };
+static const unsigned char events_js[] = {
+#embed "web/events.js"
+};
 static const unsigned char topology_js[] = {
 #embed "web/topology.js"
 };
@@ -64,6 +67,7 @@ static const ConsoleFile files[] = {
     FILE(chart, js),
     FILE(actions, js),
     FILE(overview, js),
+    FILE(events, js),
     FILE(topology, js),
     FILE(load, js),
     FILE(data, js),

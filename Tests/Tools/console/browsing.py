@@ -8,7 +8,7 @@ from ..trials import same, trial, wait
 from .support import kill
 
 MARKUP = "<img src=x onerror=alert(1)>"
-PAGES = "overview topology load data commands backups settings".split()
+PAGES = "overview topology load data commands backups settings events".split()
 
 
 @trial
@@ -150,14 +150,12 @@ def failures(site):
     browser.see("n2", ".node.bad")
     delay = time.monotonic() - killed
 
-    def events_after_elections():
-        # One script, so that the picture and the events are from the same frame.
-        leaders, events = browser.script("""return [[...document.querySelectorAll("[data-leads]")].map(chip => chip.dataset.leads),
-            [...document.querySelectorAll(".event span")].map(event => event.textContent)]""")
-        return len(leaders) == 6 and "n2" not in leaders and events
-    elections = [event.split(" leads ") for event in wait(events_after_elections, "the leaderships have moved") if " leads " in event]
-    latest = {group: node for node, group in reversed(elections)}
-    assert latest and "n2" not in latest.values(), elections
+    def leaderships_have_moved():
+        leaders = browser.script('return [...document.querySelectorAll("[data-leads]")].map(chip => chip.dataset.leads)')
+        elections = [event.split(" leads ") for event in browser.texts(".event span") if " leads " in event]
+        latest = {group: node for node, group in reversed(elections)}
+        return len(leaders) == 6 and latest and "n2" not in [*leaders, *latest.values()]
+    wait(leaderships_have_moved, "the picture and the events show the new leaders")
 
     kill(cluster, 3)
     browser.go("overview")
@@ -169,6 +167,7 @@ def failures(site):
     browser.see("Keys cannot be listed")
     for page in PAGES:
         browser.go(page)
+    browser.go("settings")
     browser.see("maxmemory", "td")
     cluster.start()
     browser.see("healthy", "header .badge", seconds=60)

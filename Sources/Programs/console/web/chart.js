@@ -1,8 +1,8 @@
-// Charts over the last minutes, as SVG at the size of the screen's pixels.
+// Charts over the last minutes or hours, as SVG at the size of the screen's pixels.
 
 import {changed} from "./api.js";
 import {card, h} from "./dom.js";
-import {clock, count} from "./format.js";
+import {count, moment, plural} from "./format.js";
 
 const LEFT = 56, RIGHT = 6;
 const widths = new Map();
@@ -30,32 +30,35 @@ function ceiling(value) {
   return power * [1, 2, 4, 6, 10].find(step => step * power >= Math.max(value, 2));
 }
 
-// One or two minutes while a young cluster has no more, and then five.
-function timeAxis(samples, width, y) {
+const ago = seconds => !seconds ? "now" : seconds % 3600 === 0 ? `−${seconds / 3600} h` : seconds % 60 === 0 ? `−${seconds / 60} min` : `−${seconds} s`;
+
+// Without a `range` in seconds: one or two minutes while a young cluster has no more, and then five.
+function timeAxis(samples, width, y, range) {
   const end = samples.at(-1)?.time ?? Math.floor(Date.now() / 1000), known = end - (samples[0]?.time ?? end);
-  const [seconds, step] = known < 60 ? [60, 15] : known < 120 ? [120, 30] : [300, 60], scale = (width - LEFT - RIGHT) / (seconds - 1);
+  const [seconds, step] = range ? [range, range / 6] : known < 60 ? [60, 15] : known < 120 ? [120, 30] : [300, 60], scale = (width - LEFT - RIGHT) / (seconds - 1);
   const x = time => +(width - RIGHT - (end - time) * scale).toFixed(1);
-  const labels = [4, 3, 2, 1, 0].filter(steps => steps * step < seconds && (width > 420 || steps % 2 === 0)).map(steps =>
-    h("text.axis", {x: x(end - step * steps), y, "text-anchor": steps ? "middle" : "end"}, !steps ? "now" : step < 60 ? `−${step * steps} s` : `−${steps} min`));
+  const labels = [5, 4, 3, 2, 1, 0].filter(steps => steps * step < seconds && (width > 420 || steps % 2 === 0)).map(steps =>
+    h("text.axis", {x: x(end - step * steps), y, "text-anchor": steps ? "middle" : "end"}, ago(step * steps)));
   return {start: end - seconds, end, x, labels, timeAt: offset => Math.round(end - (width - RIGHT - offset) / scale)};
 }
 
-// `series` lists [name, function from a sample to a number or null]. `top` is the least height of the axis.
-export function chart(title, samples, series, format, {top = 0, note, unit = ""} = {}) {
+// `series` lists [name, function from a sample to a number or null]. `top` is the least height of the axis, and `step` the
+// seconds that each sample covers.
+export function chart(title, samples, series, format, {top = 0, note, unit = "", range, step = 1} = {}) {
   const id = `chart-${title.toLowerCase().replace(/\W/g, "-")}`, width = widthOf(id), height = 156, base = height - 22;
-  const axis = timeAxis(samples, width, height - 4);
+  const axis = timeAxis(samples, width, height - 4, range);
   samples = samples.filter(sample => sample.time > axis.start);
   const most = Math.max(top, ...series.flatMap(([, of]) => samples.map(sample => of(sample) || 0)));
   const limit = top === 1 ? 1 : most < 1 && top ? ceiling(100 * most) / 100 : ceiling(most);
   const y = value => +(base - (base - 8) * value / limit).toFixed(1);
-  const current = samples.find(sample => sample.time === pointed) ?? samples.at(-1);
+  const current = samples.find(sample => pointed && Math.abs(sample.time - pointed) <= step / 2) ?? samples.at(-1);
 
   const lines = series.map(([, of], number) => {
-    // A second without a value interrupts the line.
+    // A sample without a value interrupts the line.
     const runs = [];
     samples.forEach((sample, at) => {
       if (of(sample) == null) return;
-      if (!at || of(samples[at - 1]) == null || sample.time - samples[at - 1].time > 3) runs.push([]);
+      if (!at || of(samples[at - 1]) == null || sample.time - samples[at - 1].time > Math.max(3, step)) runs.push([]);
       runs.at(-1).push([axis.x(sample.time), y(of(sample))]);
     });
     const d = runs.map(run => `M${run.join("L")}h0`).join("");
@@ -64,11 +67,11 @@ export function chart(title, samples, series, format, {top = 0, note, unit = ""}
   });
 
   const point = time => { pointed = time; changed(); };
-  return card(title, {note: pointed && current ? clock(current.time) : note},
+  return card(title, {note: pointed && current ? moment(current.time) : note},
     h("div.legend", series.map(([name, of], number) =>
       h("span", {class: `series-${number}`}, h("i"), name, h("b", current && of(current) != null ? format(of(current)) + unit : "–")))),
     h("div", {id}, h("svg.chart", {
-      width, height, role: "img", "aria-label": `${title} over the last minutes`,
+      width, height, role: "img", "aria-label": `${title} over the last ${range ? plural(range / 3600, "hour") : "minutes"}`,
       onpointermove: event => point(axis.timeAt(event.offsetX)), onpointerleave: () => point(null),
     },
     [0, limit / 2, limit].map(value => [

@@ -14,6 +14,11 @@ export const size = bytes => scaled(bytes, 1000, [" B", " kB", " MB", " GB", " T
 export const latency = microseconds => scaled(microseconds, 1000, [" µs", " ms", " s"]);
 export const percent = share => Number.isFinite(share) ? `${digits(100 * share)} %` : "–";
 export const clock = seconds => new Date(1000 * seconds).toLocaleTimeString([], {hourCycle: "h23"});
+// With the day, unless it is today.
+export function moment(seconds) {
+  const date = new Date(1000 * seconds);
+  return date.toDateString() === new Date().toDateString() ? clock(seconds) : `${date.toLocaleDateString([], {month: "short", day: "numeric"})}, ${clock(seconds)}`;
+}
 export const plural = (number, noun) => `${number.toLocaleString()} ${noun}${number === 1 ? "" : "s"}`;
 
 export function duration(milliseconds) {

@@ -6,11 +6,12 @@ import {changed, events, request, status, token, tone} from "./api.js";
 import {measure} from "./chart.js";
 import {data} from "./data.js";
 import {badge, button, h, icon, update} from "./dom.js";
+import {eventPage} from "./events.js";
 import {load} from "./load.js";
 import {overview} from "./overview.js";
 import {backupPage, settings} from "./settings.js";
 import {terminal} from "./terminal.js";
-import {noteChanges, topology} from "./topology.js";
+import {topology} from "./topology.js";
 
 const PAGES = [
   ["Overview", overview, "M3 12h4l3-8 4 16 3-8h4"],
@@ -20,6 +21,7 @@ const PAGES = [
   ["Commands", terminal, "M4 6l6 6-6 6M13 18h7"],
   ["Backups", backupPage, "M3 4h18v5H3zM5 9v11h14V9M10 13h4"],
   ["Settings", settings, "M4 7h9M17 7h3M4 17h3M11 17h9M13 4h4v6h-4zM7 14h4v6H7z"],
+  ["Events", eventPage, "M12 3a9 9 0 1 0 0 18 9 9 0 0 0 0-18zM12 7v5l3 3"],
 ];
 const app = document.getElementById("app");
 // Undefined until the gateway has said who we are; null if it wants a login.
@@ -75,8 +77,6 @@ function lostConnection() {
 function frame() {
   const [name, ...rest] = location.hash.slice(1).split("/");
   const [title, page] = PAGES.find(([title]) => title.toLowerCase() === name) ?? PAGES[0];
-  // Before the page is drawn, so that its events are as recent as its picture.
-  noteChanges(status.value);
   const contents = page(rest), report = status.every(1000).value, isLost = status.error && status.error.status !== 403;
   const busy = running()[0];
   followOperations();

@@ -4,36 +4,14 @@ import {addNode, drain, operationList, removeNode, split, transfer, undrain} fro
 import {Source, changed, status, tone} from "./api.js";
 import {widthOf} from "./chart.js";
 import {badge, button, card, empty, h, meter, shown, table} from "./dom.js";
-import {clock, count, plural, size} from "./format.js";
+import {latestEvents} from "./events.js";
+import {count, plural, size} from "./format.js";
 
 const CHIP = 26, PITCH = 30, PAD = 12, GAP = 12, HEAD = 54, ZONE_HEAD = 30;
 const balance = new Source("admin/balance");
-const history = [];
-let previous, pointed;
+let pointed;
 
 const label = group => group.number ? `group ${group.number}` : "the system group";
-
-// Call with each status, on any page.
-export function noteChanges(report) {
-  if (!report || report === previous) return;
-  const note = (text, tone) => history.unshift({text, tone, time: Date.now() / 1000});
-  for (const group of previous ? report.groups : []) {
-    const old = previous.groups.find(each => each.number === group.number);
-    if (!old) note(`Group ${group.number} was split off, with the slots ${group.slots}`, "info");
-    else if (group.leader && group.leader !== old.leader) note(`${group.leader} leads ${label(group)}`, "info");
-    for (const replica of old ? group.replicas : []) {
-      if (!old.replicas.some(each => each.node === replica.node)) note(`${replica.node} gets a replica of ${label(group)}`, "info");
-    }
-  }
-  // Last, so that a cause stands above its many effects.
-  for (const node of previous ? report.nodes : []) {
-    const old = previous.nodes.find(each => each.number === node.number);
-    if (old?.state !== node.state) note(old ? `${node.name} is ${node.state}` : `${node.name} has joined`, old ? tone(node.state) : "info");
-  }
-  for (const old of previous?.nodes ?? []) if (!report.nodes.some(node => node.number === old.number)) note(`${old.name} was removed`, "info");
-  history.splice(50);
-  previous = report;
-}
 
 // Zones stand side by side where they fit, and the nodes of each in a grid.
 function layOut(report, width) {
@@ -189,8 +167,6 @@ export function topology([kind, number]) {
       selected ? (kind === "node" ? nodeDetails : groupDetails)(selected)
         : card("Details", {key: "details"}, empty("Nothing selected", "Select a node to drain or remove it, or a group to split it or move its leader.")),
       operationList(title => title !== "backup"),
-      card("Events", {key: "events", note: "since this page was opened"}, history.length ? h("ul.rows.fixed", {tabindex: 0, "aria-label": "Events"},
-        history.map(event => h("li.event", {class: event.tone}, h("i"), h("span", event.text), h("time", clock(event.time)))))
-        : h("div.fixed", empty("No events", "Elections, moves and failures appear here."))),
+      latestEvents(),
       card("Moves", {key: "moves"}, shown(balance.every(2000), plan))));
 }
