@@ -44,6 +44,21 @@ static const unsigned char load_js[] = {
 static const unsigned char data_js[] = {
 #embed "web/data.js"
 };
+static const unsigned char listing_js[] = {
+#embed "web/listing.js"
+};
+static const unsigned char key_js[] = {
+#embed "web/key.js"
+};
+static const unsigned char edits_js[] = {
+#embed "web/edits.js"
+};
+static const unsigned char consumers_js[] = {
+#embed "web/consumers.js"
+};
+static const unsigned char glob_js[] = {
+#embed "web/glob.js"
+};
 static const unsigned char values_js[] = {
 #embed "web/values.js"
 };
@@ -71,6 +86,11 @@ static const ConsoleFile files[] = {
     FILE(topology, js),
     FILE(load, js),
     FILE(data, js),
+    FILE(listing, js),
+    FILE(key, js),
+    FILE(edits, js),
+    FILE(consumers, js),
+    FILE(glob, js),
     FILE(values, js),
     FILE(terminal, js),
     FILE(settings, js),

@@ -16,7 +16,7 @@ def keys(site):
     cluster = site.cluster(1, "initial-groups 4")
     client = site.client(cluster.base)
     client.many([["SET", MARKUP, MARKUP], ["HSET", "a hash", MARKUP, MARKUP], ["SET", b"bin\xff", b"\0\r\n\xfe"], ["RPUSH", "long", *range(120)],
-                 *[["SET", "many:%03d" % number, 1] for number in range(70)], ["ACL", "SETUSER", "reader", "on", ">r", "~many:00*", "+@read"],
+                 *[["SET", "many:%03d" % number, 1] for number in range(120)], ["ACL", "SETUSER", "reader", "on", ">r", "~many:00*", "+@read"],
                  ["CONFIG", "SET", "slowlog-log-slower-than", 0], ["GET", MARKUP]])
     client("CONFIG SET slowlog-log-slower-than 10000000 requirepass secret")
     browser = site.browser(cluster.gateways[0].url)
@@ -83,9 +83,9 @@ def keys(site):
         browser.see(MARKUP, place)
         same(browser.texts("main img"), [])
     browser.type("#search", "many:")
-    wait(lambda: browser.texts(".keys .code") == ["many:%03d" % number for number in range(50)], "the first page is listed")
+    browser.lists(["many:%03d" % number for number in range(100)], ".keys .code")
     browser.click("Show more")
-    browser.see("many:069", ".keys a")
+    browser.see("many:119", ".keys a")
 
     browser.go("commands")
     for line, reply in ('GET "%s"' % MARKUP, MARKUP), ("SELECT 3", "db 3"), ("RPUSH l a 'b c'", "(integer) 2"), ("LRANGE l 0 -1", "2) b c"), ("GET l", "WRONGTYPE"):
@@ -101,7 +101,8 @@ def keys(site):
     browser.log_in("reader", "r")
     browser.see("Not permitted")
     browser.go("data")
-    browser.see("many:009", ".keys a")
+    browser.click("many:", ".folder")
+    browser.lists(["many:"] + ["%03d" % number for number in range(10)], ".keys .code")
     for page in PAGES:
         browser.go(page)
         time.sleep(0.5)

@@ -1,10 +1,11 @@
 """Uses the console in headless Chromium, the admin API, watches, traces and the command line, on real nodes."""
 
 from .. import trials
-from . import admin, browsing, commandline, history, tracing, watching
+from . import admin, browsing, commandline, editing, finding, history, tracing, watching
 from .support import Site
 
-MODULES = admin, browsing, commandline, history, tracing, watching  # they register the trials
+# They register the trials.
+MODULES = admin, browsing, commandline, editing, finding, history, tracing, watching
 
 
 def main():

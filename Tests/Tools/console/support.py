@@ -118,6 +118,13 @@ class Browser:
         except AssertionError as error:
             raise AssertionError("%s: %.2000r\n%s" % (error, self.texts("body"), self.errors())) from None
 
+    def lists(self, texts, selector):
+        """Waits until these are the texts of all such elements."""
+        try:
+            wait(lambda: self.texts(selector) == texts, selector + " has the right texts")
+        except AssertionError:
+            same(self.texts(selector), texts, "%s in %.1000r %s" % (selector, self.texts("main"), self.errors()))
+
     def gone(self, selector):
         wait(lambda: not self.texts(selector), selector + " is gone")
 
@@ -151,6 +158,19 @@ class Browser:
     def log_in(self, user, password):
         self.type("[name=name]", user)
         self.type("[name=password]", password + "\n")
+
+    def log_in_again(self, user, password):
+        self.script("sessionStorage.clear()")
+        self.driver.refresh()
+        self.log_in(user, password)
+        self.see(user, "header button")
+
+    def open_key(self, key):
+        """Takes bytes, and reads the key again if it is open."""
+        self.go("data/0")
+        self.see("No key selected")
+        self.go("data/0/" + urllib.parse.quote(key.decode("latin-1"), safe=""))
+        self.see("Delete key", ".details button")
 
     def errors(self):
         """What the browser has logged since the last call."""

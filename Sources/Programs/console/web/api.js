@@ -59,6 +59,7 @@ export class Source {
   value = null;
   error = null;
   #isLoading = false;
+  #loads = 0;
   #loadedAt = -Infinity;
   #timer;
 
@@ -77,14 +78,18 @@ export class Source {
     return this;
   }
 
+  get isLoading() {
+    return this.#isLoading;
+  }
+
   async refresh() {
+    const number = ++this.#loads;
     this.#isLoading = true;
     this.#loadedAt = performance.now();
-    try {
-      [this.value, this.error] = [await this.load(this.value), null];
-    } catch (error) {
-      this.error = error;
-    }
+    const outcome = await this.load(this.value).then(value => ({value, error: null}), error => ({error}));
+    // A slow reply must not replace the reply to a later request.
+    if (number !== this.#loads) return;
+    Object.assign(this, outcome);
     this.#isLoading = false;
     changed();
   }

@@ -1,203 +1,133 @@
-// The key browser. The database and the open key are in the address.
+// The key browser: the list of keys, beside the open one (key.js). The database and the open key are in the address.
 
-import {ask, toast} from "./actions.js";
-import {Source, changed, refusal, run, runAll, status} from "./api.js";
-import {badge, button, card, empty, h, shown, table} from "./dom.js";
-import {bytesOf, duration, escaped, plainText, plural, readable, size, unescaped} from "./format.js";
-import {PAGE, types} from "./values.js";
+import {Source, changed, runAll} from "./api.js";
+import {badge, button, card, empty, h, icon, searchField, segments} from "./dom.js";
+import {bytesOf, duration, plural, size} from "./format.js";
+import {OpenKey, address, nameOf, newKey} from "./key.js";
+import {PAGE, Search, contentsOf} from "./listing.js";
+import {types} from "./values.js";
 
-const OUTDATED = "Somebody has changed this meanwhile. Reload it.";
-let search = "", listing, opened, typing;
+// The page is drawn again every second, so a folder's rows are limited.
+const ROWS_MAX = 2000;
+const expanded = new Set(), limits = new Map();
+let text = "", type = "", isTree = localStorage.getItem("keys") !== "list", search, total, opened;
 
-const address = (database, key) => `#data/${database}${key == null ? "" : `/${encodeURIComponent(key)}`}`;
-const title = key => readable(key) || "(empty name)";
-
-// The first name behind all that begin with the prefix; empty if there is none.
-const endOf = prefix => prefix.replace(/\xff*$/, "").replace(/.$/s, last => String.fromCharCode(last.charCodeAt(0) + 1));
-
-// `position` is {after: key} in the index of names, or {cursor} of a scan where there is no index or no permission for it.
-async function nextNames(database, prefix, position) {
-  if (!position.cursor) {
-    const [names] = await run([["SKEIN.RANGE", position.after == null ? prefix : position.after + "\0", endOf(prefix), "LIMIT", PAGE + 1]], database);
-    if (!names.error) return [names.slice(0, PAGE), names.length > PAGE ? {after: names[PAGE - 1]} : null];
-    if (!/^(NOINDEX|NOPERM)/.test(names.error)) throw refusal(names);
-  }
-  let cursor = position.cursor ?? "0", names = [];
-  for (let round = 0; round < 20 && names.length < PAGE; round++) {
-    const [page] = await runAll([["SCAN", cursor, "MATCH", prefix.replace(/[*?[\]\\]/g, "\\$&") + "*", "COUNT", prefix ? 1000 : 100]], database);
-    [cursor, names] = [page[0], names.concat(page[1])];
-    if (cursor === "0") break;
-  }
-  return [names.sort(), cursor === "0" ? null : {cursor}];
+function reload() {
+  search = null;
+  changed();
 }
 
-const factsOf = key => [["TYPE", key], ["PTTL", key], ["MEMORY", "USAGE", key]];
-const number = reply => typeof reply === "number" ? reply : null;
+const indented = depth => ({paddingLeft: `${8 + 16 * Math.min(depth, 12)}px`});
 
-// Each load appends a page. Keys that the user may not read are left out.
-function list(database, prefix) {
-  const source = new Source(async old => {
-    const [names, next] = await nextNames(database, prefix, old?.next ?? {});
-    const rows = new Map(old?.rows);
-    for (let first = 0; first < names.length; first += 300) {
-      const part = names.slice(first, first + 300), facts = await run(part.flatMap(factsOf), database);
-      part.forEach((key, at) => {
-        if (Object.hasOwn(types, facts[3 * at])) rows.set(key, {type: facts[3 * at], ttl: number(facts[3 * at + 1]), bytes: number(facts[3 * at + 2])});
-      });
-    }
-    return {rows, next};
-  });
-  source.refresh();
-  return Object.assign(source, {database, prefix});
+function keyRow(key, offset, depth) {
+  const {type, expiresAt, bytes} = search.facts.get(key) ?? {};
+  return h("li", {key: `key ${key}`}, h("a", {href: address(search.database, key), "aria-current": key === opened?.key && "true", style: indented(depth)},
+    search.isTree && h("span.icon"), nameOf(key.slice(offset) || key),
+    Number.isFinite(expiresAt) && h("small", duration(Math.max(0, expiresAt - performance.now()))), h("small.number", size(bytes)), badge(type ?? "…")));
 }
 
-function open(database, key) {
-  const source = new Source(async () => {
-    // Without a majority, this node's own replica is better than nothing.
-    const isStale = status.value?.verdict === "unavailable", before = isStale ? [["SKEIN.CONSISTENCY", "EVENTUAL"]] : [];
-    const [type, ttl, bytes] = (await run([...before, ...factsOf(key)], database)).slice(before.length);
-    if (type.error) throw refusal(type);
-    const facts = {type, ttl: number(ttl), bytes: number(bytes)};
-    if (type === "none") listing?.value?.rows.delete(key);
-    else if (listing?.value?.rows.has(key)) listing.value.rows.set(key, facts);
-    if (type === "none") return facts;
-    const position = source.positions.at(-1);
-    const [length, page] = (await runAll([...before, [types[type].length, key], types[type].read(key, position)], database)).slice(before.length);
-    return {...facts, length, isStale, ...types[type].page(page, position)};
-  });
-  Object.assign(source, {database, key, positions: [undefined]}).refresh();
-  return source;
+function folderRow(name, offset, depth, count, isExact) {
+  const toggle = () => { if (!expanded.delete(name)) expanded.add(name); changed(); };
+  return h("li", {key: `folder ${name}`}, h("button.folder", {type: "button", "aria-expanded": String(expanded.has(name)), onclick: toggle, style: indented(depth)},
+    icon("M9 6l6 6-6 6"), nameOf(name.slice(offset)), h("small", isExact ? plural(count, "key") : `${count.toLocaleString()}+ keys`)));
 }
 
-// Asks for byte strings, and runs `commands(values)`. What is not plain text is edited with escapes.
-function edit(heading, confirm, labels, olds, commands) {
-  const isBinary = at => olds[at] != null && plainText(olds[at]) === null;
-  ask({
-    title: heading, confirm,
-    fields: labels.map((label, at) => ({
-      name: `value${at}`, label, rows: label === "Score" ? undefined : at === labels.length - 1 ? 6 : 1,
-      value: readable(olds[at] ?? ""), hint: isBinary(at) && "Binary data: \\xNN is a byte, and \\\\ a backslash.",
-    })),
-    act: async values => change(await commands(labels.map((_, at) => (isBinary(at) ? unescaped : bytesOf)(values[`value${at}`]))), "Saved"),
-  });
-}
-
-async function change(commands, message) {
-  if ((await runAll(commands, opened.database)).at(-1) === null) throw new Error(OUTDATED);
-  toast(message);
-  await opened.refresh();
-}
-
-function newKey(database) {
-  const names = {string: "String", hash: "Hash", list: "List", set: "Set", zset: "Sorted set", stream: "Stream"};
-  ask({
-    title: "New key", confirm: "Continue",
-    fields: [{name: "key", label: "Name", required: true, value: search}, {name: "type", label: "Type", options: Object.values(names)}],
-    act: async values => {
-      const key = bytesOf(values.key), type = types[Object.keys(names).find(name => names[name] === values.type)];
-      if ((await runAll([["EXISTS", key]], database))[0]) throw new Error("This key exists already.");
-      ask({
-        title: `Create ${values.key}`, confirm: "Create",
-        fields: type.fields.map((label, at) => ({name: `value${at}`, label, rows: label === "Score" ? undefined : at === type.fields.length - 1 ? 6 : 1})),
-        act: async contents => {
-          const replies = await runAll((type.create ?? type.add)(key, Object.values(contents).map(bytesOf)), database);
-          if (replies[0] === null) throw new Error("This key exists already.");
-          toast("Created");
-          [listing, opened] = [null, null];
-          location.hash = address(database, key);
-        },
-      });
-    },
-  });
-}
-
-function setExpiry(key, ttl) {
-  ask({
-    title: "Expiry", confirm: "Save",
-    fields: [{name: "seconds", label: "Seconds from now", type: "number", min: 1, step: 1, placeholder: "Never", value: ttl > 0 ? Math.ceil(ttl / 1000) : ""}],
-    act: ({seconds}) => change([seconds ? ["EXPIRE", key, +seconds] : ["PERSIST", key]], "Saved"),
-  });
-}
-
-const remove = (heading, text, commands) => ask({title: heading, text, confirm: "Delete", isDangerous: true, act: () => change(commands, "Deleted")});
-const short = bytes => bytes.length > 2000 ? `${readable(bytes).slice(0, 2000)}…` : readable(bytes);
-
-async function editRow(type, key, row, values) {
-  const call = async (...words) => (await runAll([words], opened.database))[0];
-  if (await type.isCurrent?.(key, row, call) === false) throw new Error(OUTDATED);
-  return type.edit(key, row, values);
-}
-
-function contents(key, {type: name, rows, next, length}) {
-  const type = types[name];
-  if (name === "string") {
-    // A page may end within a character.
-    const bytes = rows[0][0], whole = bytes.replace(/^[\x80-\xbf]{1,3}/, "").replace(/[\xc0-\xff][\x80-\xbf]{0,3}$/, "");
-    return h("pre.value", {tabindex: 0}, plainText(bytes) ?? (bytes.length < length ? plainText(whole) : null) ?? escaped(bytes));
-  }
-  if (!rows.length) return empty("Nothing on this page", next === null ? "" : "More may follow.");
-  return h("div.elements", table([...type.columns, "#"], rows.map(row => [...row.map(cell => h("span.code.cell", short(cell))), h("div.tools",
-    type.edit && button("Edit", () => edit("Edit", "Save", type.fields, row.slice(-type.fields.length), values => editRow(type, key, row, values)), "small"),
-    button("Delete", () => remove(`Delete this ${type.unit}?`, short(row.join(" ")).slice(0, 200), type.remove(key, row)), "small danger"))])));
-}
-
-function details(database, key) {
-  const turn = move => () => { move(); opened.refresh(); };
-  return card(h("span.code.wrap", title(key)), {key: "details", class: "details", tools: [
-    h("a.button.small.narrow-only", {href: address(database)}, "All keys"), button("Reload", () => opened.refresh(), "small")]},
-  shown(opened.error ? {error: opened.error} : opened, value => {
-    if (value.type === "none") return empty("No such key", "It was deleted or has expired, or it never existed.");
-    const type = types[value.type], isPaged = value.next !== null || opened.positions.length > 1;
-    return [
-      h("div.facts", badge(value.type, "info"), h("span", plural(value.length, type.unit)), value.bytes !== null && h("span", `${size(value.bytes)} in memory`),
-        h("span", value.ttl >= 0 && value.ttl !== null ? `expires in ${duration(value.ttl)}` : "no expiry"), value.isStale && badge("may be stale", "warn")),
-      h("div.tools.start",
-        value.type !== "string" ? button(`Add ${type.unit}`, () => edit(`Add a ${type.unit}`.replace("a e", "an e"), "Add", type.fields, [], values => type.add(key, values)), "primary")
-          : button(isPaged ? "Replace" : "Edit", () => edit(isPaged ? "Replace the whole value" : "Edit", "Save", type.fields, isPaged ? [] : value.rows[0], values => type.edit(key, isPaged ? [] : value.rows[0], values)), "primary"),
-        button("Expiry", () => setExpiry(key, value.ttl)),
-        button("Delete key", () => remove("Delete this key?", title(key).slice(0, 200), [["UNLINK", key]]), "danger")),
-      contents(key, value),
-      isPaged && h("footer", button("Previous", turn(() => opened.positions.pop()), "small", {disabled: opened.positions.length === 1}),
-        h("span.note", `Page ${opened.positions.length}`), button("Next", turn(() => opened.positions.push(value.next)), "small", {disabled: value.next === null})),
-    ];
-  }));
-}
-
-function keyList(database, current) {
-  const more = listing.value?.next && button("Show more", event => { event.target.disabled = true; listing.refresh(); }, "small");
-  const exact = search && h("a.button.small", {href: address(database, listing.prefix)}, "Open this name as a key");
-  if (listing.error && !listing.value) {
-    return empty(listing.error.status === 403 ? "Not permitted" : "Keys cannot be listed", listing.error.message, exact || h("p", "Type a key's whole name to open it."));
-  }
-  const step = event => {
-    const sibling = {ArrowDown: "nextElementSibling", ArrowUp: "previousElementSibling"}[event.key];
-    if (sibling) { event.preventDefault(); event.target.closest("li")[sibling]?.firstChild.focus(); }
+// The last row of a folder, which says why there are no more. `listing` is null if the folder has none of its own.
+function endRow(folder, depth, listing, count, isLoading) {
+  const limit = limits.get(folder) ?? PAGE, isOpenEnded = listing && !listing.isDone;
+  const act = (label, action) => button(label, () => { action(); changed(); }, "small");
+  const more = () => {
+    if (count > limit) limits.set(folder, limit + PAGE);
+    listing?.resume();
   };
-  return shown(listing, ({rows}) => !rows.size ? empty(more ? "None so far" : "No keys", search ? "No key that you may read begins like this." : "This database has none that you may read.", more)
-    : [h("ul.keys", {onkeydown: step}, [...rows].map(([key, facts]) => h("li", {key}, h("a", {href: address(database, key), "aria-current": key === current && "true"},
-      h("span.code", title(key).slice(0, 300)), facts.ttl > 0 && h("small", duration(facts.ttl)), h("small.number", size(facts.bytes)), badge(facts.type))))),
-    more && h("footer", more)]);
+  const contents = listing?.error ? [h("span.problem", listing.error.message), act("Try again", more)]
+    : isLoading ? [h("small", "Searching…"), act("Stop", () => listing.stop())]
+    : count > limit && limit >= ROWS_MAX ? h("small", "There are more. Narrow the search to see them.")
+    : count > limit ? act("Show more", more)
+    : isOpenEnded && [h("small", "There may be more."), act("Keep searching", more)];
+  return contents && h("li.more", {key: `end ${folder}`, style: indented(depth)}, contents);
+}
+
+// The rows of a folder, or of the top level, which is called "". Its keys are added to `drawn`.
+// `known` is the folder's entry in `listing` if that has its keys; otherwise `listing` is the folder's own.
+function rowsOf(folder, depth, listing, known, drawn) {
+  const limit = limits.get(folder) ?? PAGE, isLoading = !known && listing.load(limit), entries = known ? contentsOf(known) : listing.entries;
+  const rows = entries.slice(0, limit).map(entry => {
+    if (!entry.members) {
+      drawn.push(entry.name);
+      return keyRow(entry.name, folder.length, depth);
+    }
+    const own = listing.skipped.has(entry.name) && search.listingOf(entry.name), isExact = own ? own.isDone && !own.skipped.size : listing.isCounted;
+    return [folderRow(entry.name, folder.length, depth, own && isExact ? own.names.size : entry.members.length, isExact),
+      expanded.has(entry.name) && rowsOf(entry.name, depth + 1, own || listing, !own && entry, drawn)];
+  });
+  return [rows, endRow(folder, depth, known ? null : listing, entries.length, isLoading)];
+}
+
+function onkeydown(event) {
+  const sibling = {ArrowDown: "nextElementSibling", ArrowUp: "previousElementSibling"}[event.key];
+  if (sibling) event.target.closest("li")?.[sibling]?.querySelector("a, button")?.focus();
+  else if (event.target.ariaExpanded === {ArrowRight: "false", ArrowLeft: "true"}[event.key]) event.target.click();
+  else return;
+  event.preventDefault();
+}
+
+function keyList() {
+  const {root} = search, drawn = [], rows = rowsOf("", 0, root, null, drawn);
+  const exact = text && h("a.button.small", {href: address(search.database, root.glob.literal)}, "Open this name as a key");
+  search.describe(drawn);
+  if (root.error?.status === 403 && !root.names.size) {
+    return empty("Not permitted", root.error.message, h("p", "Search for a prefix that you may read, such as shop:, or type a key's whole name."), exact);
+  }
+  if (root.error && !root.names.size) return empty("Keys cannot be listed", root.error.message, exact || h("p", "Type a key's whole name to open it."));
+  if (root.isDone && !root.names.size) return empty("No keys", text || type ? "No key that you may read matches." : "This database has none that you may read.", exact);
+  return h("ul.keys", {onkeydown}, rows);
+}
+
+function summary() {
+  const {root} = search, all = total.value?.count;
+  if (all == null || total.error) return undefined;
+  return (text || type) && root.isDone && !root.skipped.size ? `${root.names.size.toLocaleString()} of ${all.toLocaleString()}` : all.toLocaleString();
 }
 
 export function data([name, encoded]) {
-  const database = /^(\d|1[0-5])$/.test(name) ? +name : 0, prefix = bytesOf(search);
+  const database = /^(\d|1[0-5])$/.test(name) ? +name : 0;
   let key;
   try {
     key = encoded == null ? null : decodeURIComponent(encoded).replace(/[^\0-\xff]+/g, bytesOf);
   } catch { /* A mistyped address opens no key. */ }
-  if (listing?.database !== database || listing.prefix !== prefix) listing = list(database, prefix);
+  if (search?.database !== database || search.text !== text || search.type !== type || search.isTree !== isTree) {
+    if (search) limits.clear();
+    if (search?.database !== database) total = new Source(async () => ({count: (await runAll([["DBSIZE"]], database))[0]}));
+    search = new Search(database, text, type, isTree);
+  }
+  total.every(10000);
+  const observer = {
+    onFacts: (key, facts) => search?.database === database && search.note(key, facts),
+    onNewName: key => {
+      opened = null;
+      location.hash = address(database, key);
+      reload();
+    },
+    onDelete: () => total.refresh(),
+  };
   if (key == null) opened = null;
-  else if (opened?.database !== database || opened.key !== key) opened = open(database, key);
-  const oninput = event => {
-    clearTimeout(typing);
-    typing = setTimeout(() => { search = event.target.value; changed(); }, 200);
+  else if (opened?.database !== database || opened.key !== key) opened = new OpenKey(database, key, observer);
+  const setView = view => {
+    isTree = view === "Tree";
+    localStorage.setItem("keys", view.toLowerCase());
+    changed();
   };
   return h("div.browser", {class: opened ? "has-key" : ""},
-    card("Keys", {class: "listing", tools: [button("Reload", () => { listing = null; changed(); }, "small"), button("New key", () => newKey(database), "small primary")]},
-      h("div.search",
-        h("input", {type: "search", id: "search", placeholder: "Search by prefix", "aria-label": "Search by prefix", value: search, autocomplete: "off", autocapitalize: "off", spellcheck: "false", oninput}),
-        h("select", {key: database, "aria-label": "Database", onchange: event => { location.hash = address(event.target.value); }},
-          Array.from({length: 16}, (_, number) => h("option", {value: number, selected: number === database}, `db ${number}`)))),
-      h("div.pane", keyList(database, key))),
-    opened ? details(database, key) : card("Value", {key: "details", class: "details"}, empty("No key selected", "Select a key to see and edit its value.")));
+    card("Keys", {class: "listing", note: summary(), tools: [button("Reload", reload, "small"),
+      button("New key", () => newKey(database, search.root.glob.prefix, observer), "small primary")]},
+    h("div.search", searchField("Prefix, or a pattern such as user:*:cart", text, value => { text = value; changed(); }, {id: "search"})),
+    h("div.search.filters",
+      h("select", {key: database, "aria-label": "Database", onchange: event => { location.hash = address(event.target.value); }},
+        Array.from({length: 16}, (_, number) => h("option", {value: number, selected: number === database}, `db ${number}`))),
+      h("select", {"aria-label": "Type", onchange: event => { type = event.target.value; changed(); }},
+        [["", {title: "All types"}], ...Object.entries(types)].map(([value, {title}]) => h("option", {value, selected: value === type}, title))),
+      segments(["Tree", "List"], isTree ? "Tree" : "List", setView)),
+    h("div.pane", keyList())),
+    opened?.draw() ?? card("Value", {key: "details", class: "details"}, empty("No key selected", "Select a key to see and edit its value.")));
 }

@@ -74,6 +74,24 @@ export const card = (title, ...rest) => {
 
 export const button = (label, onclick, kind = "", attributes = {}) => h("button", {type: "button", class: kind, onclick, ...attributes}, label);
 
+// Calls `search` with the text when the typing pauses.
+export function searchField(label, value, search, attributes = {}) {
+  const oninput = ({target}) => {
+    clearTimeout(target.timer);
+    target.timer = setTimeout(() => search(target.value), 200);
+  };
+  return h("input", {type: "search", placeholder: label, "aria-label": label, value, autocomplete: "off", autocapitalize: "off", spellcheck: "false", oninput, ...attributes});
+}
+
+// One of a few choices.
+export const segments = (labels, chosen, choose, kind = "segments") =>
+  h("div", {class: kind, role: "group"}, labels.map(label => button(label, () => choose(label), "", {"aria-pressed": String(label === chosen)})));
+
+// `positions` has the start of each page up to the current one, and `next` is null on the last. `show` gets the new positions.
+export const pager = (positions, next, show, isLoading, label = "Next") => (next !== null || positions.length > 1) && h("footer",
+  button("Previous", () => show(positions.slice(0, -1)), "small", {disabled: isLoading || positions.length === 1}),
+  h("span.note", `Page ${positions.length}`), button(label, () => show([...positions, next]), "small", {disabled: isLoading || next === null}));
+
 export const badge = (text, tone = "") => h("span.badge", {class: tone}, text);
 
 export const empty = (title, text, ...rest) => h("div.empty", h("strong", title), text && h("p", text), rest);

@@ -52,5 +52,17 @@ export const unescaped = text =>
 
 export const readable = bytes => plainText(bytes) ?? escaped(bytes);
 
+// The first bytes, without a partial character at the end.
+const head = (bytes, length) => bytes.length > length ? bytes.slice(0, length).replace(/[\xc0-\xff][\x80-\xbf]{0,3}$/, "") : bytes;
+
+export const shortened = (bytes, length) => readable(head(bytes, length)) + (bytes.length > length ? "…" : "");
+
+// A name, with escapes for whatever would make it look like another: invisible characters, and text that is not in Unicode's normal form.
+export function unambiguous(bytes, length) {
+  const plain = plainText(head(bytes, length));
+  const text = plain?.replace(plain === plain.normalize() ? /[\n\t\p{Cf}]/gu : /[^ -~]/gu, character => escaped(bytesOf(character))) ?? escaped(head(bytes, length));
+  return {text: text + (bytes.length > length ? "…" : ""), hasEscapes: text !== plain};
+}
+
 // The key of a row in a report of the admin API.
 export const keyOf = row => row.encoding === "base64" ? atob(row.key) : bytesOf(row.key);
