@@ -616,6 +616,7 @@ paths:
       summary: Shows directives, with the value on each node
       parameters:
         - { name: pattern, in: query, description: A glob pattern, schema: { type: string, default: '*' } }
+        - { name: describe, in: query, description: '1 adds what skein.conf says, in its order', schema: { type: integer, minimum: 0, maximum: 1, default: 0 } }
       responses:
         '200':
           description: The report
@@ -1345,6 +1346,9 @@ components:
         scope: { enum: [cluster, node, restart] }
         value: { type: [string, 'null'], description: 'Null if the nodes differ. Passwords are hidden' }
         values: { type: object, additionalProperties: { type: [string, 'null'] } }
+        section: { type: string, description: 'With describe=1' }
+        description: { type: string, description: 'With describe=1' }
+        default: { type: string, description: 'With describe=1. As in skein.conf, so a size has a unit' }
     SettingsChange:
       type: object
       required: [settings]

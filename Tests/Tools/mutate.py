@@ -87,7 +87,7 @@ def write_if_other(source, target):
 def tracked():
     listing = subprocess.run(["git", "-C", ROOT, "ls-files", "-co", "--exclude-standard"],
                              capture_output=True, text=True, check=True).stdout.splitlines()
-    kept = [each for each in listing if each.split("/")[0] in ("Package.swift", "Sources", "Tests")]
+    kept = [each for each in listing if each.split("/")[0] in ("Package.swift", "Sources", "Tests", "conf")]
     return [each for each in kept if os.path.exists(os.path.join(ROOT, each))] + ["Package.resolved"]
 
 

@@ -99,3 +99,9 @@ static const ConsoleFile files[] = {
 int skein_console_file_count(void) { return sizeof files / sizeof files[0]; }
 
 ConsoleFile skein_console_file(int number) { return files[number]; }
+
+static const unsigned char skein_conf[] = {
+#embed "../../../conf/skein.conf"
+};
+
+ConsoleFile skein_console_manual(void) { return (ConsoleFile)FILE(skein, conf); }

@@ -115,6 +115,42 @@ def keys(site):
 
 
 @trial
+def settings(site):
+    cluster = site.cluster(1, "maxclients 900", "masterauth hunter2")
+    client = site.client(cluster.base)
+    browser = site.browser(cluster.gateways[0].url + "#settings")
+    browser.see("How many clients may be connected at once. Further ones get an error", ".description")
+    rows = cluster.gateways[0]("settings?describe=1")["settings"]
+    same(sorted(browser.texts(".directives strong")), sorted(name.decode() for name in client("CONFIG GET *")[::2]))
+    same([row["name"] for row in rows if not (row["section"] and len(row["description"]) > 20)], [])
+    assert "hunter2" not in browser.driver.page_source + str(rows)
+    cluster.gateways[0]("/console/skein.conf", status=404)
+
+    # Every other directive has its default, in whatever notation the node reports it.
+    browser.click("Changed")
+    browser.gone(".directives tr:not(.changed) strong")
+    given = {"node-name", "initial-cluster", "port", "cluster-port", "dir", "logfile", "cluster-secret-file", "http-port", "backup-dir",
+             "redirect-port", "io-threads", "wal-max-size", "enable-debug-command"}
+    same(set(browser.texts(".directives strong")) - given, {"maxclients", "masterauth"})
+    browser.type("#search", "connected at once")
+    browser.lists(["maxclients", "900", "10000"], ".directives .cell")
+    browser.click("Change", "td button")
+    browser.see("The default is 10000", "dialog")
+    browser.submit("10000")
+    browser.see("No such directive")
+
+    # The field of a secret is empty at first. Confirming that must not remove the password.
+    client("CONFIG SET requirepass hunter3")
+    browser.log_in_again("default", "hunter3")
+    browser.type("#search", "requirepass")
+    browser.lists(["requirepass", "(hidden)", "–"], ".directives .cell")
+    browser.click("Change", "td button")
+    browser.submit(closes=False)
+    same([len(browser.texts("dialog input:invalid")), client("CONFIG GET requirepass")[1]], [1, b"hunter3"])
+    same(browser.errors(), [])
+
+
+@trial
 def failures(site):
     cluster = site.cluster(3, "initial-groups 4")
     client, admin = site.client(cluster.base), cluster.gateways[0]

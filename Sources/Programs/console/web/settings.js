@@ -2,19 +2,26 @@
 
 import {ask, backUp, operationList, running, toast} from "./actions.js";
 import {Source, changed, request} from "./api.js";
-import {badge, button, card, empty, h, shown, table} from "./dom.js";
+import {badge, button, card, empty, h, segments, shown, table} from "./dom.js";
 import {size} from "./format.js";
 
-const directives = new Source("admin/settings"), backups = new Source("admin/backups");
+const directives = new Source("admin/settings?describe=1"), backups = new Source("admin/backups");
 const SCOPES = {cluster: "cluster", node: "per node", restart: "at restart"};
-let filter = "", wasBackingUp = false;
+const UNITS = {k: 1e3, kb: 2 ** 10, m: 1e6, mb: 2 ** 20, g: 1e9, gb: 2 ** 30};
+let filter = "", showsAll = true, wasBackingUp = false;
 
-function change({name, scope, value, values}) {
+// Defaults have units, as in skein.conf, but nodes report bytes.
+const inBytes = text => text.replace(/\b(\d+)([kmg]b?)\b/g, (_, number, unit) => number * UNITS[unit]);
+const isChanged = setting => setting.default != null && Object.values(setting.values).some(value => value !== null && value !== inBytes(setting.default));
+
+function change({name, scope, value, values, default: defaultValue}) {
   const isSecret = /pass$|auth$/.test(name);
   ask({
     title: `Change ${name}`, confirm: "Change",
     text: scope === "cluster" ? "It reaches every node, and survives restarts." : "It lasts until a node restarts. Put it into the configuration files, too.",
-    fields: [{name: "value", label: "Value", value: isSecret ? "" : value ?? Object.values(values)[0], type: isSecret ? "password" : "text"},
+    // A secret's field starts empty, so confirming it unchanged would remove the password.
+    fields: [isSecret ? {name: "value", label: "Value", type: "password", required: true, hint: "To remove it, use CONFIG SET."}
+      : {name: "value", label: "Value", value: value ?? Object.values(values)[0], hint: defaultValue != null && `The default is ${defaultValue || "empty"}.`},
       ...scope === "node" ? [{name: "node", label: "Node", options: ["All nodes", ...Object.keys(values)]}] : []],
     act: async ({value, node}) => {
       const {results} = await request("admin/settings", "PATCH", {settings: {[name]: value}, node: node in values ? node : undefined});
@@ -26,14 +33,27 @@ function change({name, scope, value, values}) {
   });
 }
 
+function directiveRow(setting) {
+  const value = setting.value === null ? Object.entries(setting.values).map(pair => pair.join(": ")).join("\n") : isChanged(setting) ? setting.value : setting.default ?? setting.value;
+  return h("tr", {key: setting.name, class: isChanged(setting) ? "changed" : ""},
+    h("td", h("strong.code.cell", setting.name)), h("td", h("span.code.cell", value || "–")), h("td.wide", h("span.code.cell", setting.default || "–")),
+    h("td.wide", badge(SCOPES[setting.scope], setting.scope === "cluster" ? "info" : "")),
+    h("td.number", setting.scope !== "restart" && button("Change", () => change(setting), "small", {"aria-label": `Change ${setting.name}`})));
+}
+
+// Indented lines are tables and examples.
+const paragraphs = text => text.split("\n").map(line => h(line.startsWith(" ") ? "pre" : "p", line));
+
+// Directives that share a description are listed together, as in skein.conf.
 function directiveTable({settings}) {
-  const rows = settings.filter(setting => setting.name.includes(filter));
-  if (!rows.length) return empty("No such directive", "conf/skein.conf describes them all.");
-  return table(["Directive", "Value", "Scope~", "#"], rows.map(setting => [
-    h("span.code.cell", setting.name),
-    h("span.code.cell", (setting.value ?? Object.entries(setting.values).map(pair => pair.join(": ")).join("\n")) || "–"),
-    badge(SCOPES[setting.scope], setting.scope === "cluster" ? "info" : ""),
-    setting.scope !== "restart" && button("Change", () => change(setting), "small", {"aria-label": `Change ${setting.name}`})]));
+  const candidates = settings.filter(setting => showsAll || isChanged(setting)), named = candidates.filter(setting => setting.name.includes(filter));
+  const rows = named.length ? named : candidates.filter(setting => setting.description?.toLowerCase().includes(filter));
+  if (!rows.length) return empty("No such directive", "Neither a name nor a description has this text.");
+  return h("table", h("thead", h("tr", ["Directive", "Value", "Default", "Scope", ""].map((title, at) => h("th", {scope: "col", class: at === 2 || at === 3 ? "wide" : ""}, title)))),
+    [...Map.groupBy(rows, setting => setting.section ?? "Others")].map(([section, members]) => [
+      h("tbody", {key: section}, h("tr", h("th.section", {colspan: 5, scope: "rowgroup"}, section))),
+      [...Map.groupBy(members, setting => setting.description ?? "")].map(([description, sharing]) => h("tbody", {key: sharing[0].name},
+        sharing.map(directiveRow), h("tr", h("td.description", {colspan: 5}, paragraphs(description)))))]));
 }
 
 export function backupPage() {
@@ -54,7 +74,8 @@ export function backupPage() {
 export function settings() {
   const missing = directives.every(15000).value?.missing;
   return card("Directives", {note: missing?.length > 0 && `without ${missing.join(", ")}`},
-    h("div.search", h("input", {type: "search", id: "search", placeholder: "Filter by name", "aria-label": "Filter by name", value: filter, autocomplete: "off",
-      oninput: event => { filter = event.target.value.trim().toLowerCase(); changed(); }})),
-    h("div.elements.directives", shown(directives, directiveTable)));
+    h("div.search", h("input", {type: "search", id: "search", placeholder: "Name or description", "aria-label": "Filter by name or description", value: filter, autocomplete: "off",
+      oninput: event => { filter = event.target.value.trim().toLowerCase(); changed(); }}),
+      segments(["All", "Changed"], showsAll ? "All" : "Changed", choice => { showsAll = choice === "All"; changed(); })),
+    h("div.directives", shown(directives, directiveTable)));
 }

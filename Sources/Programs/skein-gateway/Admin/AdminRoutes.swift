@@ -98,8 +98,10 @@ struct AdminRoutes: Sendable {
         report("nodes") { try await $0.admin.nodes() }
         report("groups") { try await $0.admin.groups() }
         report("balance") { try await $0.admin.balance() }
-        report("settings") {
-            try await $0.admin.settings(matching: [try $0.query["pattern"] ?? "*"])
+        report("settings") { call in
+            let isDescribed = try call.query.integer("describe", in: 0...1) == 1
+            let report = try await call.admin.settings(matching: [try call.query["pattern"] ?? "*"])
+            return isDescribed ? Manual.describe(report) : report
         }
         report("slowlog") {
             try await $0.admin.slowCommands(count: try $0.query.integer("count", in: 1...128) ?? 20)
