@@ -171,7 +171,7 @@ prepare_console() {
     [ -n "${SKEIN_SERVER:-}" ] || { build_release skein-server skein && build_gateway; } >&2
     need_redis_cli
     need_redis_server
-    need chromium chromium chromedriver chromium-driver /usr/share/fonts/opentype/inter fonts-inter
+    need chromium chromium chromedriver chromium-driver pk12util libnss3-tools /usr/share/fonts/opentype/inter fonts-inter
     need_schemathesis
     list=$root/Tests/Tools/console/requirements.txt place=$root/.build/console
     python=$place/bin/python

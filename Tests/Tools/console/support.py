@@ -5,7 +5,9 @@ import http.client
 import json
 import os
 import shutil
+import tempfile
 import time
+import urllib.parse
 
 from selenium import webdriver
 from selenium.common import ElementClickInterceptedException, StaleElementReferenceException
@@ -13,7 +15,7 @@ from selenium.webdriver.common.by import By
 
 from .. import SERVER, nodes
 from ..migration import support
-from ..trials import same, wait
+from ..trials import run, same, wait
 
 GONE = (OSError, http.client.HTTPException)
 
@@ -71,8 +73,18 @@ class Site(support.Site):
         nodes.wait_until_answering(port)
         return "127.0.0.1:%d" % port
 
-    def browser(self, url):
-        browser = Browser(self.path("chromium"))
+    def browser(self, url, authority=None, certificate=None):
+        """It trusts the CA in the file `authority`, and presents `certificate` (its file and its key's) when asked for one."""
+        home = tempfile.mkdtemp(prefix="chromium-", dir=self.dir)
+        if authority:
+            os.makedirs(home + "/.pki/nssdb")
+            store = "-d", "sql:%s/.pki/nssdb" % home
+            run("certutil", *store, "-N", "--empty-password")
+            run("certutil", *store, "-A", "-n", "ca", "-t", "C,,", "-i", authority)
+            if certificate:
+                run("openssl", "pkcs12", "-export", "-in", certificate[0], "-inkey", certificate[1], "-passout", "pass:", "-out", home + "/client.p12")
+                run("pk12util", *store, "-i", home + "/client.p12", "-W", "")
+        browser = Browser(home)
         self.cleanup.callback(browser.driver.quit)
         browser.driver.get(url)
         return browser
@@ -85,15 +97,17 @@ def kill(cluster, node):
 
 
 class Browser:
-    def __init__(self, profile):
+    def __init__(self, home):
         options = webdriver.ChromeOptions()
         options.binary_location = shutil.which("chromium")
         # Its sandbox does not work for root.
-        for option in "--headless", "--disable-gpu", "--disable-dev-shm-usage", "--hide-scrollbars", "--user-data-dir=" + profile, \
+        for option in "--headless", "--disable-gpu", "--disable-dev-shm-usage", "--hide-scrollbars", "--user-data-dir=%s/profile" % home, \
                 *["--no-sandbox"] * (os.geteuid() == 0):
             options.add_argument(option)
         options.set_capability("goog:loggingPrefs", {"browser": "ALL"})
-        self.driver = webdriver.Chrome(options, webdriver.ChromeService(shutil.which("chromedriver")))
+        # Otherwise it asks which certificate to present.
+        options.add_experimental_option("prefs", {"profile.content_settings.exceptions.auto_select_certificate": {"*,*": {"setting": {"filters": [{}]}}}})
+        self.driver = webdriver.Chrome(options, webdriver.ChromeService(shutil.which("chromedriver"), env={**os.environ, "HOME": home}))
         self.resize(1360, 860)
 
     def resize(self, width, height):

@@ -25,7 +25,7 @@ const PAGES = [
 ];
 const app = document.getElementById("app");
 // Undefined until the gateway has said who we are; null if it wants a login.
-let user, problem = "", isDrawingDue = false;
+let user, problem = "", usesToken = false, isDrawingDue = false;
 
 function setTheme(theme) {
   if (theme) document.documentElement.dataset.theme = theme;
@@ -45,12 +45,14 @@ function restart(newToken) {
 
 async function logIn(event) {
   event.preventDefault();
-  const {name, password} = event.target.elements;
+  const {name, password, jwt} = event.target.elements;
   try {
-    token.set(null);
-    restart((await request("session", "POST", {user: name.value, password: password.value})).token);
+    token.set(jwt?.value.trim());
+    const session = await (jwt ? request("session") : request("session", "POST", {user: name.value, password: password.value}));
+    restart(session.token ?? token.get());
   } catch (error) {
-    problem = error.status === 401 ? "The user or the password is wrong." : error.message;
+    token.set(null);
+    problem = error.status !== 401 ? error.message : jwt ? `The token is refused: ${error.message}` : "The user or the password is wrong.";
     changed();
   }
 }
@@ -60,9 +62,12 @@ const brand = () => h("div.brand", h("img", {src: "console/icon.svg", alt: "", w
 
 function loginPage() {
   return h("main.login", {key: "login"}, h("form.card", {onsubmit: logIn}, brand(), h("p", "Log in as a user of this cluster."),
-    h("label", h("span", "User"), h("input", {name: "name", placeholder: "default", autocomplete: "username", autocapitalize: "off"})),
-    h("label", h("span", "Password"), h("input", {name: "password", type: "password", autocomplete: "current-password", autofocus: true})),
-    h("p.problem", {role: "alert"}, problem), h("button.primary", {type: "submit"}, "Log in")));
+    usesToken ? h("label", {key: "token"}, h("span", "JSON Web Token"),
+      h("input", {name: "jwt", type: "password", required: true, pattern: /\s*[\w\-]+(\.[\w\-]+){2}\s*/.source, title: "Three parts, separated by dots", autocomplete: "off"})) : [
+      h("label", h("span", "User"), h("input", {name: "name", placeholder: "default", autocomplete: "username", autocapitalize: "off"})),
+      h("label", h("span", "Password"), h("input", {name: "password", type: "password", autocomplete: "current-password", autofocus: true}))],
+    h("p.problem", {role: "alert"}, problem), h("button.primary", {type: "submit"}, "Log in"),
+    button(usesToken ? "Use a password" : "Use a token", () => { [usesToken, problem] = [!usesToken, ""]; changed(); }, "plain")));
 }
 
 // When this node is gone, its console is, too. The others have one each.
@@ -90,7 +95,8 @@ function frame() {
         h("a", {href: "#overview", title: report?.summary, key: "verdict"}, isLost ? badge("no connection", "bad") : report && badge(report.verdict, tone(report.verdict))),
         button(icon("M12 3a9 9 0 1 0 0 18 9 9 0 0 0 0-18zM12 3v18M12 8h8M12 12h9M12 16h8"), toggleTheme, "plain", {"aria-label": "Switch between light and dark", title: "Light or dark"}),
         token.get() ? button([h("span.wide", user), icon("M10 4H5v16h5M15 8l4 4-4 4M19 12H9")], logOut, "plain", {"aria-label": `Log out ${user}`, title: "Log out"})
-          : button("Log in", () => { user = null; changed(); }, "plain")),
+          // A client certificate names its user without a login.
+          : button(user && user !== "default" ? user : "Log in", () => { user = null; changed(); }, "plain", {title: "Log in as another user"})),
       h("main", {key: title, class: isLost && report ? "outdated" : ""}, contents), isLost && lostConnection()),
   ];
 }
