@@ -108,8 +108,7 @@ def keys(site):
         time.sleep(0.5)
         assert not any(secret in browser.texts("body")[0] for secret in ("many:010", "onerror", "requirepass")), page
     client("ACL DELUSER reader")
-    browser.go("data")
-    browser.script("[...document.querySelectorAll('button')].find(button => button.textContent == 'Reload')?.click()")
+    browser.script("location.hash = 'data'")
     browser.see("Log in as a user")
     same(browser.errors(), [])
 
@@ -122,7 +121,7 @@ def settings(site):
     browser.see("How many clients may be connected at once. Further ones get an error", ".description")
     rows = cluster.gateways[0]("settings?describe=1")["settings"]
     same(sorted(browser.texts(".directives strong")), sorted(name.decode() for name in client("CONFIG GET *")[::2]))
-    same([row["name"] for row in rows if not (row["section"] and len(row["description"]) > 20)], [])
+    same([row["name"] for row in rows if not (row.get("section") and len(row["description"]) > 20)], [])
     assert "hunter2" not in browser.driver.page_source + str(rows)
     cluster.gateways[0]("/console/skein.conf", status=404)
 

@@ -60,6 +60,10 @@ def keys(site):
     browser.type("#search", "bulk")
     browser.type("[aria-label=Type]", "Set")
     browser.lists(["bulk:0:set"], NAMES)
+    browser.go("commands")
+    client("SADD bulk:new 1")
+    browser.go("data")
+    browser.lists(["bulk:0:set", "bulk:new"], NAMES)
 
     # The user of the production checklist may not SCAN, so the index and the browser do its work.
     browser.log_in_again("shop", "s")

@@ -17,6 +17,11 @@ function reload() {
   changed();
 }
 
+// Keys may have changed while another page was open, not least by the user's own commands.
+addEventListener("hashchange", ({oldURL}) => {
+  if (!new URL(oldURL).hash.startsWith("#data")) search = opened = null;
+});
+
 const indented = depth => ({paddingLeft: `${8 + 16 * Math.min(depth, 12)}px`});
 
 function keyRow(key, offset, depth) {
