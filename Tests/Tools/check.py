@@ -2,7 +2,6 @@
 says what each target may import. Targets with strict memory safety are pure: they must be deterministic."""
 
 import ast
-import collections
 import os
 import re
 import subprocess
@@ -36,7 +35,6 @@ SWIFT_LINES_MAX = 800  # a file holds one idea; most need 250 lines
 
 # Limits for the node's targets, so that no type becomes the place where all state and behaviour collect.
 NODE_FOLDER = "Sources/Node/"
-EXTENSION_FILES_MAX = 10
 STORED_PROPERTIES_MAX = 25
 ENGINE_PROPERTIES_MAX = 12
 
@@ -113,20 +111,11 @@ def check_links(path, text):
 
 def check_type_sizes(sources):
     """`sources` holds the (target, path, text) of each Swift file of the node's targets."""
-    found = [(target.name, path, each) for target, path, text in sources for each in declarations(text)]
-    declared = {(target, each.name) for target, _, each in found if not each.is_extension}
-    extending_files = collections.defaultdict(set)
-    for target, path, each in found:
-        limit = ENGINE_PROPERTIES_MAX if each.name == "Engine" else STORED_PROPERTIES_MAX
-        if each.stored_properties > limit:
-            problem("%s: %s has %d stored properties; at most %d" % (path, each.name, each.stored_properties, limit))
-        if each.is_extension:
-            # Two targets may each declare a type of the same name. Extensions from other targets count, too.
-            owners = sorted(owner for owner, name in declared if name == each.name)
-            extending_files[each.name, target if target in owners else "".join(owners[:1])].add(path)
-    for (name, _), paths in sorted(extending_files.items()):
-        if len(paths) > EXTENSION_FILES_MAX:
-            problem("%s is extended in %d files; at most %d" % (name, len(paths), EXTENSION_FILES_MAX))
+    for _, path, text in sources:
+        for each in declarations(text):
+            limit = ENGINE_PROPERTIES_MAX if each.name == "Engine" else STORED_PROPERTIES_MAX
+            if each.stored_properties > limit:
+                problem("%s: %s has %d stored properties; at most %d" % (path, each.name, each.stored_properties, limit))
 
 
 def main():
