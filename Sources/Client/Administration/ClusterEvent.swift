@@ -33,7 +33,10 @@ public struct ClusterEvent: Sendable {
         (nodes, ids) = ([node], ["\(node)@\(time)"])
         fields =
             Self.fields(in: details[...]) ?? [("reason", String(decoding: details, as: UTF8.self))]
+        // A routine part of every move, which `replica-removed` reports.
+        if kind == "removed", !self["group"].isEmpty { return nil }
         if kind == "place" {
+            set("group", ["g" + self["group"]])
             set("nodes", self["nodes"].split(separator: ",").map { names[String($0)] ?? "#\($0)" })
         }
     }

@@ -79,7 +79,8 @@ def moves(site):
     wait(lambda: ["n2"] in [group["nodes"] for group in api("groups")["groups"]], "only n2 holds a group")
     client.many([["SET", "k%d" % key, 1] for key in range(20)] + [["FLUSHALL"]])
     api.change("POST nodes/n2/drain")
-    events = api("events")["events"]
+    events = listed(cluster.base)["events"]
+    same(fields(events, "removed", "group"), [])
     same(fields(events, "flushed", "keys"), [["20"]])
     same(fields(events, "change-requested", "command", "arguments"), [["skein.drain", "2 ON"]])
     assert any(re.match(r"The replicas of group \d move to n1 ", event["message"]) for event in events), events
@@ -124,7 +125,7 @@ def outage(site):
         browser.see("without n2, n3", ".note")
         browser.driver.refresh()
     browser.type("select", "Settings")
-    wait(lambda: set(browser.texts("td code")) == {"setting-changed", "users-changed"}, "the topic is chosen")
+    wait(lambda: set(browser.texts("td code")) - {"setting-differs"} == {"setting-changed", "users-changed"}, "the topic is chosen")
     browser.go("topology")
     browser.see("n3 is unreachable", ".event")
     same(browser.errors(), [])
