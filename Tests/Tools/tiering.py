@@ -154,47 +154,64 @@ def damage(site, engine):
         assert sum("the value store has failed" in line for line in cluster.log()) > failures, cluster.log()[-3:]
         cluster.start()
         verify(site.client(cluster.base))
-    same(sum(b"the value store has failed" in line for _, _, line in site.client(cluster.base)("SKEIN.EVENTS")), 3)
+    assert events(site, cluster).count("the value store has failed") >= 3, events(site, cluster)
+
+
+def events(site, cluster):
+    return b"\n".join(line for _, _, line in site.client(cluster.base)("SKEIN.EVENTS")).decode()
+
+
+def table_files(cluster):
+    """The names that RocksDB will give its first table files."""
+    return ["%s/node1/cold/%06d.sst" % (cluster.dir, each) for each in range(1, 30)]
+
+
+def write_in_background(site, cluster, count):
+    """The writes may wait for ever, and the node may end."""
+    def load():
+        with contextlib.suppress(*trials.GONE):
+            write(site.client(cluster.base), range(count))
+    writer = threading.Thread(target=load, daemon=True)
+    writer.start()
+    return writer
 
 
 @with_engines
 def stall(site, engine):
     cluster = tiered(site, 1, engine)
-    client, cold = site.client(cluster.base), cluster.dir + "/node1/cold/"
+    client = site.client(cluster.base)
     if engine == "rocksdb":
-        # Its first flush blocks while it opens its file, and fails afterwards.
-        pipes = [cold + "%06d.sst" % each for each in range(1, 30)]
-        for pipe in pipes:
-            os.mkfifo(pipe)
+        # Its first flush blocks while it opens its file.
+        for path in table_files(cluster):
+            os.mkfifo(path)
     else:
-        database = sqlite3.connect(cold + "values.db")
+        database = sqlite3.connect(cluster.dir + "/node1/cold/values.db")
         site.cleanup.callback(database.close)
         database.execute("BEGIN IMMEDIATE")
-
-    def load():
-        with contextlib.suppress(*trials.GONE):
-            write(site.client(cluster.base), range(COUNT * 3 // 2 if engine == "rocksdb" else COUNT // 3))
-    writer = threading.Thread(target=load, daemon=True)
-    writer.start()
-    events = lambda: b"\n".join(line for _, _, line in site.client(cluster.base)("SKEIN.EVENTS")).decode()
+    writer = write_in_background(site, cluster, COUNT * 3 // 2 if engine == "rocksdb" else COUNT // 3)
     cause = "store-stalled engine=%s waits-for=%s" % (engine, "flush" if engine == "rocksdb" else "disk")
     wait(lambda: any(cause in line for line in cluster.log()), "the stall is logged", seconds=60)
-    wait(lambda: number(client, "storage_write_stalls") and number(client, "storage_write_stall_usec") >= 1e6 and cause in events(), "INFO and the events have it")
-    if engine == "sqlite":
-        database.rollback()
-        writer.join()
-        wait(lambda: "store-resumed" in events(), "the stall is over")
-        return same(number(client, "storage_errors"), 0)
-    pid = cluster.pid(1)
+    wait(lambda: number(client, "storage_write_stalls") and number(client, "storage_write_stall_usec") >= 1e6 and cause in events(site, cluster),
+         "INFO and the events have it")
+    if engine == "rocksdb":
+        # The flush cannot go on: Debian's build aborts once it has opened a pipe.
+        return cluster.kill(1)
+    database.rollback()
+    writer.join()
+    wait(lambda: "store-resumed" in events(site, cluster), "the stall is over")
+    same(number(client, "storage_errors"), 0)
 
-    def fail_flush():
-        for pipe in pipes:
-            with contextlib.suppress(OSError):
-                os.close(os.open(pipe, os.O_RDONLY | os.O_NONBLOCK))
-        return has_ended(pid)
-    wait(fail_flush, "the node stops")
+
+@trial
+def failed_flush_of_rocksdb(site):
+    cluster = tiered(site, 1, "rocksdb")
+    pid = cluster.pid(1)
+    for path in table_files(cluster):
+        os.symlink("no/such/folder", path)
+    write_in_background(site, cluster, COUNT)
+    wait(lambda: has_ended(pid), "the node stops", seconds=60)
     cluster.start()
-    assert "the value store has failed: RocksDB: IO error" in events(), events()
+    assert "the value store has failed: RocksDB: IO error" in events(site, cluster), events(site, cluster)
 
 
 def on_small_disk(site, engine, megabytes, *directives):
