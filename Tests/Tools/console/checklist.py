@@ -51,7 +51,7 @@ def use_settings(browser, client, login):
 
 USES = {"overview": lambda browser, *_: browser.see("Healthy", "#verdict"), "topology": use_topology,
         "load": lambda browser, *_: browser.see("logged in by", ".ranking"), "data": use_data, "commands": use_commands,
-        "backups": use_backups, "settings": use_settings}
+        "backups": use_backups, "settings": use_settings, "events": lambda browser, *_: browser.see("n1 has started", "td")}
 
 
 @trial

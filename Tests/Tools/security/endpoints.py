@@ -18,6 +18,7 @@ ENDPOINTS = [
     ("GET balance", None, lambda reply: reply),
     ("PATCH settings", {"settings": {"maxclients": "900"}}, lambda reply: [each["error"] for each in reply["results"]] == [None] * 3),
     ("GET settings", None, lambda reply: [each["value"] for each in reply["settings"] if each["name"] == "maxclients"] == ["900"]),
+    ("GET events", None, lambda reply: reply["missing"] == [] and "setting-changed" in [each["kind"] for each in reply["events"]]),
     ("GET slowlog", None, lambda reply: reply["missing"] == []),
     ("GET metrics", None, lambda reply: reply["missing"] == []),
     ("GET hot-keys", None, lambda reply: reply["missing"] == []),

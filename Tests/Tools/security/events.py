@@ -2,7 +2,7 @@
 
 import json
 
-from ..trials import same, trial
+from ..trials import same, trial, wait
 from .production import Production
 from .support import TOOL, run
 
@@ -20,3 +20,18 @@ def encrypted_history(site):
     for login in "password", "certificate":
         report = json.loads(run(TOOL, "events", "-o", "json", "--kind", "users-changed", *cluster.options(login)))
         same([[event["fields"][name] for name in ("user", "arguments")] for event in report["events"]], [["admin", marker]])
+
+
+@trial
+def revoked_user(site):
+    """Also on an open connection, and through the other nodes."""
+    members = site.cluster(3)
+    admin = members[0].client()
+    wait(lambda: admin("ACL", "SETUSER", "viewer", "on", ">p", "+skein.events") == b"+OK", "the user exists")
+    viewer = members[0].client("viewer", "p")
+    requests = ["SKEIN.EVENTS"], ["SKEIN.ASK", "ALL", "SKEIN.EVENTS"]
+    for request in requests:
+        wait(lambda: "users-changed" in str(viewer(*request)), "the user sees events")
+    admin.ok("ACL", "SETUSER", "viewer", "-skein.events")
+    for request in requests:
+        assert viewer(*request).startswith(b"-NOPERM")
