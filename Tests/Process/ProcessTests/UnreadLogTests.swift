@@ -16,7 +16,7 @@ extension ProcessTests {
             node.launcher = ["/bin/sh", "-c", "exec \"$0\" \"$@\" > \(pipe) 2>&1"]
             try cluster.start()
 
-            // Each command logs a line of 250 bytes; a pipe holds 64 KiB.
+            // Each command logs two lines of 130 to 200 bytes; a pipe holds 64 KiB.
             let client = try node.client(timeout: .seconds(5))
             let host = String(repeating: "x", count: 60) + ".invalid"
             for port in 1...600 {
@@ -31,7 +31,7 @@ extension ProcessTests {
                 let count = read(reader, &chunk, chunk.count)
                 if count > 0 { log += String(decoding: chunk[..<count], as: UTF8.self) }
                 // The node writes at most 500 log lines per second.
-                return log.split(separator: "\n").count { $0.contains(" meet addr=") } >= 450
+                return log.split(separator: "\n").count { $0.contains(".inv") } >= 450
             }
             #expect(isTold, "\(log.suffix(1000))")
             #expect(node.stop() == 0)
