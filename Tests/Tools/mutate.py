@@ -1,4 +1,4 @@
-"""Puts deliberate bugs into a copy of the tree, one at a time, and demands that the simulator finds each.
+"""Puts deliberate bugs into a copy of the tree, and demands that the simulator finds each.
 
 A mutation is a patch in Tests/Simulation/Mutations. The lines above its first `---` say what it is:
 
@@ -6,10 +6,12 @@ A mutation is a patch in Tests/Simulation/Mutations. The lines above its first `
     Covers: S4c S9 effect:io ...   (optional: scenarios of the list in docs/testing.md, fields of RaftEffects)
     Try: 1 --scenario NAME ...     (optional: arguments of the simulator that are played before all else)
 
-The copy lies in .build/mutations and keeps its release build, so that a mutation costs one module and a link.
+The copy lies in .build/mutations. All mutations that change only function bodies share one build, in which an
+environment variable switches on one of them (`schemata.py`). Each of the others needs a build of its own.
 """
 
 import argparse
+import concurrent.futures
 import os
 import re
 import resource
@@ -17,9 +19,9 @@ import shutil
 import signal
 import subprocess
 import sys
-import time
+import tempfile
 
-from . import ROOT
+from . import ROOT, schemata
 
 PATCHES = os.path.join(ROOT, "Tests", "Simulation", "Mutations")
 COPY = os.path.join(ROOT, ".build", "mutations")
@@ -28,8 +30,8 @@ CONTROL = "none"
 
 # Without optimisation across modules a module's interface says nothing about its bodies: what imports a
 # mutated module need not be built again.
-BUILD = ["env", "SKEIN_ONLY=Store", "swift", "build", "-c", "release", "--product", "skein-sim", "--jobs", "1",
-         "-Xswiftc", "-disable-cmo"]
+BUILD = ["env", "SKEIN_ONLY=Store", "swift", "build", "-c", "release", "--product", "skein-sim",
+         "-debug-info-format", "none", "-Xswiftc", "-disable-cmo"]
 
 # What is played, in turn, with the share of the time that it may take at most. Cheap ones first: a short
 # exploration and all scenarios take less than two minutes.
@@ -42,6 +44,8 @@ STEPS = [
     ("exploration", ["--explore", "all", "--states", "20000"], 0.4),
     ("seeds", ["1001", "--seeds", "1000000", "--once"], 1.0),
 ]
+# The share of each `Try` line.
+AIMED_SHARE = 0.3
 
 
 class Mutation:
@@ -62,6 +66,14 @@ class Mutation:
             sys.exit("mutate: %s has no line '%s: ...'" % (self.path, name))
         return found.group(1).strip()
 
+    def sources(self):
+        """Returns the text of each file that the patch changes, with the patch applied."""
+        with tempfile.TemporaryDirectory() as folder:
+            for path in self.files:
+                write_if_changed(os.path.join(folder, path), read(os.path.join(ROOT, path)))
+            subprocess.run(["git", "apply", "--whitespace=nowarn", self.path], cwd=folder, check=True)
+            return {path: read(os.path.join(folder, path)).decode() for path in self.files}
+
 
 def mutations():
     names = sorted(each for each in os.listdir(PATCHES) if each.endswith(".patch"))
@@ -70,34 +82,32 @@ def mutations():
     return sorted(found, key=lambda each: (each.files[0], each.name))
 
 
-def write_if_other(source, target):
+def read(path):
+    with open(path, "rb") as file:
+        return file.read()
+
+
+def write_if_changed(path, content):
     """Files that are the same keep their times, or everything would be built anew."""
-    with open(source, "rb") as file:
-        wanted = file.read()
-    if os.path.exists(target):
-        with open(target, "rb") as file:
-            if file.read() == wanted:
-                return
-    os.makedirs(os.path.dirname(target), exist_ok=True)
-    with open(target, "wb") as file:
-        file.write(wanted)
-    shutil.copymode(source, target)
+    if os.path.exists(path) and read(path) == content:
+        return
+    os.makedirs(os.path.dirname(path), exist_ok=True)
+    with open(path, "wb") as file:
+        file.write(content)
 
 
-def tracked():
-    listing = subprocess.run(["git", "-C", ROOT, "ls-files", "-co", "--exclude-standard"],
+def tree():
+    """Returns the content of each file that the build needs."""
+    listing = subprocess.run(["git", "-C", ROOT, "ls-files", "-co", "--exclude-standard", "Package.swift", "Sources", "Tests", "conf"],
                              capture_output=True, text=True, check=True).stdout.splitlines()
-    kept = [each for each in listing if each.split("/")[0] in ("Package.swift", "Sources", "Tests", "conf")]
-    return [each for each in kept if os.path.exists(os.path.join(ROOT, each))] + ["Package.resolved"]
+    return {path: read(os.path.join(ROOT, path)) for path in listing + ["Package.resolved"] if os.path.exists(os.path.join(ROOT, path))}
 
 
-def synchronise():
-    """Makes the copy equal to the tree as it is now; what is changed in the tree later is not seen."""
-    wanted = set()
-    for path in tracked():
-        wanted.add(os.path.join(COPY, path))
-        if os.path.exists(os.path.join(ROOT, path)):
-            write_if_other(os.path.join(ROOT, path), os.path.join(COPY, path))
+def synchronise(contents):
+    """Makes the copy consist of these files."""
+    wanted = {os.path.join(COPY, path) for path in contents}
+    for path, content in contents.items():
+        write_if_changed(os.path.join(COPY, path), content)
     for folder, _, files in [*os.walk(os.path.join(COPY, "Sources")), *os.walk(os.path.join(COPY, "Tests"))]:
         for file in files:
             if os.path.join(folder, file) not in wanted:
@@ -113,59 +123,51 @@ def synchronise():
                 shutil.copy2(source, target)
 
 
-def apply(mutation):
-    """Puts the bug into the copy. False when the patch does not fit the tree as it is, to the letter."""
-    # The copy lies within another repository; git must not look at that.
-    environment = dict(os.environ, GIT_CEILING_DIRECTORIES=os.path.dirname(COPY))
-    done = subprocess.run(["git", "apply", "--whitespace=nowarn", mutation.path], cwd=COPY, env=environment,
-                          capture_output=True, text=True)
-    if done.returncode != 0:
-        print(done.stderr.strip())
-    return done.returncode == 0
+def build(contents):
+    """Builds the simulator from these files, and returns the lines that report errors."""
+    synchronise(contents)
+    done = subprocess.run(BUILD, cwd=COPY, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+    return sorted(set(re.findall(r"^(?:/\S+ )?error: .*", done.stdout, re.M))) or [done.stdout[-2000:]] if done.returncode else []
 
 
-class Originals:
-    """The files that a mutation changes, to be put back."""
+def build_together(originals, mutants):
+    """Builds the simulator with as many of the mutants as can share a build, and returns their numbers.
 
-    def __init__(self, mutation):
-        self.contents = {}
-        for path in mutation.files:
-            with open(os.path.join(COPY, path), "rb") as file:
-                self.contents[path] = file.read()
-
-    def put_back(self):
-        for path, content in self.contents.items():
-            with open(os.path.join(COPY, path), "rb") as file:
-                if file.read() == content:
-                    continue
-            with open(os.path.join(COPY, path), "wb") as file:
-                file.write(content)
-
-
-def build():
-    done = subprocess.run(BUILD, cwd=COPY, capture_output=True, text=True)
-    if done.returncode != 0:
-        lines = [each for each in (done.stdout + done.stderr).splitlines() if "error" in each]
-        print("\n".join(lines[:10]))
-    return done.returncode == 0
+    `mutants` maps each number to the changed files' text.
+    """
+    shared = {number for number, sources in mutants.items()
+              if all(path.endswith(".swift") and schemata.is_switchable(originals[path].decode(), text) for path, text in sources.items())}
+    while True:
+        contents, owners = {**originals, "Sources/C/CSkein/mutation.c": schemata.DEFINITION.encode()}, {}
+        for path in {path for number in shared for path in mutants[number]}:
+            variants = {number: mutants[number][path] for number in sorted(shared) if path in mutants[number]}
+            text, owners[path] = schemata.combine(originals[path].decode(), variants)
+            contents[path] = text.encode()
+            contents[os.path.join(*path.split("/")[:3], "ActiveMutation.swift")] = schemata.DECLARATION.encode()
+        errors = build(contents)
+        if not errors:
+            return shared
+        print("\n".join(errors[:10]), file=sys.stderr, flush=True)
+        places = re.findall(r"^%s/(\S+):(\d+):\d+: error" % re.escape(COPY), "\n".join(errors), re.M)
+        culprits = {number for path, line in places for number in owners.get(path, {}).get(int(line), ())}
+        if not culprits:
+            sys.exit("mutate: the tree does not build")
+        shared -= culprits
 
 
 class Run:
     """One call of the simulator: whether it found something, how, and what it cost."""
 
-    def __init__(self, arguments, seconds):
+    def __init__(self, number, arguments, seconds):
         self.seeds = 0
         self.found = None
         self.onlyMissing = False
-        limit = max(1, int(seconds))
-
-        def bound():
-            resource.setrlimit(resource.RLIMIT_CPU, (limit, limit + 5))
-
-        environment = dict(os.environ, SWIFT_BACKTRACE="enable=no", SKEIN_COMMIT="mutated")
+        environment = dict(os.environ, SWIFT_BACKTRACE="enable=no", SKEIN_COMMIT="mutated", SKEIN_MUTATION=str(number))
         process = subprocess.Popen([SIMULATOR] + arguments + ["--until-failure"],
                                    stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, errors="replace",
-                                   env=environment, preexec_fn=bound, cwd=COPY)
+                                   env=environment, cwd=COPY)
+        limit = max(1, int(seconds))
+        resource.prlimit(process.pid, resource.RLIMIT_CPU, (limit, limit + 5))
         tail = []
         for line in process.stdout:
             if line.startswith("seed="):
@@ -200,15 +202,15 @@ class Run:
         return (replay.group(1) if replay else "", why[:90])
 
 
-def play(seconds, first=()):
+def play(number, seconds, first=()):
     """Plays the steps, `first` before all others, until one finds something: (step, replay, why, seeds, seconds)."""
     spent, seeds = 0.0, 0
-    aimed = [(each, each.split(), 0.3) for each in first]
+    aimed = [(each, each.split(), AIMED_SHARE) for each in first]
     for name, arguments, share in aimed + STEPS:
         left = seconds - spent
         if left < 1:
             break
-        run = Run(arguments, min(left, share * seconds))
+        run = Run(number, arguments, min(left, share * seconds))
         spent += run.seconds
         if name == "seeds":
             seeds += run.seeds
@@ -239,33 +241,37 @@ def judged(into):
     return [cells[0][2:] for cells in lines if len(cells) > 3 and not cells[2].isupper()]
 
 
-def judge(mutation, seconds, into):
-    """Puts one bug in, looks for it, and tells: whether it was caught."""
-    begun = time.time()
-    # As the patch is now: it may have been changed since this run began.
-    mutation = Mutation(mutation.path)
-    originals = Originals(mutation)
-    step, replay, why, seeds, spent = None, "", "", 0, 0.0
-    if not apply(mutation):
-        outcome = "DOES NOT APPLY"
-    elif not build():
-        outcome = "DOES NOT BUILD"
-    else:
-        built = time.time() - begun
-        step, replay, why, seeds, spent = play(seconds, mutation.first)
-        outcome = step or "NOT CAUGHT"
-        print("mutate: %s: built in %.0f s; replay: %s" % (mutation.name, built, replay), file=sys.stderr, flush=True)
-    originals.put_back()
-    tell("| %s | %s | %s | %d | %.0f | %s |" % (mutation.name, " ".join(mutation.covers), outcome, seeds, spent,
+def judge(mutation, number, seconds, into):
+    """Looks for one bug in the simulator as it is built, and returns whether it was caught."""
+    step, replay, why, seeds, spent = play(number, seconds, mutation.first)
+    if replay and replay not in mutation.first:
+        print("mutate: %s: replay: %s" % (mutation.name, replay), file=sys.stderr, flush=True)
+    tell("| %s | %s | %s | %d | %.0f | %s |" % (mutation.name, " ".join(mutation.covers), step or "NOT CAUGHT", seeds, spent,
                                            why.replace("|", "/")), into)
     return step is not None
 
 
+def control(chosen, seconds, into):
+    """Returns whether the tree passes, with no mutation switched on, what the mutations must fail."""
+    # A `Try` line that fails by itself, for example with an unknown scenario, would pass for a catch.
+    for line in sorted({line for each in chosen for line in each.first}):
+        run = Run(0, line.split(), AIMED_SHARE * seconds)
+        if run.found and not (run.onlyMissing and "--explore" in line):
+            tell("| %s | | %s | | %.0f | %s |" % (CONTROL, line, run.seconds, run.found[1]), into)
+            return False
+    step, replay, why, seeds, spent = play(0, seconds)
+    if step:
+        print("mutate: %s; replay: %s" % (CONTROL, replay), file=sys.stderr, flush=True)
+    tell("| %s | | %s | %d | %.0f | %s |" % (CONTROL, step or "nothing, as it should be", seeds, spent, why), into)
+    return step is None
+
+
 def main():
     parser = argparse.ArgumentParser(prog="scripts/test mutate", description=__doc__.split("\n\n")[0])
-    parser.add_argument("names", nargs="*", help="mutations; all when none is named, which takes hours. "
+    parser.add_argument("names", nargs="*", help="mutations; all when none is named. "
                         "'%s' is the unchanged tree, which must pass" % CONTROL)
     parser.add_argument("--minutes", type=float, default=5, help="of one core, for each mutation (5)")
+    parser.add_argument("--jobs", type=int, default=os.cpu_count(), metavar="N", help="mutations played at a time (one per core)")
     parser.add_argument("--into", metavar="FILE", help="append the table to it; what it says was caught is not played again")
     parser.add_argument("--list", action="store_true", help="say what the mutations are, and end")
     parser.add_argument("--check", action="store_true", help="only see whether the patches apply")
@@ -286,25 +292,24 @@ def main():
         sys.exit("mutate: these do not apply: %s" % " ".join(stale) if stale else 0)
     # At low priority, but once: whoever called may have thought of it.
     os.nice(max(0, 10 - os.nice(0)))
-    synchronise()
-    failures = []
     before = judged(options.into)
     chosen = [each for each in chosen if each.name not in before]
+    numbered, seconds = dict(enumerate(chosen, 1)), options.minutes * 60
+    originals, mutants = tree(), {number: each.sources() for number, each in numbered.items()}
+    shared = build_together(originals, mutants)
     print("| mutation | covers | caught by | seeds | s | how |")
     print("|---|---|---|---|---|---|", flush=True)
-    if not options.names or CONTROL in options.names:
-        # The tree as it is must pass what every mutation must fail.
-        if not build():
-            sys.exit("mutate: the tree does not build")
-        step, replay, why, seeds, spent = play(options.minutes * 60)
-        if step:
-            print("mutate: %s; replay: %s" % (CONTROL, replay), file=sys.stderr, flush=True)
-        tell("| %s | | %s | %d | %.0f | %s |" % (CONTROL, step or "nothing, as it should be", seeds, spent, why),
-             options.into)
-        if step:
-            failures.append(CONTROL)
-    for each in chosen:
-        if not judge(each, options.minutes * 60, options.into):
+    with concurrent.futures.ThreadPoolExecutor(options.jobs) as pool:
+        results = {CONTROL: pool.submit(control, chosen, seconds, options.into)} if not options.names or CONTROL in options.names else {}
+        results |= {numbered[number].name: pool.submit(judge, numbered[number], number, seconds, options.into) for number in sorted(shared)}
+    failures = [name for name, result in results.items() if not result.result()]
+    for number in sorted(numbered.keys() - shared):
+        each = numbered[number]
+        errors = build(originals | {path: text.encode() for path, text in mutants[number].items()})
+        if errors:
+            print("\n".join(errors[:10]), file=sys.stderr, flush=True)
+            tell("| %s | | DOES NOT BUILD | | | |" % each.name, options.into)
+        if errors or not judge(each, 0, seconds, options.into):
             failures.append(each.name)
     print("%d mutations, %d not as they should be%s" %
           (len(chosen), len(failures), ": " + " ".join(failures) if failures else ""))
