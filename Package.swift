@@ -10,6 +10,9 @@ let environment = Context.environment
 let warningsAreErrors = environment["SKEIN_CI"] == "1"
 let cSettings: [CSetting] = warningsAreErrors ? [.treatAllWarnings(as: .error)] : []
 
+/// Programs and tests share one release build, so that the tests run the code that users get.
+let testable: [SwiftSetting] = [.unsafeFlags(["-enable-testing"], .when(configuration: .release))]
+
 let common: [SwiftSetting] =
     [
         .enableUpcomingFeature("ExistentialAny"),
@@ -34,11 +37,15 @@ func name(of path: String) -> String { URL(fileURLWithPath: path).lastPathCompon
 func pure(_ path: String, _ dependencies: Dependencies) -> Target {
     .target(
         name: name(of: path), dependencies: dependencies, path: path,
-        swiftSettings: common + [.strictMemorySafety()] + optimized)
+        swiftSettings: common + [.strictMemorySafety()] + optimized + testable)
 }
 
-func library(_ path: String, _ dependencies: Dependencies) -> Target {
-    .target(name: name(of: path), dependencies: dependencies, path: path, swiftSettings: common)
+func library(_ path: String, _ dependencies: Dependencies, settings: [SwiftSetting] = testable)
+    -> Target
+{
+    .target(
+        name: name(of: path), dependencies: dependencies, path: path,
+        swiftSettings: common + settings)
 }
 
 func program(_ name: String, at path: String, _ dependencies: Dependencies) -> Target {
@@ -80,10 +87,7 @@ let heap = Target.Dependency.product(name: "HeapModule", package: "swift-collect
 let logging = Target.Dependency.product(name: "Logging", package: "swift-log")
 let tracing = Target.Dependency.product(name: "Tracing", package: "swift-distributed-tracing")
 let arguments = Target.Dependency.product(name: "ArgumentParser", package: "swift-argument-parser")
-// One of its dependencies has a module of the same name as one of ours.
-let hummingbird = Target.Dependency.product(
-    name: "Hummingbird", package: "hummingbird",
-    moduleAliases: ["Configuration": "HummingbirdConfiguration"])
+let hummingbird = Target.Dependency.product(name: "Hummingbird", package: "hummingbird")
 
 // MARK: Targets
 
@@ -189,7 +193,9 @@ let targets: [Target] = [
             .product(name: "Metrics", package: "swift-metrics"),
             .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
             tracing, logging,
-        ]),
+        ],
+        // A library with unsafe flags cannot be depended on.
+        settings: environment["SKEIN_ONLY"] == "NIO" ? testable : []),
 
     program("skein-server", at: "Sources/Programs/skein-server", ["Server"]),
     // Its product is `skein`, a name that some file systems do not tell from the module `Skein`.
@@ -261,11 +267,14 @@ let isDependency =
         atPath: Context.packageDirectory + "/.git/objects/info/alternates")
 
 // Other packages get the client library alone, or the names of all our targets would have to differ from theirs.
-// SKEIN_ONLY keeps the targets that it lists, and fetches only their packages. `Store` stands for all that need no SwiftNIO.
+// SKEIN_ONLY keeps the targets that it lists, and fetches only their packages. `NIO` stands for those that need SwiftNIO,
+// and `Store` for all others.
+let nio: Set = ["Skein", "skein-gateway", "CConsole", "ClientTests"]
 var kept = Set(targets.map(\.name))
 switch isDependency ? "Skein" : environment["SKEIN_ONLY"] ?? "" {
 case "": break
-case "Store": kept.subtract(["Skein", "skein-gateway", "CConsole", "ClientTests"])
+case "NIO": kept = nio
+case "Store": kept.subtract(nio)
 case let list: kept = Set(list.split(separator: ",").map(String.init))
 }
 
@@ -287,7 +296,10 @@ let package = Package(
         + (kept.contains("skein-admin")
             ? [.executable(name: "skein", targets: ["skein-admin"])] : []),
     dependencies: packages.filter { usedPackages.contains(name(of: $0.url)) }.map {
-        .package(url: $0.url, from: $0.from)
+        // Hummingbird's default traits add swift-configuration, whose module has the name of one of ours.
+        .package(
+            url: $0.url, from: $0.from,
+            traits: name(of: $0.url) == "hummingbird" ? ["FullFoundation"] : [.defaults])
     },
     targets: targets.filter { kept.contains($0.name) },
     swiftLanguageModes: [.v6]

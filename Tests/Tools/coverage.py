@@ -27,7 +27,7 @@ RUNS = {
 
 def measure(names):
     subprocess.run(["swift", "build", "--build-tests", "--enable-code-coverage", "--scratch-path", PLACE, "-c", "release",
-                    "-debug-info-format", "none", "-Xswiftc", "-enable-testing"],
+                    "-debug-info-format", "none"],
                    cwd=ROOT, env=dict(os.environ, SKEIN_ONLY="Store"), stdout=sys.stderr, check=True)
     shutil.rmtree(COUNTS, ignore_errors=True)
     os.makedirs(COUNTS)

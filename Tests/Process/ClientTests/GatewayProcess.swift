@@ -6,7 +6,7 @@ final class GatewayProcess {
     static let root = repositoryRoot.path
     static let binary =
         ProcessInfo.processInfo.environment["SKEIN_GATEWAY"]
-        ?? root + "/.build/gateway/release/skein-gateway"
+        ?? root + "/.build/release/skein-gateway"
     /// Tests are skipped if a binary is missing, unless SKEIN_REQUIRE_ALL=1 forbids it.
     static let mayRun =
         ExampleCluster.mayRun && FileManager.default.isExecutableFile(atPath: binary)

@@ -17,7 +17,7 @@ from .. import PATIENCE, ROOT
 from ..nodes import Skein, free_port, spawn, spawn_node, wait_until_answering
 from ..resp import Connection, ConnectionLost
 
-GATEWAY = os.environ.get("SKEIN_GATEWAY") or os.path.join(ROOT, ".build/gateway/release/skein-gateway")
+GATEWAY = os.environ.get("SKEIN_GATEWAY") or os.path.join(ROOT, ".build/release/skein-gateway")
 NODES = 3
 
 

@@ -1,0 +1,2 @@
+# What `scripts/test mutate` needs. Sourced by `prepare` of scripts/lib.sh, with the tool's options.
+need_to_build

@@ -1,0 +1,125 @@
+# How scripts/test runs its parts: scheduling, builds and the count of results. Not a program by itself.
+#
+#   part NAME COMMAND...           runs it now, and waits for it
+#   together NAME COMMAND...       runs it at the same time as the others before `finish`: for commands that mostly wait
+#   beside LANE NAME COMMAND...    runs it in the background, on idle processor time, after the earlier ones of its lane.
+#                                  Only for commands whose result does not depend on time. `await NAME` waits for one
+
+# begin_tests PART...: installs missing packages, and starts the builds that can run from the beginning.
+begin_tests() {
+    cd "$root"
+    parts=" $* "
+    export SKEIN_REQUIRE_ALL=1 SKEIN_SERVER="$server" SKEIN_SIM="$simulator" SKEIN_GATEWAY="$gateway"
+    logs=$root/.build/test-logs
+    mkdir -p "$logs"
+    passed=0 failed=0 besides='' togethers='' together_jobs='' failures='' reported='' is_built=''
+    # Background commands would survive Ctrl-C.
+    trap 'kill 0' INT
+
+    need_to_build
+    tell_commit
+    need_python
+    need_redis_server
+    need_storage_engines
+    need /usr/bin/faketime faketime
+    # The other builds leave a part of the processors idle.
+    case "$parts" in *" asan "*) build_sanitized address ;; esac
+    case "$parts" in *" tsan "*) build_sanitized thread ;; esac
+}
+
+part() { say "== $1" && run "$@" && report "$1"; }
+
+together() {
+    run "$@" &
+    togethers="$togethers $1" together_jobs="$together_jobs $!"
+}
+finish() {
+    wait $together_jobs
+    for name in $togethers; do say "== $name" && report "$name"; done
+    togethers='' together_jobs=''
+}
+
+beside() {
+    besides="$besides $2"
+    lane=$1 name=$2
+    shift 2
+    rm -f "$logs/$name.result"
+    # Children inherit the subshell's priority, and the lock.
+    (flock 9 && lower_priority && run "$name" "$@") 9>"$logs/$lane.lock" &
+}
+await() { until [ -s "$logs/$1.result" ]; do sleep 1; done; }
+
+# run NAME COMMAND...: runs the command with its output in a log, and records its result, duration and processor time.
+run() {
+    name=$1 begun=$(date +%s) result=0
+    shift
+    (trap 'times >"$logs/$name.times"' EXIT && "$@") >"$logs/$name.log" 2>&1 || result=1
+    busy=$(awk -F '[ms ]+' '{ sum += 60 * ($1 + $3) + $2 + $4 } END { printf "%d", sum }' "$logs/$name.times")
+    echo "$result $(($(date +%s) - begun)) $busy" >"$logs/$name.result"
+}
+
+# report NAME: says how many tests its command passed, or counts it as one test.
+report() {
+    log=$logs/$1.log
+    read -r result seconds busy <"$logs/$1.result"
+    good=$(grep '^✔ Test .* passed after' "$log" | grep -vc '^✔ Test \(run with\|case\) ' || true)
+    bad=$(grep '^✘ Test .* failed after' "$log" | grep -vc '^✘ Test \(run with\|case\) ' || true)
+    # Something that it needs is missing, unless its reason says otherwise: some tests make no sense for root.
+    bad=$((bad + $(grep -a '^➜ \(Suite\|Test\) .* skipped' "$log" | grep -avc 'skipped: "not applicable: ' || true)))
+    [ $((good + bad)) != 0 ] || good=$((1 - result))
+    if [ "$result" = 1 ] && [ "$bad" = 0 ]; then bad=1; fi
+    passed=$((passed + good)) failed=$((failed + bad)) reported="$reported $1=$seconds/$busy"
+    grep '^measured: ' "$log" || true
+    [ "$bad" = 0 ] || failures="$failures $1"
+    say "   $good passed, $bad failed, $seconds s"
+}
+
+# report_besides: waits for the commands that `beside` started, and reports them.
+report_besides() {
+    wait
+    for name in $besides; do say "== $name" && report "$name"; done
+}
+
+# end_tests: prints the summary, and fails if a test did. It comes last, because a CI service may keep only the end of the output.
+end_tests() {
+    for name in $failures; do
+        say "== $name FAILED, see $logs/$name.log"
+        tail -n 25 "$logs/$name.log"
+        say ...
+        grep -a '^✘\|^➜\|error:\|^===\|FAILED' "$logs/$name.log" | uniq | head -n 40
+    done
+    say "seconds elapsed/on a processor:$reported" | fold -sw 160
+    say "$passed passed, $failed failed${failures:+ (in$failures)}"
+    [ "$failed" = 0 ]
+}
+
+# build: builds programs and tests, unless another part has done so. A failed build counts as a failed test.
+#
+# Only the store's programs are waited for. Their targets must be compiled one after the other, which leaves half a machine
+# idle, and so do most tests. Everything else is compiled in those gaps.
+build() {
+    [ -z "$is_built" ] || return 0
+    is_built=1
+    case "$parts" in *" build "* | *" console "* | *" deployment "* | *" http "* | *" library "* | *" security "*)
+        beside nio build-nio build_nio --build-tests ;;
+    esac
+    part build build_store
+    [ ! -d .build/release ] || link_gateway
+    beside tests build-tests build_store --build-tests
+    # The lane must be taken before anything queues behind the build.
+    sleep 1
+    case "$parts" in *" unit "*) beside tests unit store_tests --skip '^ProcessTests\.' --skip "$timed_tests" ;; esac
+}
+
+# store_tests OPTION..., nio_tests OPTION...: run Swift tests as soon as they are built. Not through `swift test`, which takes
+# ten seconds to start, and runs only once at a time.
+store_tests() { await build-tests && .build/release/skeinPackageTests.xctest --testing-library swift-testing "$@"; }
+nio_tests() { await build-nio && .build/nio/release/skeinPackageTests.xctest --testing-library swift-testing "$@"; }
+# The unit tests that look at a real clock. All others can wait for idle time.
+timed_tests='^(ServerTests|UVTests)\.'
+
+# sanitize KIND: runs the tests of the libuv wrappers, which manage memory by hand, with a sanitizer.
+sanitize() { await "build-$1" && ".build/$1/debug/skeinPackageTests.xctest" --testing-library swift-testing; }
+build_sanitized() {
+    beside sanitizers "build-$1" env SKEIN_ONLY=UVTests $fast swift build --build-tests --scratch-path ".build/$1" --sanitize="$1"
+}
