@@ -24,7 +24,8 @@ struct Backup: ParsableCommand {
                 A backup that is empty or drastically smaller than the one before is suspect. This \
                 warns of it, --keep removes no good backup for it, and 'skein restore' does not choose it.
 
-                Exits with 0 when the backup is on the disk and was read back, else with 1.
+                Exits with 0 when the backup is on the disk and was read back, and --keep has removed the old ones, \
+                else with 1. A backup that root takes is given to the owner of DIR.
                 """)
 
         @OptionGroup var member: Member
@@ -50,6 +51,7 @@ struct Backup: ParsableCommand {
 
         func run() throws {
             yieldToOthers()
+            var outcome = "no backup"
             do {
                 let keys = try encryption.keys
                 if keys == nil, !plaintext,
@@ -66,7 +68,8 @@ struct Backup: ParsableCommand {
                 say(
                     "\(path): \(manifest.keys) keys, \(FileSize(manifest.fileBytes)), of \(manifest.source)"
                 )
-                let series = try BackupSeries(directory, newest: path)
+                outcome = "the backup was taken, but old ones could not be removed"
+                let series = try BackupSeries(directory)
                 let warning = series.entries.first.flatMap(Backup.warn)
                 let removed = try keep.map { try folder.prune(series, keeping: $0) } ?? []
                 for old in removed { say("removed \(old)") }
@@ -74,7 +77,7 @@ struct Backup: ParsableCommand {
                     .object(describe(path, manifest, warning).fields + [("removed", JSON(removed))])
                 )
             } catch {
-                throw Output.failure("no backup: \(error)")
+                throw Output.failure("\(outcome): \(error)")
             }
         }
 
@@ -131,7 +134,8 @@ struct Backup: ParsableCommand {
     /// `skein backup list DIR`
     struct List: ParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Lists the backups in DIR, newest first, by their manifests alone.")
+            abstract: "Lists the backups in DIR, newest first, by their manifests alone.",
+            discussion: "Exits with 1 if a manifest cannot be read.")
 
         @OptionGroup var output: Output
 
@@ -140,15 +144,21 @@ struct Backup: ParsableCommand {
 
         func run() throws {
             var backups: [JSON] = []
+            var unreadable: [JSON] = []
             do throws(BackupProblem) {
                 for backup in try BackupSeries(directory).entries {
                     do throws(BackupProblem) {
                         backups.append(
                             describe(backup.path, try backup.manifest.get(), backup.warning))
-                    } catch { complain("skein: \(backup.path): \(error)") }
+                    } catch {
+                        complain("skein: \(backup.path): \(error)")
+                        unreadable.append([
+                            "path": .string(backup.path), "error": .string("\(error)"),
+                        ])
+                    }
                 }
             } catch { throw Output.failure("\(error)") }
-            Output.result(["backups": .array(backups)]) {
+            Output.result(["backups": .array(backups), "unreadable": .array(unreadable)]) {
                 table(
                     ["BACKUP", "KEYS", "SIZE"],
                     backups.map {
@@ -161,6 +171,7 @@ struct Backup: ParsableCommand {
                         "warning: \($0)"
                     }
             }
+            if !unreadable.isEmpty { throw ExitCode.failure }
         }
     }
 
@@ -174,7 +185,7 @@ struct Backup: ParsableCommand {
 
                 Exits with 0 when all is whole, with 1 when something is damaged, with 2 when it cannot \
                 be looked at or there is no backup. With --newest, exits with 3 if that backup is whole \
-                but drastically smaller than the one before.
+                but empty, or drastically smaller than the one before.
                 """)
 
         @Flag(help: "Of several backups in DIR, check the newest only.")

@@ -52,7 +52,7 @@ enum RawArguments {
     guard !text.isEmpty else { throw ValidationError("the path is empty") }
     guard !isRemoteLocation(text) else {
         throw ValidationError(
-            "it must be a local path, not a URL or a path on another machine. Copy the files with another tool"
+            "it must be a local path, not a URL or a path on another machine. Copy the files with another tool, or put ./ in front of a local name with a colon"
         )
     }
     return text

@@ -20,6 +20,9 @@ public final class BackupFolder {
     /// interrupted backup left.
     public init(_ path: String) throws(BackupProblem) {
         self.path = path
+        guard access("\(path)/\(DiskReserve.fileName)", F_OK) != 0 else {
+            throw .failed("\(path) holds a node's data: name another directory")
+        }
         do throws(DataDirectoryError) { directory = try DataDirectory(path: path) } catch {
             if case .inUse(_, let process) = error {
                 let holder = process.map { " (process \($0))" } ?? ""
@@ -27,11 +30,17 @@ public final class BackupFolder {
             }
             throw .failed("\(path) cannot be used: \(error)")
         }
-        do throws(FileError) {
-            for name in try directory.names() where name.hasPrefix(Self.unfinished) {
-                try Self.remove(directory.path(of: name))
-            }
-        } catch { throw BackupProblem(error) }
+        do throws(FileError) { try directory.give(["LOCK"], toOwnerOf: directory) } catch {
+            throw BackupProblem(error)
+        }
+        // What cannot be removed must not prevent a backup. `prune` reports it.
+        try? removeUnfinished()
+    }
+
+    private func removeUnfinished() throws(FileError) {
+        for name in try directory.names() where name.hasPrefix(Self.unfinished) {
+            try Self.remove(directory.path(of: name))
+        }
     }
 
     /// A new directory whose name begins with that of a file.
@@ -57,22 +66,27 @@ public final class BackupFolder {
             SystemClock.sleep(.milliseconds(200))
             began = SystemClock.wallMilliseconds() / 1000
         }
+        let latest = try BackupSeries(path).entries.first?.order ?? 0
         let folder = directory.path(of: Self.unfinished + Self.name(began))
         guard mkdir(folder, 0o750) == 0 else { throw BackupProblem(currentError("create", folder)) }
         do {
-            let backup = try DataDirectory(unlocked: folder)
+            let backup = try DataDirectory(unlocked: folder, followingLinks: false)
+            try backup.give(toOwnerOf: directory)
             try backup.unlock(with: keys)
-            return BackupWriter(backup, began: began)
+            let writer = BackupWriter(backup, began: began)
+            if latest >= began { writer.order = latest + 1 }
+            return writer
         } catch { throw .failed("\(error)") }
     }
 
     /// Gives a finished backup its final name and returns its path.
     public func publish(_ writer: BackupWriter) throws(BackupProblem) -> String {
         let path = directory.path(of: Self.name(writer.began))
-        guard rename(writer.path, path) == 0 else {
-            throw BackupProblem(currentError("rename", writer.path))
-        }
-        do throws(FileError) { try directory.sync() } catch { throw BackupProblem(error) }
+        do throws(FileError) {
+            try writer.directory.give(toOwnerOf: directory)
+            guard rename(writer.path, path) == 0 else { throw currentError("rename", writer.path) }
+            try directory.sync()
+        } catch { throw BackupProblem(error) }
         return path
     }
 
@@ -92,24 +106,30 @@ public final class BackupFolder {
                 try directory.sync()
                 try Self.remove(doomed)
             }
+            try removeUnfinished()
         } catch { throw BackupProblem(error) }
         return older
     }
 
-    /// The backups at `path`, newest first: `path` is a backup itself or a directory of backups.
+    /// The backups at `path`, by descending name: `path` is a backup itself or a directory of backups.
     public static func backups(in path: String) throws(BackupProblem) -> [String] {
         if access("\(path)/\(BackupManifest.fileName)", F_OK) == 0 { return [path] }
-        do throws(DataDirectoryError) {
-            let directory = try DataDirectory(unlocked: path)
-            do throws(FileError) {
-                return try directory.names().filter(isName).sorted(by: >)
-                    .map { directory.path(of: $0) }
-            } catch { throw .failed(error) }
-        } catch { throw .failed("\(path) cannot be looked at: \(error)") }
+        do throws(FileError) {
+            return try DataDirectory.names(in: path).filter(isName).sorted(by: >).map {
+                "\(path)/\($0)"
+            }
+        } catch { throw .failed("\(error)") }
     }
 
     private static func name(_ seconds: Int64) -> String {
         UTCTime.format(seconds, "%Y-%m-%dT%H-%M-%SZ")
+    }
+
+    /// The time in a backup's name, in seconds since 1970.
+    static func time(of path: String) -> Int64? {
+        let name = lastPart(of: path)
+        let text = name.prefix(11) + name.dropFirst(11).map { $0 == "-" ? ":" : $0 }
+        return isName(name) ? UTCTime.milliseconds(String(text)).map { $0 / 1000 } : nil
     }
 
     private static func isName(_ name: String) -> Bool {

@@ -48,6 +48,9 @@ public struct BackupManifest: Equatable, Sendable {
     public var groups: [Group]
     /// The operator has confirmed that it may be much smaller than earlier backups: `shrinkage=accepted` in the line `taken`.
     public var acceptsShrinkage = false
+    /// Its place among the backups of its directory, in seconds since 1970, if that is not the time in its name. Set if an
+    /// earlier backup is dated later, because a clock was wrong: `order=` in the line `taken`.
+    public var order: Int64?
 
     public var fileBytes: Int { groups.reduce(0) { $0 + $1.fileBytes } }
     public var keys: Int { groups.reduce(0) { $0 + $1.keys } }
@@ -59,7 +62,8 @@ public struct BackupManifest: Equatable, Sendable {
             "# Each group is whole as of its own time.",
             "cluster id=\(cluster) version=\(clusterVersion)",
             "taken from=\(source) began=\(UTCTime.text(seconds: began)) ended=\(UTCTime.text(seconds: ended))"
-                + (acceptsShrinkage ? " shrinkage=accepted" : ""),
+                + (acceptsShrinkage ? " shrinkage=accepted" : "")
+                + (order.map { " order=\(UTCTime.text(seconds: $0))" } ?? ""),
         ]
         for group in groups {
             let time = group.logTime > 0 ? UTCTime.text(milliseconds: group.logTime) : "-"
@@ -108,6 +112,7 @@ extension BackupManifest {
                 began = try fields.time("began") / 1000
                 ended = try fields.time("ended") / 1000
                 acceptsShrinkage = fields.words.contains("shrinkage=accepted")
+                if (try? fields.text("order")) != nil { order = try fields.time("order") / 1000 }
             case "group": groups.append(try Group(fields))
             default: throw ManifestError("a newer program has written it: '\(line)'")
             }

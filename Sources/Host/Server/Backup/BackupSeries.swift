@@ -3,12 +3,23 @@
 /// A backup that is taken after a FLUSHALL, or of a cluster that has lost its directories, is intact but worthless. So one that
 /// is drastically smaller than the *baseline* is suspect. The baseline is the newest earlier backup that is not suspect itself,
 /// so that repeating the backup does not clear the suspicion. Only an operator does (`BackupManifest.acceptsShrinkage`).
+/// Without a baseline an empty backup is suspect, unless it is named by itself.
 public struct BackupSeries {
     public struct Entry {
         public let path: String
         public let manifest: Result<BackupManifest, BackupProblem>
         /// Set if the backup is suspect: a sentence that compares it with its baseline.
-        public let shrinkage: String?
+        public fileprivate(set) var shrinkage: String?
+
+        fileprivate init(_ path: String) {
+            self.path = path
+            do { manifest = .success(try BackupCheck.readManifest(path)) } catch {
+                manifest = .failure(error)
+            }
+        }
+
+        /// Larger for a backup that was taken later, even if the clock went backwards.
+        var order: Int64 { (try? manifest.get())?.order ?? BackupFolder.time(of: path) ?? 0 }
 
         /// Whether it may replace older backups.
         var isTrusted: Bool { shrinkage == nil && (try? manifest.get()) != nil }
@@ -22,27 +33,25 @@ public struct BackupSeries {
     /// Newest first.
     public private(set) var entries: [Entry] = []
 
-    /// - Parameters:
-    ///   - path: a directory of backups, or one backup.
-    ///   - newest: the backup that was just taken. It counts as the newest even if the clock went backwards.
-    public init(_ path: String, newest: String? = nil) throws(BackupProblem) {
-        let paths = try BackupFolder.backups(in: path)
-        var baseline: (path: String, manifest: BackupManifest)?
-        for path in (paths.filter { $0 == newest } + paths.filter { $0 != newest }).reversed() {
-            let manifest: BackupManifest
-            do { manifest = try BackupCheck.readManifest(path) } catch {
-                entries.append(Entry(path: path, manifest: .failure(error), shrinkage: nil))
-                continue
-            }
-            let shrinkage = baseline.flatMap { old in
-                manifest.shrinkage(from: old.manifest).map {
-                    "\(path) has \($0.new), but \(old.path) has \($0.old)"
-                }
-            }
-            if shrinkage == nil { baseline = (path, manifest) }
-            entries.append(Entry(path: path, manifest: .success(manifest), shrinkage: shrinkage))
+    /// - Parameter path: a directory of backups, or one backup.
+    public init(_ path: String) throws(BackupProblem) {
+        entries = try BackupFolder.backups(in: path).map(Entry.init).sorted {
+            ($0.order, $0.path) > ($1.order, $1.path)
         }
-        entries.reverse()
+        var baseline: (path: String, manifest: BackupManifest)?
+        for (at, entry) in entries.enumerated().reversed() {
+            guard let manifest = try? entry.manifest.get() else { continue }
+            if let old = baseline, let sizes = manifest.shrinkage(from: old.manifest) {
+                entries[at].shrinkage =
+                    "\(entry.path) has \(sizes.new), but \(old.path) has \(sizes.old)"
+            } else if baseline == nil, manifest.keys == 0, !manifest.acceptsShrinkage,
+                entry.path != path
+            {
+                entries[at].shrinkage = "\(entry.path) has no keys"
+            } else {
+                baseline = (entry.path, manifest)
+            }
+        }
     }
 
     /// The backups that are neither among the newest `count`, nor among the newest `count` that are trusted.

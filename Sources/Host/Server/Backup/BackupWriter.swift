@@ -28,9 +28,11 @@ public struct NodeSnapshot: Sendable {
 public final class BackupWriter {
     /// See `BackupManifest.acceptsShrinkage`.
     public var acceptsShrinkage = false
+    /// See `BackupManifest.order`.
+    var order: Int64?
     let began: Int64
     var path: String { directory.path }
-    private let directory: DataDirectory
+    let directory: DataDirectory
     private var files: SnapshotExecutor<SnapshotDirectory>
     private var groups: [BackupManifest.Group] = []
     private var map: BackupMap?
@@ -101,7 +103,7 @@ public final class BackupWriter {
         let manifest = BackupManifest(
             cluster: map.cluster, clusterVersion: map.clusterVersion, source: source, began: began,
             ended: SystemClock.wallMilliseconds() / 1000, groups: groups,
-            acceptsShrinkage: acceptsShrinkage)
+            acceptsShrinkage: acceptsShrinkage, order: order)
         do throws(FileError) {
             try directory.write(Array(manifest.text.utf8), to: BackupManifest.fileName)
         } catch { throw BackupProblem(error) }

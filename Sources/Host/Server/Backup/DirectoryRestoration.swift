@@ -83,7 +83,7 @@ public struct DirectoryRestoration {
         try directory.write([], to: marker)
         try directory.unlock(with: keys)
         try write(directory)
-        try giveToOwner(directory)
+        try directory.give(toOwnerOf: directory)
         try directory.remove(marker)
         try directory.sync()
     }
@@ -164,22 +164,6 @@ public struct DirectoryRestoration {
         guard copy?.rawChecksum == snapshot.rawChecksum else {
             throw BackupProblem.damaged(
                 "\(source.path(of: snapshot.id.fileName)) has changed while it was copied")
-        }
-    }
-
-    /// After a restore as root, the files must belong to the directory's owner, which is the
-    /// server's user.
-    private static func giveToOwner(_ directory: DataDirectory) throws(FileError) {
-        guard geteuid() == 0 else { return }
-        var status = stat()
-        guard stat(directory.path, &status) == 0 else {
-            throw currentError("look at", directory.path)
-        }
-        for name in try directory.names() where name != "lost+found" {
-            let file = directory.path(of: name)
-            guard lchown(file, status.st_uid, status.st_gid) == 0 else {
-                throw currentError("change the owner of", file)
-            }
         }
     }
 }

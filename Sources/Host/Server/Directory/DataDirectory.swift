@@ -83,11 +83,12 @@ public final class DataDirectory: Sendable {
     }
 
     /// Opens an existing directory that belongs to no node and needs no lock.
-    init(unlocked path: String) throws(DataDirectoryError) {
+    init(unlocked path: String, followingLinks: Bool = true) throws(FileError) {
         self.path = path
         lock = -1
-        descriptor = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
-        guard descriptor >= 0 else { throw .failed(currentError("open", path)) }
+        descriptor = open(
+            path, O_RDONLY | O_DIRECTORY | O_CLOEXEC | (followingLinks ? 0 : O_NOFOLLOW))
+        guard descriptor >= 0 else { throw currentError("open", path) }
     }
 
     deinit {
@@ -115,6 +116,23 @@ public final class DataDirectory: Sendable {
     func remove(_ name: String) throws(FileError) {
         let path = path(of: name)
         guard unlink(path) == 0 || errno == ENOENT else { throw currentError("remove", path) }
+    }
+
+    /// If this process is root, gives entries to the owner of `other`, who must go on using them.
+    ///
+    /// - Parameter entries: nil for all of them, and the directory itself.
+    func give(_ entries: [String]? = nil, toOwnerOf other: DataDirectory) throws(FileError) {
+        guard geteuid() == 0 else { return }
+        var owner = stat()
+        guard fstat(other.descriptor, &owner) == 0 else {
+            throw currentError("inspect", other.path)
+        }
+        guard owner.st_uid != 0 else { return }
+        let chosen = if let entries { entries } else { try names() + ["."] }
+        for name in chosen where name != "lost+found" {
+            guard fchownat(descriptor, name, owner.st_uid, owner.st_gid, AT_SYMLINK_NOFOLLOW) == 0
+            else { throw currentError("change the owner of", path(of: name)) }
+        }
     }
 
     func contains(_ name: String) -> Bool { access(path(of: name), F_OK) == 0 }

@@ -1,10 +1,10 @@
 internal import Bytes
 internal import Glibc
 
-/// Whether a text is a URL, or scp's `HOST:/PATH`. The file system would take `s3://bucket` for a folder named `s3:`.
+/// Whether a text is a URL, scp's `HOST:/PATH` or rclone's `REMOTE:BUCKET/PATH`. The file system would take `s3://bucket` for a folder named `s3:`.
 public func isRemoteLocation(_ text: String) -> Bool {
     let first = text.utf8.prefix { $0 != UInt8(ascii: "/") }
-    return first.last == UInt8(ascii: ":") && first.count < text.utf8.count
+    return first.contains(UInt8(ascii: ":")) && first.count < text.utf8.count
 }
 
 /// Text files, for the configuration.
