@@ -303,9 +303,9 @@ public final class NodeHost {
         writeLine(level, text)
     }
 
-    /// Writes a line to the diagnostic log, unless this second's limit is reached.
+    /// Writes a line to the diagnostic log, unless its topic's limit is reached.
     func writeLine(_ level: LogLine.Level, _ text: String) {
-        let isAdmitted = lines.admits(now: bootInstant()) { omitted in
+        let isAdmitted = lines.admits(LogLine(level, text).topic, now: bootInstant()) { omitted in
             log.warning("log-lines-omitted count=\(omitted)")
         }
         if isAdmitted, level.loggerLevel >= sink.level { sink.append(level.loggerLevel, text) }

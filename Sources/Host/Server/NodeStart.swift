@@ -110,6 +110,9 @@ extension NodeHost {
         }
         let historyFile = HistoryFile(in: places.directory)
         let (records, historyBytes) = historyFile.read()
+        if historyBytes == nil {
+            log.warning("history-damaged effect=\"some events and metrics may be lost\"")
+        }
         let history: HistoryThread
         do throws(UVError) {
             history = try HistoryThread(

@@ -101,4 +101,12 @@ public struct LogLine: Equatable, Sendable {
         self.level = level
         self.text = text
     }
+
+    /// Lines of one topic share a limit, so that a flood displaces only its like. It is the first word, and for a flush also
+    /// the command and the user.
+    public var topic: Substring {
+        let kind = text.prefix { $0 != " " }
+        guard kind == "flush-requested", let end = text.lastIndex(of: " ") else { return kind }
+        return text[..<end]
+    }
 }

@@ -63,7 +63,13 @@ struct Events: ParsableCommand {
                 return try await Self.follow(
                     admin, after: report, since: seconds.map { begun - 1000 * Int64($0) }, isWanted)
             }
+            let present = Set(report.events.map(\.kind))
             report.events = report.events.filter(isWanted)
+            if !kinds.isEmpty, kinds.isDisjoint(with: present), !present.isEmpty {
+                complain(
+                    "no event is of that kind; there are: \(present.sorted().joined(separator: ", "))"
+                )
+            }
             Output.result(report.json) { report.events.map(Self.line) }
         }
     }

@@ -1,7 +1,9 @@
 """Events on a cluster that is set up by the production checklist."""
 
 import json
+import socket
 
+from ..resp import encoded
 from ..trials import same, trial, wait
 from .production import Production
 from .support import TOOL, run
@@ -35,3 +37,52 @@ def revoked_user(site):
     admin.ok("ACL", "SETUSER", "viewer", "-skein.events")
     for request in requests:
         assert viewer(*request).startswith(b"-NOPERM")
+
+
+@trial
+def floods_hide_no_flush(site):
+    node, = site.cluster(1, "requirepass secret")
+    admin = node.client("secret")
+    admin.ok("ACL", "SETUSER", "weak", "on", ">x", "+@all", "-@admin", "-@dangerous")
+    weak = node.client("weak", "x")
+    for _ in range(3):
+        for _ in range(600):
+            with socket.create_connection(("127.0.0.1", node.port)) as anonymous:
+                anonymous.sendall(b"POST / HTTP/1.1\r\n")
+        weak.send(encoded("SCRIPT", "FLUSH") * 600)
+        same({weak.reply() for _ in range(600)}, {b"+OK"})
+        admin.ok("FLUSHALL")
+    weak.send(encoded("SCRIPT", "FLUSH") * 1000)
+    same({weak.reply() for _ in range(1000)}, {b"+OK"})
+    same(str(admin("SKEIN.EVENTS")).count("command=flushall"), 3, "events")
+    assert "flush-requested" in run(TOOL, "events", "--kind", "flush", "-p", node.port, "-a", "secret"), "a mistyped kind"
+    node.stop()
+    same(node.log().count("command=flushall"), 3, "lines of the log")
+    assert 0 < node.log().count("client-closed") <= 400
+
+
+@trial
+def mistyped_passwords(site):
+    node, = site.cluster(1, "slowlog-log-slower-than 0", "audit-log-file " + site.path("audit.jsonl"))
+    client = node.client()
+    for words in ["ACL", "SETUSER", ">hunter2", "on"], ["ACL", "DELUSER", "bob", ">hunter2"], ["ACL", "SETUSER", "bob on >hunter2"], ["AUTH hunter2"]:
+        client(*words)
+    shown = str([client("SKEIN.EVENTS"), client("SLOWLOG", "GET", 100)])
+    node.stop()
+    with open(site.path("audit.jsonl")) as audit:
+        for text in shown, node.log(), audit.read():
+            assert "deluser" in text.lower() and "hunter2" not in text, text
+
+
+@trial
+def damaged_history(site):
+    node, = site.cluster(1)
+    client = node.client()
+    for _ in range(200):
+        client.ok("CONFIG", "SET", "maxclients", 500)
+    node.stop()
+    with open(node.dir + "/history", "rb+") as file:
+        file.seek(20)
+        file.write(b"\xff")
+    node.start().ready().logs("history-damaged")
+    assert len(node.client()("SKEIN.EVENTS")[1]) > 140

@@ -130,11 +130,12 @@ import UV
         var reported: [Int] = []
         let start = Instant(nanoseconds: 5_000_000_000)
         let admitted = (0..<10).map { i in
-            budget.admits(now: start + .milliseconds(Int64(i))) { reported.append($0) }
+            budget.admits("a", now: start + .milliseconds(Int64(i))) { reported.append($0) }
         }
         #expect(admitted.filter { $0 }.count == 3)
+        #expect(budget.admits("b", now: start + .milliseconds(10)) { reported.append($0) })
         #expect(reported == [])
-        #expect(budget.admits(now: start + .seconds(1)) { reported.append($0) })
+        #expect(budget.admits("a", now: start + .seconds(1)) { reported.append($0) })
         #expect(reported == [7])
     }
 }

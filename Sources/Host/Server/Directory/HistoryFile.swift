@@ -7,9 +7,11 @@ internal import Glibc
 ///     batch  = u32 length | u32 CRC-32C of the body | body, sealed if the directory is encrypted
 ///     body   = record ..., each with its length first
 ///
-/// Nothing depends on the file: appends are not synced, and damage costs only the records from there on.
+/// Nothing depends on the file: appends are not synced, and damage costs a batch, or if it hits a length, all from there on.
 struct HistoryFile: Sendable {
     static let name = "history"
+
+    private static let batchRecordsMax = 50
 
     private let path: String
     private let cipher: RecordCipher?
@@ -18,13 +20,14 @@ struct HistoryFile: Sendable {
         (path, cipher) = (directory.path(of: Self.name), directory.key?.cipher)
     }
 
-    /// The records up to any damage, and the size of the file; nil if it must be replaced before more is appended.
+    /// The records that are intact, and the size of the file; nil if it must be replaced before more is appended.
     func read() -> (records: [String], bytes: Int?) {
         let file: [UInt8]
         do { file = try TextFile.bytes(path) } catch {
             return ([], error.errno == ENOENT ? 0 : nil)
         }
         var records: [String] = []
+        var isIntact = true
         var reader = ByteReader(file.span)
         do throws(DecodeError) {
             while reader.remaining > 0 {
@@ -32,11 +35,14 @@ struct HistoryFile: Sendable {
                     try reader.read(UInt32.self), try reader.read(UInt32.self)
                 )
                 let body = try reader.readBytes(Int(length))
-                guard CRC32C.checksum(body) == checksum else { throw .invalid("checksum") }
-                records += try self.records(in: body)
+                if CRC32C.checksum(body) == checksum {
+                    records += try self.records(in: body)
+                } else {
+                    isIntact = false
+                }
             }
         } catch { return (records, nil) }
-        return (records, file.count)
+        return (records, isIntact ? file.count : nil)
     }
 
     private func records(in body: Span<UInt8>) throws(DecodeError) -> [String] {
@@ -53,7 +59,13 @@ struct HistoryFile: Sendable {
         return records
     }
 
-    private func batch(of records: [String]) -> [UInt8] {
+    private func batches(of records: [String]) -> [UInt8] {
+        stride(from: 0, to: records.count, by: Self.batchRecordsMax).flatMap {
+            batch(of: records[$0...].prefix(Self.batchRecordsMax))
+        }
+    }
+
+    private func batch(of records: ArraySlice<String>) -> [UInt8] {
         var body = ByteBuffer()
         for record in records {
             let bytes = Array(record.utf8)
@@ -75,7 +87,7 @@ struct HistoryFile: Sendable {
         let descriptor = open(path, O_WRONLY | O_CREAT | O_APPEND | O_NONBLOCK | O_CLOEXEC, 0o600)
         guard descriptor >= 0 else { throw currentError("open", path) }
         defer { close(descriptor) }
-        let bytes = batch(of: records)
+        let bytes = batches(of: records)
         errno = ENOSPC
         guard write(descriptor, bytes, bytes.count) == bytes.count else {
             throw currentError("write", path)
@@ -85,6 +97,6 @@ struct HistoryFile: Sendable {
 
     /// Replaces the file atomically.
     func replace(with records: [String]) throws(FileError) {
-        try TextFile.replace(path, with: batch(of: records))
+        try TextFile.replace(path, with: batches(of: records))
     }
 }

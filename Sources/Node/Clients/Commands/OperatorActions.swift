@@ -48,17 +48,24 @@ public enum OperatorActions {
         _ context: inout NodeContext
     ) {
         guard case .node(let command) = spec.scope else {
-            if isFlush(spec.id) { logFlush(spec.id, in: "toplevel", of: client(), &context) }
+            // `skein import` probes with `SWAPDB 0 0`, which changes nothing.
+            var isProbe: Bool {
+                request.word(0) == "swapdb" && request.integer(1) == request.integer(2)
+            }
+            if isFlush(spec.id), !isProbe {
+                logFlush(spec.id, in: "toplevel", of: client(), &context)
+            }
             return
         }
         let (event, words): (String, ArraySlice<[UInt8]>)
+        var arguments: [[UInt8]] { Redaction.redacted(request.arguments) }
         switch command {
         case .config(.set): return logSettings(request, by: fields(of: client()), &context)
-        case .access(.setUser): (event, words) = ("users-changed", request.arguments[2...2])
+        case .access(.setUser): (event, words) = ("users-changed", arguments[2...2])
         case .access(.deleteUsers), .access(.load):
-            (event, words) = ("users-changed", request.arguments[2...])
+            (event, words) = ("users-changed", arguments[2...])
         case .meet, .forget, .drain, .split, .transfer, .failover:
-            (event, words) = ("change-requested", request.arguments[1...])
+            (event, words) = ("change-requested", arguments[1...])
         default: return
         }
         let shown = words.prefix(wordsMax).map(escaped) + (words.count > wordsMax ? ["..."] : [])

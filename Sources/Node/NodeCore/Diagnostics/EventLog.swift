@@ -7,7 +7,7 @@ public import RESP
 /// Events are not replicated, because those of an outage happen while nothing can be committed. Each node keeps what it has
 /// seen, and the tools merge that.
 ///
-/// At the limit, the most frequent kind loses its oldest event. So a storm of elections does not displace a flush.
+/// At the limit, the most frequent topic loses its oldest event. So a storm of elections does not displace a flush.
 public struct EventLog {
     /// Together they keep a reply below the limit of SKEIN.ASK.
     static let eventsMax = 1000
@@ -35,8 +35,8 @@ public struct EventLog {
         var level: String { line.level == .warning ? "warning" : "notice" }
     }
 
-    /// By the first word of their lines; oldest first.
-    private var kinds: [String: Deque<Event>] = [:]
+    /// By `LogLine.topic`; oldest first.
+    private var topics: [String: Deque<Event>] = [:]
     private var count = 0
     private var lastTime: Int64 = 0
 
@@ -68,19 +68,19 @@ public struct EventLog {
     }
 
     private mutating func insert(_ event: Event) {
-        kinds[String(event.line.text.prefix { $0 != " " }), default: []].append(event)
+        topics[String(event.line.topic), default: []].append(event)
         count += 1
         guard count > Self.eventsMax,
-            let largest = kinds.max(by: { ($0.value.count, $0.key) < ($1.value.count, $1.key) })?
+            let largest = topics.max(by: { ($0.value.count, $0.key) < ($1.value.count, $1.key) })?
                 .key
         else { return }
-        kinds[largest]?.removeFirst()
-        if kinds[largest]?.isEmpty == true { kinds[largest] = nil }
+        topics[largest]?.removeFirst()
+        if topics[largest]?.isEmpty == true { topics[largest] = nil }
         count -= 1
     }
 
     private func events(since start: Int64) -> [Event] {
-        kinds.values.joined().filter { $0.time >= start }.sorted {
+        topics.values.joined().filter { $0.time >= start }.sorted {
             ($0.time, $0.line.text) < ($1.time, $1.line.text)
         }
     }

@@ -26,7 +26,7 @@ public enum Redaction {
     }
 
     /// The arguments with their `secrets` replaced.
-    static func redacted(_ arguments: [[UInt8]]) -> [[UInt8]] {
+    public static func redacted(_ arguments: [[UInt8]]) -> [[UInt8]] {
         let packed = PackedRequest(arguments)
         let secrets = secrets(in: packed.request)
         return arguments.indices.map {
@@ -45,13 +45,18 @@ public enum Redaction {
     }
 
     private static func ownSecrets(in request: Request) -> [Int] {
-        guard request.count > 1 else { return [] }
+        guard request.count > 0 else { return [] }
         let arguments = 1..<request.count
+        // A whole command line that was sent as one word.
+        func hasBlank(_ at: Int) -> Bool {
+            request[at].extracting(first: 256).copied.contains(0x20)
+        }
         switch CommandTable.resolve(request) {
-        case .unknown: return Array(arguments)
-        case .unknownSubcommand: return Array(arguments.dropFirst())
+        case .unknown: return (hasBlank(0) ? [0] : []) + arguments
+        case .unknownSubcommand: return arguments.filter { $0 > 1 || hasBlank($0) }
         case .found, .wrongArity: break
         }
+        guard request.count > 1 else { return [] }
         if request.matches(0, "auth") { return Array(arguments) }
         if request.matches(0, "hello") { return secrets(inHello: request) }
         if request.matches(0, "migrate") { return secrets(inMigrate: request) }
@@ -62,7 +67,11 @@ public enum Redaction {
         var secrets: [Int] = []
         for at in arguments where !request[at].isEmpty {
             let isRule = at > 2 && request.matches(1, "setuser")
-            if isRule ? !isPlainRule(request[at].copied) : "><#!".utf8.contains(request[at][0]) {
+            let isSecret =
+                isRule
+                ? !isPlainRule(request[at].copied)
+                : "><#!".utf8.contains(request[at][0]) || at == 2 && hasBlank(at)
+            if isSecret {
                 secrets.append(at)
             }
         }
