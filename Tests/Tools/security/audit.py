@@ -121,3 +121,20 @@ def floods_are_summarized(site):
     assert os.path.getsize(path) < 80_000, os.path.getsize(path)
     assert any(line.get("command") == "flushall" for line in lines(path))
     return "%d bytes" % os.path.getsize(path)
+
+
+@trial
+def floods_of_a_user_without_a_password(site):
+    path = site.path("audit.jsonl")
+    node, = site.cluster(1, "audit-log-file " + path)
+    client = node.client()
+    client.ok("ACL", "SETUSER", "default", "-@all", "+ping")
+    for _ in range(10):
+        client.send((encoded("GET", "key") + encoded("AUTH", "default", "x") + encoded("SKEIN.PROXY", "guess", "USERS")) * 100)
+        for _ in range(300):
+            client.reply()
+    node.stop()
+    counts = {result: sum(line.get("count", 1) for line in lines(path) if (line["event"], line["result"]) == result)
+              for result in [("denied", "command"), ("login", "ok"), ("denied", "gateway secret")]}
+    same(list(counts.values()), [1000] * 3, counts)
+    assert os.path.getsize(path) < 20_000, os.path.getsize(path)

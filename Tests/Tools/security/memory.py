@@ -51,3 +51,15 @@ def large_requests_leave_no_buffers(site):
     growth = (resident(node.process.pid) - before) >> 20
     assert growth < 50, "%d MB more" % growth
     return "%d MB more" % growth
+
+
+@trial
+def one_byte_keeps_no_buffer(site):
+    node, = site.cluster(1, "maxmemory-clients 20mb")
+    before, clients = resident(node.process.pid), [node.client() for _ in range(300)]
+    for client in clients:
+        client.send(encoded("SELECT", b"x" * 240_000) + b"*")
+        same(client.reply()[:4], b"-ERR")
+    growth = (resident(node.process.pid) - before) >> 20
+    assert growth < 30, "%d MB more" % growth
+    return "%d MB more" % growth

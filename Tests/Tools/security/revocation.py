@@ -209,3 +209,11 @@ def stale_reads_of_a_node_that_is_cut_off(site):
         for other in members[:2]:
             other.process.send_signal(signal.SIGCONT)
         same(replies, [b"$value"] + [b"$value" if staleness else b"-CLUSTERDOWN"] * 2, staleness)
+
+
+@trial
+def no_redirect_to_another_user(site):
+    node, = site.cluster(1)
+    victim = node.client()
+    victim.ok("ACL", "SETUSER", "app", *EVERYTHING)
+    assert is_error(node.client("app", "x")("CLIENT", "TRACKING", "ON", "BCAST", "REDIRECT", victim("CLIENT", "ID")[1:]))

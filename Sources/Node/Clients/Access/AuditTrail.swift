@@ -48,8 +48,11 @@ struct AuditTrail {
     ) {
         guard isOn else { return }
         // A node with stale users refuses all of its clients' traffic.
+        var isOpenToAll: Bool { context.access.users[user]?.rules.needsNoPassword == true }
         let mayFlood =
-            event == "login" ? result != "ok" : !client.isLoggedIn || result == "stale users"
+            event == "login"
+            ? result != "ok" || isOpenToAll
+            : !client.isLoggedIn || result == "stale users" || event == "denied" && isOpenToAll
         guard mayFlood else {
             return lines.append(Self.line(event, result, user, details, client, context))
         }

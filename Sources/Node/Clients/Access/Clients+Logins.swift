@@ -73,7 +73,7 @@ extension Clients {
         let (now, address) = (context.now.boot, sessions[index].info.address)
         let source = LoginThrottle.Source(
             host: address[..<(address.lastIndex(of: ":") ?? address.endIndex)],
-            user: context.access.users[name]?.name ?? [])
+            user: name)
         // The throttle's delay is not subject to `request-timeout`.
         _ = takeRefusal(index)
         if let caller = dispatcher.gate.grants.address(user: name, password: password, now: now) {
@@ -168,6 +168,9 @@ extension Clients {
     {
         let secret = Array(context.access.secrets.gatewayToken.utf8)
         guard !secret.isEmpty, Digest.areEqual(secret, request.arguments[1]) else {
+            dispatcher.gate.audit.record(
+                "denied", result: "gateway secret", user: sessions[index].login.name,
+                [("object", "\"skein.proxy\"")], of: sessions[index].audited, context)
             return .done(reply(index, "ERR Only this node's gateway may use SKEIN.PROXY", &context))
         }
         switch (request.word(2), request.count) {

@@ -41,7 +41,8 @@ extension Dispatcher {
         let error =
             session.login.user == nil
             ? Login.required.description
-            : denial?.error(for: session.login.name) ?? (refusesAsStale(spec) ? Login.stale : nil)
+            : denial?.error(for: session.login.name)
+                ?? (gate.isStale && Self.needsCurrentUsers(request, spec) ? Login.stale : nil)
         guard let error, denial?.isLate != true || session.transaction == nil else { return nil }
         let isExec =
             spec.id == Self.execID
@@ -69,12 +70,19 @@ extension Dispatcher {
         return step
     }
 
-    /// An operator must still be able to see what is wrong.
-    private func refusesAsStale(_ spec: CommandSpec) -> Bool {
+    /// Whether a command is refused beyond `acl-max-staleness`. An operator must still be able to see what is wrong.
+    private static func needsCurrentUsers(_ request: Request, _ spec: CommandSpec) -> Bool {
         switch spec.scope {
-        case .node(.ping), .node(.info), .node(.status), .node(.nodes), .node(.metrics): false
-        case .node(.events): false
-        default: gate.isStale
+        case .node(.ping), .node(.info), .node(.status), .node(.nodes), .node(.metrics),
+            .node(.events), .node(.sessionHelp):
+            return false
+        case .node(.ask):
+            let inner = request.dropFirst(2)
+            guard case .found(let carried) = CommandTable.resolve(inner),
+                carried.carriedCommandStart == nil
+            else { return true }
+            return needsCurrentUsers(inner, carried)
+        default: return true
         }
     }
 

@@ -7,9 +7,15 @@ internal import Bytes
 /// soon as the reply is late. Only so many attempts wait at once, so more connections do not help.
 struct LoginThrottle {
     struct Source: Hashable {
-        let host: Substring
-        /// Empty for all users that do not exist, so that invented names cannot fill the table.
-        let user: Word
+        private let host: Substring
+        /// Names share a few buckets, so that invented ones cannot fill the table. Whether a user exists must make no
+        /// difference, or the delay would reveal it.
+        private let bucket: UInt32
+
+        init(host: Substring, user: Word) {
+            self.host = host
+            bucket = CRC32C.checksum(user.span) % 64
+        }
     }
 
     private struct Record {

@@ -512,7 +512,11 @@ extension Clients {
         let target =
             options.redirect == 0
             ? nil : sessions.openIndices.first { sessions[$0].info.id == options.redirect }
-        guard options.redirect == 0 || target != nil else {
+        // Invalidations could fill the output buffer of another user's connection.
+        guard
+            options.redirect == 0
+                || target.map({ sessions[$0].login.user?.name }) == sessions[index].login.name
+        else {
             return reply(index, TrackingOptions.noTarget.text, &context)
         }
         switch request.word(2) {

@@ -52,7 +52,7 @@ extension ByteBuffer {
         consume(count)
         if isEmpty {
             removeAll(keepingCapacityUpTo: EngineLimits.idleBufferBytes)
-        } else if capacity > 16 * EngineLimits.idleBufferBytes, self.count < capacity / 8 {
+        } else if capacity > EngineLimits.idleBufferBytes, self.count < capacity / 8 {
             var smaller = ByteBuffer(copying: readable)
             swap(&self, &smaller)
         }
