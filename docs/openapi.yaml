@@ -646,6 +646,11 @@ paths:
           content:
             application/json:
               schema: { $ref: '#/components/schemas/SettingsResult' }
+        '207':
+          description: Done on some nodes only; the results name the others
+          content:
+            application/json:
+              schema: { $ref: '#/components/schemas/SettingsResult' }
         '400': { $ref: '#/components/responses/Malformed' }
         '401': { $ref: '#/components/responses/Unauthorized' }
         '403': { $ref: '#/components/responses/Forbidden' }
@@ -1458,9 +1463,13 @@ components:
         bytes: { type: integer }
     Backups:
       type: object
-      required: [backups]
+      required: [backups, unreadable]
       properties:
         backups: { type: array, items: { $ref: '#/components/schemas/Backup' } }
+        unreadable:
+          type: array
+          description: Backups whose manifest is damaged or cannot be read
+          items: { type: object, required: [path, error], properties: { path: { type: string }, error: { type: string } } }
     Backup:
       type: object
       required: [path, time, keys, bytes]

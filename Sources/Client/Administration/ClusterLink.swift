@@ -40,7 +40,7 @@ public struct AdminError: Error, CustomStringConvertible {
         let kind: Kind =
             switch reply.prefix(while: { $0 != " " }) {
             case "NOAUTH", "WRONGPASS", "AUTH": .unauthenticated
-            case "NOPERM": .forbidden
+            case "NOPERM": reply.hasPrefix("NOPERM This node cannot") ? .unavailable : .forbidden
             case "CLUSTERDOWN", "TRYAGAIN", "LOADING", "UNCERTAIN", "NODEDOWN": .unavailable
             default: .refused
             }

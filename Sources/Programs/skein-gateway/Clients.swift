@@ -9,7 +9,8 @@ import Skein
 /// that RESP keeps shut.
 ///
 /// Requests share connections only if both their login and their address are the same. So a password that was accepted from one
-/// address does not let a guesser at another one bypass the node's login throttle.
+/// address does not let a guesser at another one bypass the node's login throttle. At the same address, a new wrong password
+/// ends the sharing until the right one has passed the throttle again.
 final class Clients: Service, Sendable {
     /// The clients of one caller. They connect when they are used, and disconnect with their last reference.
     struct Pair {
@@ -35,8 +36,28 @@ final class Clients: Service, Sendable {
 
     /// Forgets the least recently used pair when it is full.
     private struct Cache {
+        typealias Entries = [Key: (pair: Pair, usedAt: ContinuousClock.Instant)]
+
         private static let countMax = 500
-        var entries: [Key: (pair: Pair, usedAt: ContinuousClock.Instant)] = [:]
+        var entries: Entries = [:]
+        /// Passwords that the node has found wrong. Repeating one is no guess.
+        private var refused: Set<Key> = []
+
+        /// Removes and returns the other passwords of the key's user and address, if it is a new guess at them.
+        mutating func removeGuessed(by key: Key) -> Entries {
+            guard key.login.hasPassword, !refused.contains(key) else { return [:] }
+            let guessed = entries.filter {
+                $0.key.login.hasPassword && $0.key.login.user == key.login.user
+                    && $0.key.address == key.address
+            }
+            for each in guessed.keys { entries[each] = nil }
+            return guessed
+        }
+
+        mutating func noteRefusal(of key: Key) {
+            if refused.count >= Self.countMax { refused.removeFirst() }
+            refused.insert(key)
+        }
 
         mutating func use(_ key: Key) -> Pair? {
             entries[key]?.usedAt = .now
@@ -45,6 +66,7 @@ final class Clients: Service, Sendable {
 
         /// Returns the pair that another request has added meanwhile, or else `pair`.
         mutating func add(_ pair: Pair, for key: Key) -> Pair {
+            refused.remove(key)
             if let known = use(key) { return known }
             if entries.count >= Self.countMax,
                 let oldest = entries.min(by: { $0.value.usedAt < $1.value.usedAt })
@@ -156,6 +178,7 @@ final class Clients: Service, Sendable {
         let cache = login == .anonymous ? unauthenticated : accepted
         if let pair = cache.withLockedValue({ $0.use(key) }) { return pair }
         let new = try Self.pair(node, settings, login, preamble: try preamble(key), logger)
+        let guessed = cache.withLockedValue { $0.removeGuessed(by: key) }
         do {
             // Wrong passwords must not push the right ones out.
             if login != .anonymous { try await new.cluster.checkLogin() }
@@ -164,8 +187,14 @@ final class Clients: Service, Sendable {
         {
             // As on the node's TLS port, a certificate that names no user is no login.
             return try await pair(for: .anonymous)
+        } catch SkeinError.refused(let error) where error.message.hasPrefix("invalid username") {
+            cache.withLockedValue { $0.noteRefusal(of: key) }
+            throw SkeinError.refused(error)
         }
-        return cache.withLockedValue { $0.add(new, for: key) }
+        return cache.withLockedValue {
+            for (other, entry) in guessed { _ = $0.add(entry.pair, for: other) }
+            return $0.add(new, for: key)
+        }
     }
 
     /// The commands that tell the node who is calling.

@@ -66,6 +66,9 @@ extension Failure {
         case .refused(let error):
             switch error.code {
             case "NOAUTH", "WRONGPASS": self.init(unauthorized: error.message)
+            case "NOPERM" where AdminError(reply: "NOPERM " + error.message).kind == .unavailable:
+                self.init(.serviceUnavailable, error.message)
+            case "READONLY": self.init(.serviceUnavailable, error.message)
             case "NOPERM": self.init(.forbidden, error.message)
             case "WRONGTYPE": self.init(.conflict, error.message)
             case "OOM", "MISCONF": self.init(.insufficientStorage, error.message)

@@ -172,7 +172,15 @@ import Tracing
         // No command takes longer, but a download can.
         configuration.maximumGracefulShutdownDuration = .seconds(10)
         if endWithInput { Self.watchInput() }
-        try await ServiceGroup(configuration: configuration).run()
+        do { try await ServiceGroup(configuration: configuration).run() } catch let error as IOError
+        {
+            logger.error(
+                "http-not-listening",
+                metadata: [
+                    "port": "\(port.map(String.init).joined(separator: ","))", "error": "\(error)",
+                ])
+            throw ExitCode.failure
+        }
     }
 
     /// Ends the process like SIGTERM once standard input is closed.

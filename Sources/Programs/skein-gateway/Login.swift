@@ -17,6 +17,8 @@ struct Login: Hashable, Sendable {
 
     let user: [UInt8]
     let proof: Proof
+
+    var hasPassword: Bool { if case .password = proof { true } else { false } }
 }
 
 extension Login {

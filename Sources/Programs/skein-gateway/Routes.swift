@@ -225,6 +225,8 @@ struct Routes: Sendable {
         if words.first == "degraded" {
             return .json(["status": "degraded", "reason": words.dropFirst().joined(separator: ",")])
         }
+        // A node that is loading or was removed has a better reason.
+        _ = try await ready()
         throw Failure(.serviceUnavailable, "some groups are unavailable: run 'skein status'")
     }
 

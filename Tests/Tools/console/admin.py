@@ -35,6 +35,22 @@ def changes(site):
 
 
 @trial
+def partial_results(site):
+    cluster = site.cluster(3)
+    api = cluster.gateways[0]
+    api.change("POST backups")
+    assert "no keys" in api("operations")["operations"][0]["warning"]
+    path = api("backups")["backups"][0]["path"]
+    with open(path + "/manifest", "a") as manifest:
+        manifest.write("damage")
+    same([each["path"] for each in api("backups")["unreadable"]], [path])
+
+    cluster.kill(3)
+    results = api("PATCH settings", {"settings": {"maxclients": "900"}}, 207)["results"]
+    same([each["node"] for each in results if each["error"]], ["n3"])
+
+
+@trial
 def bad_input(site):
     cluster = site.cluster(3, "initial-groups 2")
     api = cluster.gateways[0]

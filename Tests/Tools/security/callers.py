@@ -278,3 +278,49 @@ def streams_of_a_node_that_is_cut_off(site):
     ended = [stream.ends_by(deadline) for stream in streams]
     other.process.send_signal(signal.SIGCONT)
     same(ended, [True] * 3)
+
+
+@trial
+def console_of_a_node_that_is_cut_off(site):
+    node, other = site.cluster(2, "http-port {http}", "requirepass secret", "initial-groups 1", "acl-max-staleness 1")
+    node.serves_http()
+    admin = node.client("secret")
+    other.kill()
+    wait(lambda: b"acl-max-staleness" in admin("ECHO", "x"), "the users are stale")
+    paths = {"/api/session": 200, "/api/admin/events": 200, "/api/admin/status": 200, "/metrics": 200, "/get/key": 503}
+    same({path: node.request("GET", path, login="secret")[0] for path in paths}, paths)
+    assert b"acl-max-staleness" in admin("SKEIN.ASK", "ALL", "CONFIG", "SET", "maxclients", 100)
+
+
+@trial
+def cached_login_is_no_shortcut(site):
+    """The owner of a password and a guesser share an address."""
+    node = start(site, "auth-delay 10000")
+
+    def log_in(password):
+        begun = time.monotonic()
+        return node.request("GET", "/api/session", login=password)[0], time.monotonic() - begun
+    same(log_in("secret")[0], 200)
+    with concurrent.futures.ThreadPoolExecutor(30) as pool:
+        same({status for status, _ in pool.map(log_in, ["guess%d" % number for number in range(30)])}, {401})
+    status, seconds = log_in("secret")
+    assert status == 200 and seconds > 0.9, (status, seconds)
+    # A client that repeats an outdated password guesses nothing, and does not slow down the others.
+    same(log_in("guess0")[0], 401)
+    status, seconds = log_in("secret")
+    assert status == 200 and seconds < 1, (status, seconds)
+
+
+@trial
+def throttle_reveals_no_users(site):
+    node, = site.cluster(1, "requirepass secret", "auth-delay 10000")
+    node.client("secret").ok("ACL", "SETUSER", "alice", "on", ">x")
+    client = node.client()
+    for _ in range(18):
+        client("AUTH", "invented", "guess")
+    delays = []
+    for name in "invented", "alice", "bob":
+        begun = time.monotonic()
+        client("AUTH", name, "guess")
+        delays.append(time.monotonic() - begun >= 0.45)
+    same(delays, [True, False, False])

@@ -66,7 +66,9 @@ export function backupPage() {
       shown(backups, report => !report.backups.length ? empty("No backups yet", "A backup holds all keys as of one moment. skein restore makes a cluster of it.")
         : table(["Taken", "Keys#", "Size#", "Folder~"], report.backups.map(backup => [
           new Date(1000 * backup.time).toLocaleString([], {dateStyle: "medium", timeStyle: "short"}), backup.keys.toLocaleString(), size(backup.bytes),
-          h("span.code.cell", backup.path)])))),
+          h("span.code.cell", backup.path)]))),
+      [...backups.value?.backups.map(backup => backup.warning) ?? [], ...backups.value?.unreadable.map(each => `${each.path}: ${each.error}`) ?? []]
+        .filter(Boolean).map(text => h("p.note", `Warning: ${text}`))),
     operationList(title => title === "backup"),
   ];
 }

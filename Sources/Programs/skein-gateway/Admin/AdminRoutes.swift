@@ -89,7 +89,7 @@ struct AdminRoutes: Sendable {
                 let change = try await begin(call)
                 return operations.begin(change.title, warning: change.warning, user: call.pair.user)
                 { progress in
-                    try await change.follow(for: 3600, progress)
+                    (try await change.follow(for: 3600, progress), change.warning)
                 }
             }
         }
@@ -124,9 +124,12 @@ struct AdminRoutes: Sendable {
         }
         route(.patch, "settings") { call in
             let body = try await call.body(Settings.self, fields: ["settings", "node"])
+            let report = try await call.admin.set(
+                body.settings.sorted(by: <).map { ($0, $1) }, on: body.node)
+            let isPartial = report["results"].elements.contains { !$0["error"].plain.isEmpty }
             return .json(
-                document: try await call.admin.set(
-                    body.settings.sorted(by: <).map { ($0, $1) }, on: body.node))
+                document: report,
+                status: isPartial ? .init(code: 207, reasonPhrase: "Multi-Status") : .ok)
         }
 
         change(.post, "nodes") { call in

@@ -68,7 +68,7 @@ struct BackupTool: Sendable {
     /// The JSON of `skein backup list`.
     func list() async throws -> ByteBuffer {
         guard FileManager.default.fileExists(atPath: try directory) else {
-            return ByteBuffer(string: #"{"backups":[]}"#)
+            return ByteBuffer(string: #"{"backups":[],"unreadable":[]}"#)
         }
         return ByteBuffer(bytes: try await run(["list", "--", try directory], as: nil) { _ in })
     }
@@ -77,7 +77,7 @@ struct BackupTool: Sendable {
     func take(
         keep: Int?, as pair: Clients.Pair,
         _ progress: @escaping @Sendable (ClusterChange.Progress) -> Void
-    ) async throws -> String {
+    ) async throws -> (result: String, warning: String?) {
         struct Taken: Decodable {
             let path: String
             let keys: Int
@@ -114,8 +114,8 @@ struct BackupTool: Sendable {
             progress(.init(percent, of: 100, String(words[2])))
         }
         let taken = try JSONDecoder().decode(Taken.self, from: output)
-        return "\(taken.keys) \(taken.keys == 1 ? "key" : "keys") in \(taken.path)"
-            + (taken.warning.map { ". Warning: \($0)" } ?? "")
+        let result = "\(taken.keys) \(taken.keys == 1 ? "key" : "keys") in \(taken.path)"
+        return (result + (taken.warning.map { ". Warning: \($0)" } ?? ""), taken.warning)
     }
 
     /// Returns the standard output, and calls `body` with each line of standard error.
@@ -157,8 +157,11 @@ struct BackupTool: Sendable {
             }
             process.waitUntilExit()
         }
-        guard process.terminationStatus != 0 else { return await result }
-        let report = try? JSONDecoder().decode([String: String].self, from: await result)
+        let printed = await result
+        let report = try? JSONDecoder().decode([String: String].self, from: printed)
+        // Beside a damaged backup, `list` fails but still reports the others.
+        let isListing = arguments[0] == "list" && report == nil && !printed.isEmpty
+        guard process.terminationStatus != 0, !isListing else { return printed }
         throw Failure(
             .badGateway, report?["error"] ?? "skein backup ended with \(process.terminationStatus)")
     }

@@ -15,7 +15,7 @@ final class Operations: Sendable {
         let begun = Int(Date().timeIntervalSince1970)
         let title: String
         let user: [UInt8]
-        let warning: String?
+        var warning: String?
         var progress = ClusterChange.Progress(0, of: 1, "")
         var error: String?
 
@@ -63,7 +63,7 @@ final class Operations: Sendable {
         _ title: String, warning: String? = nil, user: [UInt8],
         _ work:
             @escaping @Sendable (_ progress: @escaping @Sendable (ClusterChange.Progress) -> Void)
-            async throws -> String
+            async throws -> (result: String, warning: String?)
     ) -> Response {
         let operation = Operation(title: title, user: user, warning: warning)
         list.withLockedValue { list in
@@ -79,10 +79,13 @@ final class Operations: Sendable {
         logger.notice("operation-begun", metadata: fields)
         Task.detached { [self] in
             do {
-                let result = try await work { progress in
+                let (result, warning) = try await work { progress in
                     self.update(operation.id) { $0.progress = progress }
                 }
-                update(operation.id) { $0.progress = .init(result: result) }
+                update(operation.id) {
+                    $0.progress = .init(result: result)
+                    $0.warning = warning
+                }
                 logger.notice("operation-done", metadata: fields)
             } catch {
                 let reason = Failure(any: error).message
