@@ -158,6 +158,9 @@ private struct ConfigurationParser {
     ) throws(ConfigurationError) {
         guard let directive = Directive.named(name) else {
             guard Directive.ignored.contains(name.asciiLowercased()) else {
+                // The value of a mistyped `requirepass` is a password.
+                var place = place
+                place.directive = name
                 throw place.error("unknown directive")
             }
             if !configuration.ignoredDirectives.contains(name) {

@@ -110,6 +110,11 @@ public enum ServerCommand {
         if !audit.isEmpty, access(access(audit, F_OK) == 0 ? audit : folder, W_OK) != 0 {
             throw NodeStartError("audit-log-file: \(currentError("write", audit))")
         }
+        if !gateway.backupDirectory.isEmpty, access("\(gateway.backupDirectory)/.", F_OK) != 0,
+            errno == ENOTDIR
+        {
+            throw NodeStartError("backup-dir: \(currentError("create", gateway.backupDirectory))")
+        }
         for proxy in gateway.proxies {
             let parts = proxy.split(separator: "/", maxSplits: 1, omittingEmptySubsequences: false)
             var address = in6_addr()

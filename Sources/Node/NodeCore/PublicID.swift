@@ -29,6 +29,18 @@ public enum PublicID {
         return found.count == 1 ? found[0] : nil
     }
 
+    /// Another member that an operator may have meant by `member`'s number. Nodes are numbered in the order in which they
+    /// join, so n4 may well have the number 5.
+    public static func lookalike(
+        of member: ClusterMap.Member, named text: String, in map: ClusterMap
+    ) -> ClusterMap.Member? {
+        func endsInNumber(_ each: ClusterMap.Member) -> Bool {
+            UInt16(String(each.name.reversed().prefix(while: \.isNumber).reversed())) == member.id
+        }
+        return UInt16(text) != member.id || endsInNumber(member)
+            ? nil : map.members.first(where: endsInNumber)
+    }
+
     /// Whether a public id belongs to a node that has left the cluster.
     public static func hasLeft(_ text: String, _ map: ClusterMap) -> Bool {
         let text = text.lowercased()

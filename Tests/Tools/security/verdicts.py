@@ -3,6 +3,7 @@
 import glob
 import json
 import os
+import shutil
 import subprocess
 
 from .. import nodes
@@ -51,6 +52,8 @@ def refused_writes(site):
     importer.kill()
     is_told("import-mode", "no importer is connected")
     same(admin("SET", "key", 1)[:9], b"-READONLY")
+    same(node.request("PUT", "/set/key", b'"1"', ("admin", cluster.password), cluster.context)[0], 503)
+    assert "swapdb" not in run(TOOL, "events", *options)
     run(TOOL, "config", "set", "import-mode", "no", *options)
     is_over()
 
@@ -83,6 +86,7 @@ def removals(site):
         members.append(site.node(name, "join 127.0.0.1:%d" % first.port).start().ready())
     run(TOOL, "status", "--wait", *options)
     assert "it is the number of n5" in run(TOOL, "node", "remove", "4", *options, code=1)
+    assert b"it is the number of n5" in client("SKEIN.FORGET", 4)
     client.ok("SKEIN.TRANSFER", 0, "n1")
     client.ok("SKEIN.FORGET", "n4")
     wait(lambda: [node["name"] for node in status(*options)["nodes"]] == ["n1", "n2", "n3", "n5"], "n4 is gone")
@@ -142,3 +146,67 @@ def shrunken_backups(site):
 
     new.start().ready()
     wait(lambda: "too few nodes" in run(TOOL, "status", "-p", new.port, code=None), "the restored node misses the others")
+
+
+@trial
+def backup_dated_in_the_future(site):
+    node, = site.cluster(1)
+    client, folder = node.client(), site.path("backups")
+
+    def back_up(keys, *launcher):
+        client.ok("MSET", *[word for number in range(keys) for word in (number, "value")])
+        run(*launcher, TOOL, "backup", folder, "--keep", 2, "-p", node.port, env={"FAKETIME_DONT_FAKE_MONOTONIC": "1"})
+        return [backup["keys"] for backup in json.loads(run(TOOL, "backup", "list", folder, "-o", "json"))["backups"]]
+    back_up(20, "faketime", "-f", "+365d")
+    same([back_up(keys) for keys in (21, 22, 23)], [[21, 20], [22, 21], [23, 22]])
+    client.ok("FLUSHALL")
+    same(back_up(1), [1, 23, 22])
+    run(TOOL, "backup", "verify", "--newest", folder, code=3)
+
+    with open(min(glob.glob(folder + "/2*")) + "/manifest", "a") as manifest:
+        manifest.write("damage")
+    assert "23" in run(TOOL, "backup", "list", folder, code=1)
+    assert "local path" in run(TOOL, "backup", "s3:bucket/x", "-p", node.port, code=64)
+
+
+@trial
+def first_backup_is_empty(site):
+    node, = site.cluster(1)
+    folder, new = site.path("backups"), site.node("r1")
+    new.write()
+    assert "no keys" in run(TOOL, "backup", folder, "-p", node.port)
+    run(TOOL, "backup", "verify", "--newest", folder, code=3)
+    assert "suspect" in run(TOOL, "restore", folder, "--config", new.file, code=2)
+    run(TOOL, "restore", *glob.glob(folder + "/2*"), "--config", new.file)
+    run(TOOL, "backup", folder, "--accept-shrinkage", "-p", node.port)
+    run(TOOL, "backup", "verify", "--newest", folder)
+    assert "can write" not in run(TOOL, "backup", "verify", site.path("missing"), code=2)
+    assert "a node's data" in run(TOOL, "backup", node.dir, "-p", node.port, code=1)
+
+
+@trial
+def backup_as_root(site):
+    """The scheduled backups of the directory's owner must go on after root has taken one."""
+    if os.geteuid() != 0:
+        return "not applicable: needs root"
+    node, = site.cluster(1)
+    node.client().ok("SET", "key", 1)
+    folder, nobody = site.path("backups"), 65534
+    os.chmod(site.directory, 0o755)
+    os.mkdir(folder)
+    os.chown(folder, nobody, nobody)
+    as_owner = "setpriv", "--reuid", nobody, "--regid", nobody, "--clear-groups", shutil.copy(TOOL, site.directory)
+    run(TOOL, "backup", folder, "-p", node.port)
+    run(*as_owner, "backup", "verify", folder)
+    assert "removed" in run(*as_owner, "backup", folder, "--keep", 1, "-p", node.port)
+
+    # What the owner cannot remove is reported, but prevents no backup.
+    os.makedirs(folder + "/unfinished-old/inner")
+    assert "backup was taken" in run(*as_owner, "backup", folder, "--keep", 2, "-p", node.port, code=1)
+    same(len(glob.glob(folder + "/2*")), 2)
+
+
+@trial
+def configuration_mistakes(site):
+    assert "hunter2" not in site.node("n1", "requirepas hunter2").refusal()
+    assert "backup-dir" in site.node("n1", "backup-dir /dev/null/backups").refusal()

@@ -53,7 +53,7 @@ import Testing
 
     /// Line 2 of the file, and the complete error.
     @Test(arguments: [
-        ("portt 1", "x.conf:2: 'portt 1': unknown directive"),
+        ("portt 1", "x.conf:2: 'portt': unknown directive"),
         ("port", "x.conf:2: 'port': wrong number of arguments"),
         ("port 1 2", "x.conf:2: 'port 1 2': wrong number of arguments"),
         ("bind", "x.conf:2: 'bind': wrong number of arguments"),
@@ -209,7 +209,7 @@ import Testing
         (["--port"], "command line: '--port': a value is missing"),
         (["--port", "--dir", "x"], "command line: '--port': a value is missing"),
         (["--port", "x"], "command line: 'port x': argument couldn't be parsed into an integer"),
-        (["--nosuch", "x"], "command line: 'nosuch x': unknown directive"),
+        (["--nosuch", "x"], "command line: 'nosuch': unknown directive"),
         (
             ["--heartbeat-interval", "200"],
             "command line: 'heartbeat-interval 200': heartbeat-interval (200 ms) must be less than "

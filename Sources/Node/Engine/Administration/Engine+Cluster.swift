@@ -57,6 +57,12 @@ extension Engine {
                 : reply(index, "ERR Unknown node \(request.shown(at))")
         }
         if member.isLeaving { return reply(index) { $0.ok() } }
+        if let other = PublicID.lookalike(of: member, named: request.text(at), in: map) {
+            return reply(
+                index,
+                "ERR \(member.id) is ambiguous: it is the number of \(member.name), not of \(other.name). Use the node's name"
+            )
+        }
         guard map.staying.count > 1 else {
             return reply(index, "ERR The only node of a cluster cannot be removed")
         }

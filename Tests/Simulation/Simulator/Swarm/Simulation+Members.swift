@@ -124,7 +124,8 @@ extension Simulation {
                 operations.leaving = nil
                 recycle(node)
             } else {
-                operate("SKEIN.FORGET \(id)")
+                // The number of a later node could be mistaken for a name.
+                operate("SKEIN.FORGET \(Int(id) == node ? "\(id)" : "n\(node)")")
             }
         }
         if let node = operations.wiped, nodes[node].process?.isMember == true {
