@@ -146,7 +146,7 @@ extension Engine {
                 slots: groups.replicas[group].state.applied == 0
                     ? nil : groups.replicas[group].state.slots.map { $0.first.raw...$0.last.raw },
                 keyBytes: groups.replicas[group].state.context.keyspace.memoryBytes,
-                lastEviction: groups.replicas[group].lastEviction)
+                lastEviction: groups.replicas[group].evictor.proposedIndex)
         }
     }
 

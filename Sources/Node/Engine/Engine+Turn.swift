@@ -51,8 +51,9 @@ extension Engine {
     public mutating func turnEnded(at now: Instant, used: Interval) {
         context.diagnostics.turnEnded(at: now, used: used)
         clients.settleCommandLog(at: now, &context)
-        for group in groups.replicas.active where groups.replicas[group].timesReplies {
-            groups.replicas[group].sent(now: now)
+        for group in groups.replicas.active
+        where groups.replicas[group].proposer.timeline.hasReplies {
+            groups.replicas[group].proposer.timeline.sent(now: now)
         }
     }
 
@@ -159,7 +160,7 @@ extension Engine {
                 }
             case .settingsChanged:
                 for group in groups.replicas.ids {
-                    groups.replicas[group].adopt(context.access.users)
+                    groups.replicas[group].scripts.users = context.access.users
                 }
                 clients.configurationChanged(&context)
                 clients.usersChanged(&router, &context)

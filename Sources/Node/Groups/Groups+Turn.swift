@@ -45,7 +45,7 @@ extension Groups {
             toBytes: min(context.configuration.raftLogCache, context.capacity.memory.logCacheBytes)
                 / replicas.ids.count)
         replicas[group].serveReads(
-            holdsPeers: context.clientMemory.isFullOfPeerReplies, context.moment)
+            defersPeers: context.clientMemory.isFullOfPeerReplies, context.moment)
         sendIndexReplies(group, &peers)
         return hasApplied
     }
@@ -129,21 +129,21 @@ extension Groups {
                 refusing: context.growthRefusal(in: group), entryBytes: context.limits.batchBytes,
                 context.moment)
         }
-        let holdsBack = backpressure.batches(bytes: replicas[group].proposedRunBytes)
+        let isBatching = backpressure.batches(bytes: replicas[group].proposer.pendingBytes)
         let runsScripts = replicas[group].isHeldByScripts
         if runsScripts {
-            replicas[group].scriptInstructions = scriptScheduler.grant(to: group)
+            replicas[group].scripts.instructions = scriptScheduler.grant(to: group)
             replicas[group].countReceivers = countReceivers()
         }
         replicas[group].lead(
             context.access.isCurrent ? context.loggedSettings : nil,
-            eviction: replicas[group].wantsEviction ? context.evictionPolicy : nil,
-            holdsBack: holdsBack, isAlone: peers.isEmpty, groups: replicas.active.count,
+            eviction: replicas[group].evictor.needsPolicy ? context.evictionPolicy : nil,
+            isBatching: isBatching, isAlone: peers.isEmpty, groups: replicas.active.count,
             context.moment)
         if runsScripts {
             replicas[group].countReceivers = nil
-            scriptScheduler.refund(replicas[group].scriptInstructions)
-            context.log(replicas[group].takeLogLines(), ofScriptsIn: group)
+            scriptScheduler.refund(replicas[group].scripts.instructions)
+            context.log(replicas[group].scripts.takeLogLines(), ofScriptsIn: group)
         }
         if replicas[group].takeRefusal() { tellRefusal(group, &peers, context) }
         sendIndexReplies(group, &peers)
@@ -173,7 +173,7 @@ extension Groups {
 
     /// The function's name, or the script's digest.
     private mutating func nameOfScript(in group: GroupID) -> String {
-        let command = replicas[group].commandOfScript()
+        let command = replicas[group].scripts.commandOfScript()
         let (kind, name) = (String(decoding: command[0], as: UTF8.self), command[1])
         guard ["eval", "eval_ro"].contains(kind.lowercased()) else {
             return String(decoding: name, as: UTF8.self)
@@ -185,7 +185,9 @@ extension Groups {
     private func send(_ outbound: RaftOutbound, of group: GroupID, _ peers: inout Peers) {
         peers.send(.raft, of: group, to: outbound.to) { bytes in
             outbound.message.encode(into: &bytes)
-            if outbound.entries != nil { replicas[group].copyRecords(of: outbound, into: &bytes) }
+            if outbound.entries != nil {
+                replicas[group].core.copyRecords(of: outbound, into: &bytes)
+            }
         }
     }
 
@@ -311,8 +313,8 @@ extension Groups {
         snapshots.takeCommands(into: &outbox)
         context.tier?.takeCommands(into: &outbox.storeCommands, now: context.now.boot)
         outbox.releasesMemory = freedMemory.takeDue()
-        for group in replicas.active where replicas[group].timesReplies {
-            replicas[group].flushed(now: context.now.boot)
+        for group in replicas.active where replicas[group].proposer.timeline.hasReplies {
+            replicas[group].proposer.timeline.flushed(now: context.now.boot)
         }
     }
 
@@ -321,13 +323,7 @@ extension Groups {
         if freedMemory.hasGarbage || snapshots.hasWork || defragmenter.hasWork || spiller.hasWork {
             return true
         }
-        for group in replicas.active
-        where replicas[group].hasMoreToApply || replicas[group].hasMoreToServe
-            || replicas[group].hasWaitersToCheck
-            || replicas[group].isRunningScript
-        {
-            return true
-        }
+        for group in replicas.active where replicas[group].hasWork { return true }
         return false
     }
 
@@ -339,7 +335,7 @@ extension Groups {
         for group in replicas.active {
             // A group that just woke has a stale deadline, which would look as if the process had been suspended.
             deadline = min(deadline, max(context.now.boot, replicas[group].core.nextDeadline))
-            if wal.isWriting, replicas[group].isLeader, replicas[group].proposedRunBytes > 0 {
+            if wal.isWriting, replicas[group].isLeader, replicas[group].proposer.pendingBytes > 0 {
                 deadline = min(deadline, wal.holdBackEnd)
             }
             if let wait = replicas[group].timeToExpiry(at: moment) {

@@ -268,8 +268,8 @@ public struct Groups: ~Copyable {
     public var lockCounts: (holding: Int, waiting: Int) {
         var sum = (holding: 0, waiting: 0)
         for group in replicas.active {
-            sum.holding += replicas[group].lockCounts.holding
-            sum.waiting += replicas[group].lockCounts.waiting
+            sum.holding += replicas[group].state.lockCounts.holding
+            sum.waiting += replicas[group].state.lockCounts.waiting
         }
         return sum
     }

@@ -35,6 +35,6 @@ extension LocalReplicas {
     public func slowScript(in group: GroupID, _ context: borrowing NodeContext) -> RunningScript? {
         let limit = context.configuration.busyReplyThreshold
         guard self[group].isRunningScript, limit > .seconds(0) else { return nil }
-        return self[group].script(runningLongerThan: limit, now: context.now.boot)
+        return self[group].scripts.script(runningLongerThan: limit, now: context.now.boot)
     }
 }

@@ -258,7 +258,7 @@ extension Router {
         _ group: GroupID, _ replicas: inout LocalReplicas, _ peers: inout Peers,
         _ context: borrowing NodeContext
     ) {
-        guard replicas[group].needsReadIndex, let target = routes[group].target,
+        guard replicas[group].reader.needsReadIndex, let target = routes[group].target,
             target.node != context.id, peers.isLinked(target.node)
         else { return }
         let (number, wantsTime) = replicas[group].requestReadIndex(now: context.now.boot)

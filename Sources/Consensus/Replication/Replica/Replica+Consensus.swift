@@ -15,7 +15,7 @@ extension Replica {
     public mutating func durable(upTo ticket: IOTicket, _ moment: Moment) {
         core.durable(
             upTo: ticket, now: moment.now, liveness: moment.liveness, effects: &effects)
-        timeline.durable(upTo: core.durableIndex, now: moment.now)
+        proposer.timeline.durable(upTo: core.durableIndex, now: moment.now)
     }
 
     public mutating func tick(_ moment: Moment) {
@@ -53,23 +53,16 @@ extension Replica {
             to: peer, now: moment.now, liveness: moment.liveness, effects: &effects)
     }
 
-    /// Until `endSilence` this replica neither votes nor campaigns: its log may lack entries that it acknowledged.
+    /// Until `RaftCore.endSilence` this replica neither votes nor campaigns: its log may lack entries that it acknowledged.
     public mutating func silence(now: Instant) {
         // Practically for ever.
         core.silence(until: now + .seconds(1_000_000_000))
-    }
-
-    public mutating func endSilence(now: Instant, startedAt: Instant) {
-        core.endSilence(now: now, startedAt: startedAt)
     }
 
     /// The log may lack entries that this replica acknowledged.
     public mutating func distrustLog(now: Instant) {
         core.distrustLog(now: now, effects: &effects)
     }
-
-    /// Nobody can give back what the log lacks.
-    public mutating func trustLog() { core.trustLog() }
 
     /// From now on this replica takes no part in its group.
     public mutating func mute(now: Instant) {
@@ -119,19 +112,19 @@ extension Replica {
         if effects.roleChanged {
             abandonScripts()
             state.context.hasKilledScript = false
-            backlog.removeAll()
-            watches.removeAll()
-            readIndex.removeAll()
-            consistencyCheck.forget()
-            timeline.forget()
-            proposals.forgetLeadership()
+            reader.removeAll()
+            checker.forget()
+            proposer.forgetLeadership()
+            lockRetries = LockRetries()
+            evictor = Evictor()
             (state.context.changes, state.context.history) = (nil, nil)
             if !isLeader || waiters.term != core.term { waiters = Waiters(term: core.term) }
             state.context.usesKnownSince = moment.clock
         }
-        // The index that the previous leader sent may belong to a time entry that was lost with it.
-        if effects.leaderChanged, !isLeader { backlog.forgetRounds() }
-        if effects.commitAdvanced { timeline.committed(upTo: core.commit, now: moment.now) }
+        if effects.leaderChanged, !isLeader { reader.followNewLeader() }
+        if effects.commitAdvanced {
+            proposer.timeline.committed(upTo: core.commit, now: moment.now)
+        }
         effects.roleChanged = false
         effects.leaderChanged = false
         effects.commitAdvanced = false
@@ -144,8 +137,8 @@ extension Replica {
 
     /// Ends the turn: `effects` has all that the core wants done.
     public mutating func endTurn(_ moment: Moment) {
-        proposals.isRefusing = false
-        proposals.readInstructions = ReplicationLimits.scriptInstructionsPerTurn
+        proposer.endTurn()
+        scripts.endTurn()
         core.endTurn(now: moment.now, liveness: moment.liveness, effects: &effects)
     }
 
@@ -157,25 +150,14 @@ extension Replica {
         effects.fetches.removeAll(keepingCapacity: true)
     }
 
-    /// The turn's replies have been sent.
-    public mutating func flushed(now: Instant) { timeline.flushed(now: now) }
-
-    /// Whether `flushed` and `sent` are needed.
-    public var timesReplies: Bool { timeline.hasReplies }
-
-    /// The node has sent everything that the turn's end gave it.
-    public mutating func sent(now: Instant) { timeline.sent(now: now) }
-
     // MARK: The log
 
     /// Removes old entries from memory.
     public mutating func evictLog(toBytes bytes: Int) {
         core.evictLog(toBytes: bytes, applied: state.applied)
         // With a slow store, entries arrive faster than they are applied. They are read back from the WAL then.
-        if tier != nil { core.evictLog(toBytes: 2 * bytes, applied: core.commit) }
+        if state.tier != nil { core.evictLog(toBytes: 2 * bytes, applied: core.commit) }
     }
-
-    public mutating func compact(upTo index: LogIndex) { core.compact(upTo: index) }
 
     /// Gives entries that were read back for a follower to the core. Returns why the node cannot go on, if it cannot.
     public mutating func fetched(_ records: Span<UInt8>?, of fetch: LogFetch, now: Instant)
@@ -193,7 +175,4 @@ extension Replica {
         return nil
     }
 
-    public func copyRecords(of outbound: RaftOutbound, into bytes: inout ByteBuffer) {
-        core.copyRecords(of: outbound, into: &bytes)
-    }
 }

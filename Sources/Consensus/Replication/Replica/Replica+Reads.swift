@@ -1,11 +1,12 @@
 public import Bytes
 public import Commands
-internal import PeerProtocol
+public import PeerProtocol
 public import RESP
 public import Raft
 internal import Store
 internal import Tiering
 
+/// The ways to read: at once under the lease, or through the `Reader`.
 extension Replica {
     /// Whether a read that arrives now may be answered from the state at once: this replica leads
     /// with a lease, an entry of its term is committed, and everything committed is applied.
@@ -40,12 +41,16 @@ extension Replica {
             !state.isLocked(reading: request, spec),
             state.context.requestValues(of: request, spec, in: database) == 0
         else { return .mustWait }
-        usedLease = true
+        reader.usedLease = true
         swap(&state.context.reply.bytes, &output)
         defer { swap(&state.context.reply.bytes, &output) }
         state.context.reply.limitReply(to: limit)
         if spec.script != nil {
-            guard read(script: request, spec, flags: flags, database: database, clock: clock) else {
+            guard
+                scripts.read(
+                    script: request, spec, flags: flags, database: database, clock: clock, &state,
+                    &random)
+            else {
                 return .needsLog
             }
         } else {
@@ -57,17 +62,45 @@ extension Replica {
         return state.context.reply.isCut ? .tooLong : .done
     }
 
+    /// Executes a `ReadStep` of this node's coordinator, and appends the reply. False if the leader must be asked instead.
+    ///
+    /// - Parameters:
+    ///   - needsLease: the step validates, or its reads must be linearizable.
+    ///   - limit: of the reply, in bytes.
+    ///   - moment: its time must have been read after the last event, so that the lease needs no second check.
+    public mutating func perform(
+        readStep step: Span<UInt8>, needsLease: Bool, limit: Int, _ moment: Moment,
+        into output: inout ByteBuffer
+    ) -> Bool {
+        guard hasState, !isWitness, !isRunningScript, state.failure == nil,
+            !needsLease || canReadByLease(now: moment.now, liveness: moment.liveness),
+            let clock = logTime(at: moment)?.time, state.requestValues(ofReadStep: step) == 0
+        else { return false }
+        swap(&state.context.reply.bytes, &output)
+        state.perform(readStep: step, clock: clock, limit: limit, asLeader: needsLease, core)
+        swap(&state.context.reply.bytes, &output)
+        return true
+    }
+
+    /// The same for a peer's step, under the lease: see `read`.
+    public mutating func read(
+        step: Span<UInt8>, clock: Int64, limit: Int, into output: inout ByteBuffer
+    ) -> ReadOutcome {
+        guard state.requestValues(ofReadStep: step) == 0 else { return .mustWait }
+        reader.usedLease = true
+        swap(&state.context.reply.bytes, &output)
+        state.perform(readStep: step, clock: clock, limit: limit, asLeader: true, core)
+        swap(&state.context.reply.bytes, &output)
+        return .done
+    }
+
     /// Whether the lease holds that reads of this turn relied on; true if none did.
     public mutating func confirmLease(_ moment: Moment) -> Bool {
-        guard usedLease else { return true }
-        usedLease = false
+        guard exchange(&reader.usedLease, with: false) else { return true }
         return core.holdsLease(now: moment.now, liveness: moment.liveness)
     }
 
     // MARK: The backlog
-
-    public var backlogBytes: Int { backlog.byteCount }
-    public var hasBacklog: Bool { !backlog.isEmpty }
 
     /// Adds a run of reads to the backlog. The run must be readable.
     ///
@@ -75,11 +108,11 @@ extension Replica {
     public mutating func add(
         reads run: Span<UInt8>, _ queue: OriginQueue, stream: UInt64 = 0, now: Instant
     ) {
-        var reader = ByteReader(run)
+        var bytes = ByteReader(run)
         do throws(DecodeError) {
-            let header = try RunHeader(from: &reader)
+            let header = try RunHeader(from: &bytes)
             for offset in 0..<header.count {
-                let command = try LoggedCommand(from: &reader)
+                let command = try LoggedCommand(from: &bytes)
                 let sequence = header.first + UInt64(offset)
                 // A stream is sent again as a whole. A second copy of SCRIPT KILL would hit the next script.
                 if isRunningScript, header.replied.contains(sequence) { continue }
@@ -90,214 +123,159 @@ extension Replica {
         }
     }
 
+    /// Adds one read to the backlog.
     public mutating func add(
         read command: borrowing LoggedCommand, _ sequence: UInt64, from origin: Origin,
         _ queue: OriginQueue, stream: UInt64, now: Instant
     ) {
         if isRunningScript,
-            replyDuringScript(command, sequence, from: origin, queue, stream: stream)
+            scripts.replyDuringScript(
+                command, sequence, from: origin, queue, stream: stream, &state, &delivery)
         {
             return
         }
-        if command.flags.contains(.watches) {
-            track(command, now: now)
-            watches.append(
-                command, sequence: sequence, origin: origin, queue: queue, stream: stream)
-        } else {
-            backlog.append(
-                command, sequence: sequence, origin: origin, queue: queue, stream: stream)
+        if command.flags.contains(.watches), isLeader {
+            state.track(command, lastIndex: core.lastIndex, now: now)
         }
+        reader.add(command, sequence, from: origin, queue, stream: stream)
     }
 
-    /// Answers waiting reads whose index is known and applied.
+    /// Executes the waiting reads whose index is known and applied.
     ///
-    /// - Parameter holdsPeers: reads of other nodes wait, until some of the replies to them have been sent.
-    public mutating func serveReads(holdsPeers: Bool, _ moment: Moment) {
-        serveIndexRequests()
-        hasMoreToServe = false
-        guard !isRunningScript else { return }
-        if backlog.hasParked, let tier { backlog.unpark(upTo: tier.completedTicket) }
-        serveBacklog(holdsPeers: holdsPeers, moment)
-        guard !watches.isEmpty else { return }
-        swap(&backlog, &watches)
-        serveBacklog(holdsPeers: holdsPeers, moment)
-        swap(&backlog, &watches)
-    }
-
-    private mutating func serveBacklog(holdsPeers: Bool, _ moment: Moment) {
-        guard let next = backlog.first else { return }
-        if holdsPeers, next.origin != delivery.here { return }
-        guard isLeader else { return serveFollowerReads() }
-        guard let time = logTime(at: moment)?.time else { return }
-        if let awaited = serveBacklog(confirmed: core.confirmedReadRound, clock: time) {
-            proposeTime(upTo: awaited, moment)
+    /// - Parameter defersPeers: backpressure: reads of other nodes wait until earlier replies to them have been sent.
+    public mutating func serveReads(defersPeers: Bool, _ moment: Moment) {
+        reader.prepare(core, state)
+        guard !reader.isEmpty, !isRunningScript else { return }
+        let clock = isLeader ? logTime(at: moment)?.time : nil
+        guard clock != nil || servesFollowerReads else { return }
+        let awaited = reader.serve(
+            clock: clock, defersPeers: defersPeers, core, &state, &delivery, &scripts, &random)
+        if let time = awaited.reads {
+            proposer.proposeTime(upTo: time, moment, &core, &effects, state)
+        }
+        if let time = awaited.watches {
+            proposer.proposeTime(upTo: time, moment, &core, &effects, state)
         }
     }
 
-    /// Confirms all reads that arrived in this turn: by the lease if it holds, and otherwise by one ReadIndex round.
-    ///
-    /// A WATCH also waits until the last entry is applied. The client's later reads then see
-    /// everything that was proposed before, and the leader compares only what comes after.
-    ///
-    /// - Parameter moment: its time must have been read after the reads arrived.
-    mutating func beginReadRound(_ moment: Moment) {
-        // Commands that are being tried out come before a WATCH, and have no index yet.
-        let hasWatches = watches.waiting > 0 && !isRunningScript
-        guard backlog.waiting > 0 || hasWatches, core.committedInTerm else { return }
-        // Under the lease they join the last confirmed round, unless earlier reads wait for a later one.
-        var round = core.confirmedReadRound
-        if round < max(1, backlog.lastRound, watches.lastRound)
-            || !core.holdsLease(now: moment.now, liveness: moment.liveness)
-        {
-            round = core.beginReadRound()
-        }
-        backlog.assign(round: round, index: core.commit)
-        guard hasWatches else { return }
-        watches.assign(round: round, index: core.lastIndex)
+    /// Whether this replica can answer reads as a follower.
+    public var servesFollowerReads: Bool { !isLeader && hasState }
+
+    /// Makes one request for all reads that have none. The leader's reply goes to `receive(_: ReadIndexReplyFrame)`.
+    public mutating func requestReadIndex(now: Instant) -> (number: UInt64, wantsTime: Bool) {
+        invariant(!isLeader && reader.needsReadIndex, "a request for the index that no read needs")
+        return reader.requestReadIndex(now: now, applied: state.applied)
     }
 
-    /// Answers waiting reads in order, as long as their round is confirmed and their index is
-    /// applied.
-    ///
-    /// A read that meets a key which has expired by the clock, but not by the log's time, stops
-    /// them all. A leader then assigns its current clock to all waiting reads, which arrived
-    /// before. They are executed with this clock when the log's time has reached it, so that no
-    /// read can meet such a key again. With a newer clock at each attempt, another key would have
-    /// expired each time, for as long as keys expire.
-    ///
-    /// - Parameter clock: the leader's current clock; nil on a follower, whose reads have their
-    ///   own.
-    /// - Returns: the time that the log must reach before the first read can continue.
-    mutating func serveBacklog(confirmed round: UInt64, clock: Int64?) -> Int64? {
-        while let item = backlog.first {
-            guard item.round > 0, item.round <= round, item.index <= state.applied else {
-                return nil
-            }
-            if clock != nil, let held = item.clock, held > state.context.keyspace.logTime {
-                return held
-            }
-            if !item.wasParked, let tier, tier.valueCount > 0 || backlog.hasParked,
-                backlog.requestValuesOfFirst(&state) > 0 || backlog.followsParked(item)
-            {
-                backlog.parkFirst(until: tier.lastTicket)
-                continue
-            }
-            guard let time = item.clock ?? clock else {
-                invariantFailed("a read with an index and without a clock")
-            }
-            let start = state.context.reply.bytes.count
-            if start > ReplicationLimits.replyBytesAtOnce {
-                hasMoreToServe = true
-                return nil
-            }
-            var status: ReplyStatus = state.hasSlots(upTo: item.slotsEnd) ? .complete : .moved
-            if !item.flags.contains(.abandoned), status == .complete {
-                state.context.mode = .read
-                state.context.prepare(item.flags, database: item.database)
-                state.context.clock = time
-                state.context.watchMark =
-                    item.flags.contains(.watches)
-                    ? WatchMark(term: core.term, index: state.applied) : nil
-                state.context.positions =
-                    item.flags.contains(.countsReplicas) ? positions(upTo: item.index) : nil
-                state.context.random = SeededGenerator(seed: random.next())
-                state.context.reply.limitReply(to: delivery.replyLimit)
-                let outcome =
-                    item.isStep || item.flags.contains(.scripted)
-                    ? executeCopy(of: item, clock: time) : backlog.executeFirst(&state)
-                if outcome == .moved || outcome == .divided { status = .moved }
-                // In the log it gets its turn, and here it would hold up all other reads.
-                if outcome == .needsLog { status = .returned }
-                guard outcome != .pastDue else {
-                    state.context.reply.bytes.truncate(to: start)
-                    if clock != nil {
-                        invariant(item.clock == nil, "a key past due by a time that is in the log")
-                        backlog.hold(at: time)
-                    }
-                    return time
-                }
-            }
-            let isCut =
-                !item.flags.contains(.abandoned) && status == .complete && state.context.reply.isCut
-            if isCut { state.context.reply.bytes.truncate(to: start) }
-            delivery.replies.append(
-                CommandReply(
-                    origin: item.origin, sequence: item.sequence,
-                    status: isCut ? .tooLong : status,
-                    queue: item.queue, order: item.order,
-                    start: start, count: state.context.reply.bytes.count - start))
-            backlog.removeFirst()
-        }
-        return nil
-    }
-
-    /// Executes the first read of the backlog, a `ReadStep` or a script. These need more of the replica than its state.
-    private mutating func executeCopy(of item: ReadBacklog.Item, clock: Int64)
-        -> ReplicatedState.WaitedRead
-    {
-        let packed = PackedRequest(backlog.copyFirst())
-        return execute(item, packed.request, clock: clock)
-    }
-
-    private mutating func execute(_ item: ReadBacklog.Item, _ request: Request, clock: Int64)
-        -> ReplicatedState.WaitedRead
-    {
-        guard !item.isStep else {
-            perform(readStep: request[0], clock: clock, limit: delivery.replyLimit, asLeader: true)
-            return .done
-        }
-        guard case .found(let spec) = CommandTable.resolve(request) else {
-            invariantFailed("a checked script is not in the table")
-        }
-        // The log tells whether its keys have moved, and lets it wait for locks.
-        let isDone =
-            ReplicatedState.owns(request, spec, state.slots)
-            && !state.isLocked(reading: request, spec)
-            && read(script: request, spec, flags: item.flags, database: item.database, clock: clock)
-        return isDone ? .done : .needsLog
-    }
-
-    private func positions(upTo committed: LogIndex) -> ReplicaPositions? {
-        guard isLeader else { return nil }
-        return ReplicaPositions(
-            committed: committed, own: core.durableIndex, followers: followersWithKeys.map(\.match))
+    /// Takes the leader's reply. One that is late, or that was requested under another leader, is just as valid: it says
+    /// what was committed after the request. False if there was no such request.
+    public mutating func receive(_ reply: ReadIndexReplyFrame) -> Bool {
+        guard reply.number <= reader.readIndex.asked else { return false }
+        if !isLeader { reader.receive(reply) }
+        return true
     }
 }
 
-extension ReplicatedState {
-    enum WaitedRead {
-        case done
-        /// It met a key that has expired by the clock, but not by the log's time.
-        case pastDue
-        /// Its keys belong to another group. There is no reply.
-        case moved
-        /// Some of them do.
-        case divided
-        /// A transaction has locked some of them, or a script cannot run as a read. There is no reply.
-        case needsLog
+/// Uses of this replica's state as it is: reads under `SKEIN.CONSISTENCY`, and decisions that must not rest on the past.
+extension Replica {
+    /// Whether the state has every write that was acknowledged at `moment` or earlier.
+    ///
+    /// - Parameter renewal: if the state is older than this, the replica renews its proof in the background.
+    public mutating func isFresh(after moment: Instant, renewal: Instant, _ now: Moment) -> Bool {
+        if canReadByLease(now: now.now, liveness: now.liveness) {
+            // Unlike a read index, the lease also covers the writes that were acknowledged earlier in this turn.
+            reader.readIndex.freshness.prove(
+                at: now.now + Interval(nanoseconds: 1), index: state.applied)
+        }
+        let proven = reader.readIndex.freshness.moment(applied: state.applied)
+        if proven.map({ $0 < renewal }) ?? true { reader.readIndex.freshness.want(now: now.now) }
+        return hasState && proven.map { $0 > moment } ?? false
     }
 
-    /// Executes a read that waited.
-    mutating func read(_ arguments: Span<UInt8>) -> WaitedRead {
-        var decoder = ArgumentDecoder()
-        swap(&decoder, &self.arguments)
-        defer { swap(&decoder, &self.arguments) }
-        guard (try? decoder.decode(arguments)) != nil else {
-            context.reply.error("ERR unreadable command")
-            return .done
+    /// Whether a cross-group transaction has had a write lock on one of the read's keys for at least `age`. It may have been
+    /// committed that long ago, and be visible in other groups.
+    public func isLocked(
+        reading request: Request, _ spec: CommandSpec, since age: Interval, _ moment: Moment
+    ) -> Bool {
+        state.hasLocks && state.hasLocks(olderThan: age, moment)
+            && state.isLocked(reading: request, spec)
+    }
+
+    /// Executes a read without asking the leader, and appends the reply to `output`. Locks do not matter, because a
+    /// transaction is acknowledged only after its writes are applied.
+    ///
+    /// - Parameter hidesDueKeys: keys that have expired by `clock` count as missing. Otherwise the read must wait for the
+    ///   log's time, because their expiry may have been changed since.
+    public mutating func readStale(
+        _ request: Request, _ spec: CommandSpec, flags: LoggedCommand.Flags, database: Int,
+        clock: Int64, hidesDueKeys: Bool, limit: Int, into output: inout ByteBuffer
+    ) -> ReadOutcome {
+        guard hasState, !isRunningScript, state.failure == nil,
+            ReplicatedState.owns(request, spec, state.slots)
+        else { return .mustWait }
+        let (time, ahead, limits) = (
+            state.context.keyspace.logTime, state.context.keyspace.ahead,
+            state.context.keyspace.limits
+        )
+        if hidesDueKeys {
+            state.context.keyspace.pretend(time: clock, ahead: ahead, limits: limits)
         }
-        let request = decoder.request(over: arguments)
-        guard case .found(let spec) = CommandTable.resolve(request), case .some = spec.handler
-        else {
-            context.reply.error("ERR unreadable command")
-            return .done
+        defer { state.context.keyspace.pretend(time: time, ahead: ahead, limits: limits) }
+        state.context.mode = .read
+        state.context.prepare(flags, database: database)
+        state.context.clock = clock
+        swap(&state.context.reply.bytes, &output)
+        defer { swap(&state.context.reply.bytes, &output) }
+        state.context.reply.limitReply(to: limit)
+        guard spec.run(&state.context, request) == .done else { return .mustWait }
+        return state.context.reply.isCut ? .tooLong : .done
+    }
+}
+
+/// Reads between writes: see `PlacedReads`.
+extension Replica {
+    /// Whether reads may be placed among writes here: this replica applies what is committed, and without much delay.
+    public var takesPlacedReads: Bool {
+        hasState && state.failure == nil && !applier.isFetching && core.leader != nil
+            && core.commit - state.applied <= ReplicationLimits.placedReadLagMax
+    }
+
+    /// Keeps a read until the node's write with the number `place` is applied. The reply bears the
+    /// number that is returned.
+    ///
+    /// - Parameter previous: the client's previous write; 0 if that is answered.
+    public mutating func place(
+        _ request: Request, after previous: UInt64, before place: UInt64,
+        flags: LoggedCommand.Flags, database: Int
+    ) -> UInt64 {
+        if let tier = state.tier, case .found(let spec) = CommandTable.resolve(request),
+            state.context.requestValues(of: request, spec, in: database) > 0
+        {
+            applier.loadAhead.placedTicket = tier.lastTicket
         }
-        guard Self.owns(request, spec, slots) else {
-            var own = Footprint()
-            own.add(request, spec, sessionKey, in: slots)
-            return own.keys.isEmpty ? .moved : .divided
+        return delivery.placed.append(
+            request, after: previous, before: place, flags: flags, database: database)
+    }
+
+    public var placedReadBytes: Int { delivery.placed.byteCount }
+    /// The number of reads that are neither answered nor taken back.
+    public var placedReadCount: Int { delivery.placed.count }
+
+    /// A placed read: see `place`. Places never decrease.
+    public func placedRead(at position: Int) -> (number: UInt64, place: UInt64, previous: UInt64) {
+        let read = delivery.placed[position]
+        return (read.number, read.place, read.previous)
+    }
+
+    /// A placed read that is given back, with its arguments in binary form.
+    public typealias TakenRead = (
+        number: UInt64, flags: LoggedCommand.Flags, database: Int, arguments: [UInt8]
+    )
+
+    /// Gives placed reads back. Their positions must ascend.
+    public mutating func takePlacedReads(at positions: [Int]) -> [TakenRead] {
+        delivery.placed.take(positions).map { read, arguments in
+            (read.number, read.flags, read.database, arguments)
         }
-        if isLocked(reading: request, spec) { return .needsLog }
-        return spec.run(&context, request) == .done ? .done : .pastDue
     }
 }

@@ -11,7 +11,7 @@ extension Replica {
     /// Begins an image of the state as it is now. Changed values are kept until the image includes them.
     public mutating func beginImage() -> StateImage {
         invariant(hasState && !isRunningScript, "an image of an incomplete state")
-        loggedBytes = 0
+        applier.loggedBytes = 0
         if isWitness { return StateImage(outlineOf: state) }
         return StateImage(of: &state)
     }
@@ -23,7 +23,7 @@ extension Replica {
         // A script must not leave anything in it.
         guard !isRunningScript, !state.context.keyspace.isImageOverLimit else { return false }
         let isOver = image.proceed(&state.context.keyspace, into: &bytes, budget: budget)
-        if isOver { pausesForImage = false }
+        if isOver { applier.pausesForImage = false }
         return isOver
     }
 
@@ -32,13 +32,12 @@ extension Replica {
     public mutating func limitImage(toBytes bytes: Int) -> Bool {
         state.context.keyspace.limitImage(toBytes: bytes)
         guard state.context.keyspace.isImageOverLimit else { return true }
-        pausesForImage = true
+        applier.pausesForImage = true
         return false
     }
 
     public mutating func abandonImage() {
-        // The speculative execution needs it as long as a script runs.
-        guard !isRunningScript else { return proposals.abandonsImage = true }
+        guard !isRunningScript else { return scripts.abandonsImage = true }
         if state.context.keyspace.isImaging { state.context.keyspace.abandonImage() }
     }
 
@@ -82,7 +81,7 @@ extension Replica {
     public mutating func forgetState() {
         abandonScripts()
         state.reset()
-        loggedBytes = 0
+        applier.loggedBytes = 0
     }
 
     /// Takes the keys of a replica that has left the node, so that `reclaim` frees them in slices.
@@ -103,9 +102,6 @@ extension Replica {
     /// Nothing can make the state of this replica again.
     public mutating func fail(_ reason: String) { state.failure = reason }
 
-    /// Nobody waits for entries that are being read back.
-    public mutating func forgetReads() { (isFetching, loadAhead.fetched) = (false, nil) }
-
     /// Makes a durable snapshot the state of this replica. False when the replica is newer already.
     public mutating func install(
         index: LogIndex, term: Term, members: GroupMembers?, _ moment: Moment
@@ -121,17 +117,4 @@ extension Replica {
         core.snapshotInstalled(at: peer, index: index, now: now, effects: &effects)
     }
 
-    public mutating func preferSnapshot(for peer: NodeID, upTo index: LogIndex) {
-        core.preferSnapshot(for: peer, upTo: index)
-    }
-
-    public mutating func throttle(_ peer: NodeID, toBytes bytes: Int) {
-        core.throttle(peer, toBytes: bytes)
-    }
-
-    public mutating func takeThrottledBytes(of peer: NodeID) -> Int {
-        core.takeThrottledBytes(of: peer)
-    }
-
-    public mutating func snapshotFailed(at peer: NodeID) { core.snapshotFailed(at: peer) }
 }

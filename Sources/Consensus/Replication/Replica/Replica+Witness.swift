@@ -22,10 +22,7 @@ extension Replica {
     }
 
     /// The followers that are no witnesses.
-    public var followersWithKeys: [FollowerStatus] {
-        let witnesses = core.witnesses
-        return core.followers.filter { !witnesses.contains($0.id) }
-    }
+    public var followersWithKeys: [FollowerStatus] { core.followersWithKeys }
 
     /// A leader replies to all nodes in full but those that work out the replies themselves.
     mutating func noteResponder() {
@@ -59,4 +56,8 @@ extension Replica {
         let heir = ready[Int(random.below(UInt64(ready.count)))].id
         return transferLeadership(to: heir, moment) ? heir : nil
     }
+}
+
+extension RaftCore {
+    var followersWithKeys: [FollowerStatus] { followers.filter { !witnesses.contains($0.id) } }
 }

@@ -8,71 +8,40 @@ public import Scripting
 public import Store
 internal import Tiering
 
-/// This node's replica of one Raft group: consensus, state, and work in progress.
+/// This node's replica of one Raft group: the log, the state, and the roles that work on them.
 ///
-/// It knows no session, no link and no other group, and reaches the rest of the node only through the values that
-/// its functions take and return. Per turn:
+/// A role owns its state and holds no reference to another. The replica lends it what a call needs, and decides the
+/// order. It knows no session, no link and no other group, and reaches the rest of the node only through the values
+/// that its functions take and return. Per turn:
 ///
 /// 1. events: `receive`, `durable`, `tick`, `add(run:)`, reads;
 /// 2. after each event `takeEvents`, `applyCommitted` and `serveReads`; then `takeReplies`, which the node delivers;
 /// 3. at the end `lead` or `follow`, then `endTurn`; the node carries out `effects` and calls `clearEffects`.
 public struct Replica: ~Copyable {
-    public internal(set) var core: RaftCore
+    public var core: RaftCore
     public internal(set) var state: ReplicatedState
-    /// Where commands note what they do to keys; nil while nobody wants to know.
-    public var events: KeyspaceEvents? {
-        get { state.context.events }
-        set { state.context.events = newValue }
-    }
-    /// For PUBLISH in scripts.
-    public var countReceivers: ReceiverCount? {
-        get { state.context.countReceivers }
-        set { state.context.countReceivers = newValue }
-    }
     /// What the core wants written, sent and read.
     public internal(set) var effects = RaftEffects()
     var delivery = Delivery()
-    var proposals = Proposals()
-    /// Clients that wait for elements, on a leader.
-    var waiters = Waiters()
-    var backlog = ReadBacklog()
-    /// WATCHes, which wait longer than other reads.
-    var watches = ReadBacklog()
-    var readIndex = ReadIndexRequests()
-    var inbound = InboundStreams()
-    var loadAhead = LoadAhead()
-    var consistencyCheck = ConsistencyCheckBoard()
-    /// Times of the entries in flight, for INFO.
-    public internal(set) var timeline = WriteTimeline()
-    /// How often this replica learned of a new leader, or of the same one again after it had none.
-    public internal(set) var leaderChanges = 0
-    /// Whether reads of this turn relied on the lease.
-    var usedLease = false
     /// The loader of the snapshot that is becoming the state. Nothing is applied meanwhile.
     var loader: StateImageLoader?
-    /// Approximate log bytes of the entries applied since the last snapshot.
-    public internal(set) var loggedBytes = 0
-    /// The last image had no memory for old values. Nothing is applied during the next one, so that it needs none.
-    var pausesForImage = false
-    /// Committed entries are being read back from disk.
-    var isFetching = false
-    /// How often that has failed in a row.
-    private var failedFetches = 0
-    /// More entries are committed than one turn may apply.
-    public internal(set) var hasMoreToApply = false
-    /// The backlog has reads that can be answered in the next turn.
-    public internal(set) var hasMoreToServe = false
     var random: SeededGenerator
-    /// Runs scripts while this replica leads.
-    var machine: ScriptMachine
-    /// What scripts may still execute in this turn, in instructions of Lua. The node sets it before `lead`.
-    public var scriptInstructions = 0
+
+    // The roles. All but the first two are idle on a follower.
+    public var applier: Applier
+    public var reader = Reader()
+    public var inbound = InboundStreams()
+    public var proposer = Proposer()
+    public var scripts: ScriptRunner
+    var waiters = Waiters()
+    var lockRetries = LockRetries()
+    public internal(set) var evictor = Evictor()
+    public var checker = ConsistencyChecker()
+
+    /// How often this replica learned of a new leader, or of the same one again after it had none.
+    public internal(set) var leaderChanges = 0
     /// The replica is arriving on this node or leaving it, so clients should not be sent here for it.
     public var isMoving = false
-    /// The flushes up to this entry are not news: they were reported, or were in the log at the start.
-    var reportedFlushes: LogIndex
-
-    private var scratch = ByteBuffer()
     private let addressOnly = AddressOnly()
 
     /// - Parameters:
@@ -82,11 +51,22 @@ public struct Replica: ~Copyable {
         core: consuming RaftCore, state: consuming ReplicatedState, seed: UInt64,
         scriptMemory: ScriptMemory = ScriptMemory()
     ) {
-        machine = ScriptMachine(memory: scriptMemory)
-        reportedFlushes = core.lastIndex
+        scripts = ScriptRunner(memory: scriptMemory)
+        applier = Applier(lastIndex: core.lastIndex)
         self.core = core
         self.state = state
         random = SeededGenerator(seed: seed)
+    }
+
+    /// Where commands note what they do to keys; nil while nobody wants to know.
+    public var events: KeyspaceEvents? {
+        get { state.context.events }
+        set { state.context.events = newValue }
+    }
+    /// For PUBLISH in scripts.
+    public var countReceivers: ReceiverCount? {
+        get { state.context.countReceivers }
+        set { state.context.countReceivers = newValue }
     }
 
     public var group: GroupID { state.group }
@@ -101,10 +81,27 @@ public struct Replica: ~Copyable {
     /// Whether the state can be read and entries can be applied to it.
     public var hasState: Bool { !isLoading && !lacksState }
 
+    /// Whether a script spans several turns. The state must not be read meanwhile.
+    public var isRunningScript: Bool { scripts.isRunning }
+    /// Whether scripts wait, or one runs. The leader proposes nothing else then.
+    public var isHeldByScripts: Bool { proposer.pending.hasScripts || isRunningScript }
+
+    /// Whether cross-group transactions are open, or commands wait for their locks.
+    public var hasTransactions: Bool {
+        state.hasLocks || !state.transactions.decisions.isEmpty || !state.lockQueue.isEmpty
+            || !waiters.lockedOut.isEmpty
+    }
+
+    /// Log time for an entry that is proposed now, or for a read under the lease. Nil while the node has no cluster
+    /// clock: commands wait then.
+    public func logTime(at moment: Moment) -> LogTime? { state.logTime(at: moment) }
+
     /// A digest of the whole state, for comparing replicas at equal `applied`; nil while the state is incomplete.
     public func stateHash() -> UInt64? {
         hasState && !isWitness && !isRunningScript ? state.hash() : nil
     }
+
+    mutating func abandonScripts() { scripts.abandon(lastIndex: core.lastIndex, &state) }
 
     // MARK: Applying
 
@@ -112,7 +109,7 @@ public struct Replica: ~Copyable {
     ///
     /// - Parameters:
     ///   - here: this node as an origin of commands.
-    ///   - answerRoom: the longest answer, in bytes, that this node may give.
+    ///   - replyLimit: the longest reply, in bytes, that this node may give.
     ///   - readBytesMax: of entries that are read back from disk at once.
     /// - Returns: whether any was applied.
     public mutating func applyCommitted(
@@ -120,129 +117,41 @@ public struct Replica: ~Copyable {
     ) -> Bool {
         delivery.here = here
         delivery.replyLimit = replyLimit
+        applier.hasMoreToApply = false
+        guard hasState, !isRunningScript else { return false }
         let before = state.applied
-        if let missing = applyCommitted(&allowance) {
-            fetchCommitted(from: missing, maxBytes: readBytesMax)
+        if let missing = applier.apply(&allowance, isLeader: isLeader, core, &state, &delivery) {
+            applier.fetch(from: missing, maxBytes: readBytesMax, &core, &effects)
         }
         guard state.applied > before else { return false }
-        timeline.applied(upTo: state.applied)
-        // After SCRIPT FLUSH or FUNCTION FLUSH.
-        machine.dropCache(
-            ofScripts: state.context.scripts.scriptCount == 0,
-            ofFunctions: state.context.scripts.functionCount == 0)
+        proposer.timeline.applied(upTo: state.applied)
+        scripts.dropFlushed(state)
         return true
     }
 
-    /// Returns the first entry that must be fetched from disk, if it is missing in memory.
-    private mutating func applyCommitted(_ allowance: inout ApplyAllowance) -> LogIndex? {
-        hasMoreToApply = false
-        guard hasState, !isRunningScript else { return nil }
-        if pausesForImage, state.context.keyspace.isImaging { return nil }
-        let tier = tier
-        if let tier, let records = loadAhead.fetched {
-            guard !loadAhead.holds(state.applied + 1, tier, isLeader: isLeader) else { return nil }
-            loadAhead.fetched = nil
-            if let failure = applyFetched(records.span) { state.failure = failure }
-        }
-        while state.failure == nil, !isPaused {
-            if let tier, loadAheadOfApply(tier) { return nil }
-            guard state.applied < core.commit else { break }
-            let next = state.applied + 1
-            var work = scratch.take()
-            let found = Self.copyEntry(core.log, at: next, into: &work, allowance: &allowance)
-            guard case .copied(let kind, let version) = found else {
-                scratch = work
-                hasMoreToApply = found == .mustWait
-                return hasMoreToApply || isFetching ? nil : next
-            }
-            state.apply(
-                kind: kind, version: version, index: next, payload: work.readable, &delivery)
-            loggedBytes += work.count + ReplicationLimits.entryLogOverhead
-            work.removeAll()
-            scratch = work
-        }
-        return nil
-    }
-
-    private enum NextEntry: Equatable {
-        case copied(kind: UInt8, version: UInt8)
-        case notInMemory, mustWait
-    }
-
-    /// Copies an entry's payload, so that the log and the state are not borrowed at once.
-    private static func copyEntry(
-        _ log: borrowing RaftLog, at index: LogIndex, into work: inout ByteBuffer,
-        allowance: inout ApplyAllowance
-    ) -> NextEntry {
-        guard let entry = log.entry(at: index) else { return .notInMemory }
-        // A fragment is only appended to the others, which takes as long as executing a fraction of its bytes.
-        let isFragment = entry.kindRaw == EntryKind.fragment.rawValue
-        let cost =
-            isFragment
-            ? entry.payload.count / ApplyAllowance.fragmentDivisor : entry.payload.count
-        guard allowance.take(cost) else { return .mustWait }
-        work.append(entry.payload)
-        return .copied(kind: entry.kindRaw, version: entry.version)
-    }
-
-    /// Asks for committed entries that are no longer in memory.
-    private mutating func fetchCommitted(from index: LogIndex, maxBytes: Int) {
-        isFetching = true
-        _ = core.requestEntries(
-            from: index, upTo: core.commit, maxBytes: maxBytes, effects: &effects)
-    }
-
     /// Applies committed entries that were read back from disk; nil: they could not be. Returns why the node cannot
-    /// go on, if it cannot.
+    /// continue, if it cannot.
     public mutating func applyFetched(_ records: Span<UInt8>?, of fetch: LogFetch) -> String? {
-        isFetching = false
-        guard let records else {
-            // A snapshot was installed in the meantime and covers these entries.
-            if fetch.from < core.log.firstIndex { return nil }
-            // The next `applyCommitted` requests them again.
-            failedFetches += 1
-            guard failedFetches >= ReplicationLimits.fetchAttemptsMax else { return nil }
-            return "committed entries of \(group) cannot be read back"
-        }
-        failedFetches = 0
-        return applyFetched(records)
+        applier.finish(
+            fetch, records, isLeader: isLeader, hasState: hasState, core, &state, &delivery)
     }
 
-    private mutating func applyFetched(_ records: Span<UInt8>) -> String? {
-        isFetching = false
-        var entries = EntryRecords(records)
-        do throws(DecodeError) {
-            while let entry = try entries.next() {
-                if let tier, entry.index == state.applied + 1, hasState,
-                    loadAheadOfApply(records, tier)
-                {
-                    (loadAhead.fetched, isFetching) = (
-                        SharedBytes(ByteBuffer(copying: records)), true
-                    )
-                    break
-                }
-                applyFetched(entry)
-            }
-        } catch {
-            return "committed entries of \(group) are damaged: \(error)"
-        }
-        return nil
+    /// The flushes that were applied since the last call, except in a replay of the log.
+    ///
+    /// - Parameter clock: the cluster clock, in milliseconds.
+    public mutating func takeFlushes(clock: Int64?) -> [AppliedFlush] {
+        applier.takeFlushes(clock: clock, isLeader: isLeader, &state)
     }
 
-    private mutating func applyFetched(_ entry: borrowing EntryView) {
-        guard state.failure == nil, hasState, !isPaused,
-            entry.index == state.applied + 1, entry.index <= core.commit
-        else { return }
-        guard entry.term == core.log.term(at: entry.index) else {
-            state.failure =
-                "entry \(entry.index) of \(group) in the log on disk is of term \(entry.term), and not the one that is committed"
-            return
-        }
-        loggedBytes += entry.payload.count + ReplicationLimits.entryLogOverhead
-        state.apply(
-            kind: entry.kindRaw, version: entry.version, index: entry.index, payload: entry.payload,
-            &delivery)
+    /// The digests of this replica's consistency checks, for the leader.
+    public mutating func takeCheckDigests() -> [(index: LogIndex, digest: UInt64)] {
+        guard !delivery.checkDigests.isEmpty else { return [] }
+        defer { delivery.checkDigests.removeAll(keepingCapacity: true) }
+        return delivery.checkDigests
     }
+
+    /// Sets how this replica records the use of keys.
+    public func track(_ usage: UsageTracking) { state.context.keyspace.usage = usage }
 
     /// Frees a slice of what FLUSHALL, UNLINK, splits and the like left behind; whether there is more.
     public mutating func reclaim(budget: Int) -> Bool {
@@ -275,6 +184,46 @@ public struct Replica: ~Copyable {
         swap(&taken.bytes, &state.context.reply.bytes)
     }
 
+    // MARK: Quiescence
+
+    /// Whether work remains, so that the next turn should run at once.
+    public var hasWork: Bool {
+        applier.hasMoreToApply || reader.hasMoreToServe || isRunningScript
+            || isLeader && waiters.hasWork(core, state)
+    }
+
+    /// Whether turns may leave this replica out: see `RaftCore.mayQuiesce`. The node must also wake it for its
+    /// `nextExpiry`, and when the arguments of `lead` change.
+    ///
+    /// - Parameter isAlone: as for `lead`.
+    public func mayQuiesce(isAlone: Bool, _ moment: Moment) -> Bool {
+        guard hasState, state.applied == core.lastIndex, moment.clock != nil else { return false }
+        guard !hasClients, !hasEvents, !state.context.keyspace.hasPendingCleanup else {
+            return false
+        }
+        // A witness that leads is looking for a successor.
+        if core.isLeader, isWitness || !isAlone && checker.hasMoreToCheck(state) { return false }
+        return core.mayQuiesce(now: moment.now, liveness: moment.liveness)
+    }
+
+    private var hasClients: Bool {
+        hasReplies || proposer.pendingBytes > 0 || isHeldByScripts || !reader.isEmpty
+            || !reader.readIndex.waiting.isEmpty || hasBusyWaiters || placedReadCount > 0
+            || hasTransactions || !proposer.timeline.isEmpty
+    }
+
+    /// Clients that only wait for an element need nothing until an entry comes.
+    private var hasBusyWaiters: Bool {
+        waiters.hasDue || isLeader && waiters.hasWork(core, state) || !waiters.ending.isEmpty
+            || waiters.hasSilentClients
+    }
+
+    /// Whether `takeEvents` has something to tell.
+    private var hasEvents: Bool {
+        effects.roleChanged || effects.leaderChanged || effects.membersChanged || effects.removed
+            || effects.changeEnded != nil
+    }
+
     // MARK: Invariants
 
     /// - Parameters:
@@ -286,15 +235,13 @@ public struct Replica: ~Copyable {
         invariant(!isLoading || state.failure == nil, "a state that failed is being loaded")
         invariant(hasState || state.applied == 0, "entries are applied to an incomplete state")
         invariant(!hasReplies, "a reply that nobody delivers")
-        proposals.checkInvariants(isLeader: isLeader)
+        proposer.checkInvariants(isLeader: isLeader)
+        invariant(isLeader || !isRunningScript, "a follower runs scripts")
         invariant(isLeader || state.context.changes == nil, "a follower tracks watched keys")
         waiters.checkInvariants(isLeader: isLeader)
-        backlog.checkInvariants()
-        watches.checkInvariants()
-        readIndex.checkInvariants()
+        reader.checkInvariants()
         inbound.checkInvariants()
-        consistencyCheck.checkInvariants()
-        timeline.checkInvariants()
+        checker.checkInvariants()
         delivery.placed.checkInvariants()
         invariant(
             isRunningScript == state.context.keyspace.isSpeculating,

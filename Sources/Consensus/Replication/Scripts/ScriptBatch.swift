@@ -88,18 +88,9 @@ struct ScriptBatch: ~Copyable {
 
     /// The number of commands with scripts in some runs.
     static func scriptCount(in runs: Span<UInt8>) -> Int {
-        var reader = ByteReader(runs)
         var count = 0
-        do throws(DecodeError) {
-            while reader.remaining > 0 {
-                let header = try RunHeader(from: &reader)
-                for _ in 0..<header.count {
-                    let command = try LoggedCommand(from: &reader)
-                    if command.flags.contains(.scripted) { count += 1 }
-                }
-            }
-        } catch {
-            invariantFailed("a checked run cannot be read: \(error)")
+        LoggedCommand.forEach(inRuns: runs) { command, _, _ in
+            if command.flags.contains(.scripted) { count += 1 }
         }
         return count
     }

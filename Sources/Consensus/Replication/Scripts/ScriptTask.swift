@@ -68,20 +68,14 @@ struct ScriptTask: ~Copyable {
     /// The words of the command in progress: in a transaction, those of the queued one.
     var command: [[UInt8]] {
         var decoder = ArgumentDecoder()
-        var words: [[UInt8]] = []
         do throws(DecodeError) {
             _ = try decoder.decode(arguments.readable)
             let whole = decoder.request(over: arguments.readable)
-            guard isTransaction else {
-                for position in 0..<whole.count { words.append(whole[position].copied) }
-                return words
-            }
+            guard isTransaction else { return whole.copied }
             let queued = whole[max(first, next - 1)]
             var inner = ArgumentDecoder()
             _ = try inner.decode(queued)
-            let request = inner.request(over: queued)
-            for position in 0..<request.count { words.append(request[position].copied) }
-            return words
+            return inner.request(over: queued).copied
         } catch {
             invariantFailed("a script's command cannot be read: \(error)")
         }

@@ -1,5 +1,5 @@
-public import Bytes
-public import Cluster
+internal import Bytes
+internal import Cluster
 internal import Commands
 public import Raft
 internal import Store
@@ -61,94 +61,5 @@ extension ReplicatedState {
     mutating func own(_ range: SlotRange) {
         slots = range
         context.keyspace.own(range)
-    }
-}
-
-extension Replica {
-    /// The group that the newest applied entry has split off. Nothing more is applied until it is taken.
-    public mutating func takeSplitChild() -> SplitChild? {
-        guard let splitChild = delivery.splitChild.take() else { return nil }
-        hasMoreToApply = state.applied < core.commit
-        return splitChild
-    }
-
-    /// Logs that the slots from `slot` on go to a new group. False when that is not possible yet.
-    public mutating func proposeSplit(
-        into group: GroupID, at slot: HashSlot, _ moment: Moment
-    ) -> Bool {
-        if !isClosedForSplit {
-            // The group was reopened before the map showed the split.
-            proposeClosing(at: slot, moment)
-            return false
-        }
-        guard isDrained, propose(.split, into: group, at: slot, moment) else { return false }
-        // This leader will not see writes to the keys that leave.
-        state.context.changes?.invalidate(before: core.lastIndex)
-        waiters.checkAll(after: core.lastIndex)
-        return true
-    }
-
-    /// Logs that the group takes no new cross-group transactions, because it is to be split at `slot`. Does nothing while
-    /// that is not possible: watch `isClosedForSplit`.
-    public mutating func proposeClosing(at slot: HashSlot, _ moment: Moment) {
-        _ = propose(.closing, into: .system, at: slot, moment)
-    }
-
-    /// Logs that the group takes cross-group transactions again, likewise.
-    public mutating func proposeReopening(_ moment: Moment) {
-        _ = propose(.closing, into: .system, at: SplitPayload.noSplit, moment)
-    }
-
-    private mutating func propose(
-        _ kind: EntryKind, into group: GroupID, at slot: HashSlot, _ moment: Moment
-    ) -> Bool {
-        // A script must not see its keys vanish.
-        guard !isRunningScript, hasAppliedSplitEntries, let time = logTime(at: moment) else {
-            return false
-        }
-        var payload = ByteBuffer()
-        SplitPayload(time: time, group: group, slot: slot).encode(into: &payload)
-        guard propose(kind, payload.readable, moment) else { return false }
-        proposals.splitIndex = core.lastIndex
-        return true
-    }
-
-    /// Whether no entry is in flight that closes, reopens or splits the group, of this leader or an earlier one.
-    private var hasAppliedSplitEntries: Bool {
-        proposals.splitIndex <= state.applied && core.log.term(at: state.applied) == core.term
-    }
-
-    /// Whether the group refuses new cross-group transactions, as of the applied entries.
-    public var isClosedForSplit: Bool { state.transactions.isClosed }
-
-    /// Whether no transaction holds locks. In a closed group that lasts until this leader reopens it.
-    public var isDrained: Bool { hasAppliedSplitEntries && !state.hasLocks }
-
-    /// Whether a transaction has held its locks for `age` or longer.
-    public func hasLocks(olderThan age: Interval, _ moment: Moment) -> Bool {
-        guard let now = logTime(at: moment) else { return state.hasLocks }
-        return state.transactions.expiryLimit <= now.time - age.milliseconds
-    }
-
-    /// Has a removed replica apply its log as far as a committed entry proves it to be committed: see
-    /// `RaftCore.learnCommitted`.
-    public mutating func replay(upTo index: LogIndex, term: Term) {
-        let before = core.commit
-        core.learnCommitted(index, term: term, effects: &effects)
-        if core.commit > before { hasMoreToApply = true }
-    }
-
-    /// Has a replica of a new group seek election before the others, because its node leads the old group.
-    public mutating func campaignSoon(now: Instant) { core.campaignSoon(now: now) }
-
-    /// Drops the keys of a group that was split off again while the log was replayed, and lives on its own.
-    public mutating func discard(_ splitChild: SplitChild) {
-        state.discard(splitChild.take())
-    }
-}
-
-extension ReplicatedState {
-    fileprivate mutating func discard(_ other: consuming ReplicatedState) {
-        context.keyspace.discard(&other.context.keyspace)
     }
 }

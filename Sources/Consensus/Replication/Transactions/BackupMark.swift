@@ -33,10 +33,8 @@ extension Replica {
     public mutating func takeMark() -> Bool {
         guard state.mark.isReached else { return false }
         state.mark.isReached = false
-        hasMoreToApply = state.applied < core.commit
+        applier.hasMoreToApply = state.applied < core.commit
         return true
     }
 
-    /// Whether the node must act on the newest applied entry before the next one.
-    var isPaused: Bool { delivery.splitChild != nil || state.mark.isReached }
 }

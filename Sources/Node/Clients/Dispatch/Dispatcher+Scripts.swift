@@ -6,7 +6,7 @@ internal import Raft
 internal import Replication
 internal import Routing
 
-/// Scripts that do not write are reads: see `Replica+ScriptReads`.
+/// Scripts that do not write are reads: see `ScriptRunner+Reads`.
 extension Dispatcher {
     /// Sends EVAL, EVALSHA, FCALL or a read-only variant as a read if it is likely to be one, and otherwise as a write.
     mutating func sendScript(

@@ -87,7 +87,7 @@ extension Groups {
         let run = try checkedRun(
             &reader, from: peer, isRead: false, needing: &version, hasScripts: &hasScripts, peers)
         let boot = peers.origin(of: peer)?.boot ?? 0
-        switch replicas[group].judge(header, from: peer, boot: boot, isRead: false) {
+        switch replicas[group].inbound.judge(header, from: peer, boot: boot, isRead: false) {
         case .ignore: return
         case .gap:
             sendForwardRefused(
@@ -99,7 +99,7 @@ extension Groups {
             || awaitsMemory(context)
             || !addProposal(group, run: run, hasScripts: hasScripts, &peers, context)
         {
-            replicas[group].spoilStream(of: peer, isRead: false)
+            replicas[group].inbound.spoil(peer, isRead: false)
             sendForwardRefused(
                 to: peer, group: group, term: header.term, stream: header.stream, &peers, context)
         }
@@ -185,7 +185,7 @@ extension Groups {
         let header = try ForwardHeader(from: &reader)
         let group = GroupID(header.group)
         guard replicas[group].leads(in: header.term),
-            replicas[group].backlogBytes < EngineLimits.readBacklogBytesMax
+            replicas[group].reader.backlogBytes < EngineLimits.readBacklogBytesMax
         else {
             sendForwardRefused(
                 to: peer, group: group, term: header.term, stream: header.stream, &peers, context)
@@ -196,7 +196,7 @@ extension Groups {
         let run = try checkedRun(
             &reader, from: peer, isRead: true, needing: &version, hasScripts: &hasScripts, peers)
         let boot = peers.origin(of: peer)?.boot ?? 0
-        switch replicas[group].judge(header, from: peer, boot: boot, isRead: true) {
+        switch replicas[group].inbound.judge(header, from: peer, boot: boot, isRead: true) {
         case .ignore: return
         case .gap:
             sendForwardRefused(
@@ -205,12 +205,12 @@ extension Groups {
         case .take: beginStream(header, .readReply, to: peer, &peers)
         }
         guard version <= context.cluster.clusterVersion else {
-            replicas[group].spoilStream(of: peer, isRead: true)
+            replicas[group].inbound.spoil(peer, isRead: true)
             sendForwardRefused(
                 to: peer, group: group, term: header.term, stream: header.stream, &peers, context)
             return
         }
-        if !replicas[group].hasBacklog,
+        if !replicas[group].reader.hasBacklog,
             replicas[group].canReadByLease(now: context.now.boot, liveness: context.liveness),
             try readForPeer(run, of: header.stream, group: group, &context)
         {
@@ -333,7 +333,8 @@ extension Groups {
         for peer in peers.all {
             sendForwardRefused(
                 to: peer.id, group: group, term: replicas[group].core.term,
-                stream: replicas[group].currentStream(of: peer.id, isRead: false), &peers, context)
+                stream: replicas[group].inbound.current(of: peer.id, isRead: false), &peers, context
+            )
         }
     }
 
@@ -410,7 +411,7 @@ extension Groups {
             context.diagnostics.count(.leaseReadsTakenBack)
             sendForwardRefused(
                 to: peer, group: group, term: replicas[group].core.term,
-                stream: replicas[group].currentStream(of: peer, isRead: true), &peers, context)
+                stream: replicas[group].inbound.current(of: peer, isRead: true), &peers, context)
         }
     }
 
@@ -426,12 +427,12 @@ extension Groups {
                 to: peer, group: group, term: request.term, stream: request.stream, &peers, context)
             return
         }
-        replicas[group].add(request, from: peer)
+        replicas[group].reader.readIndex.add(request, from: peer)
     }
 
     mutating func sendIndexReplies(_ group: GroupID, _ peers: inout Peers) {
-        guard replicas[group].hasIndexReplies else { return }
-        for reply in replicas[group].takeIndexReplies() {
+        guard replicas[group].reader.readIndex.hasReplies else { return }
+        for reply in replicas[group].reader.readIndex.takeReplies() {
             peers.send(.readIndexReply, of: group, to: reply.peer, in: .client) {
                 reply.frame.encode(into: &$0)
             }

@@ -144,7 +144,7 @@ extension Groups {
             Replica(
                 core: core, state: state, seed: context.random.next(),
                 scriptMemory: context.scriptMemory))
-        replicas[group].adopt(context.access.users)
+        replicas[group].scripts.users = context.access.users
         if context.cluster.mayLackEntries { replicas[group].silence(now: context.now.boot) }
         if doubtsLog(of: group, context) { replicas[group].distrustLog(now: context.now.boot) }
         events.append(.replicaAdded(group))

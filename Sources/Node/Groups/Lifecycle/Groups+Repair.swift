@@ -59,15 +59,15 @@ extension Groups {
     /// - Parameter isCaughtUp: false if the node has stopped waiting for the missing entries.
     public mutating func resumeVoting(isCaughtUp: Bool, _ context: borrowing NodeContext) {
         for group in replicas.ids {
-            replicas[group].endSilence(
+            replicas[group].core.endSilence(
                 now: context.now.boot, startedAt: context.diagnostics.startedAt)
-            if !isCaughtUp, !doubtsLog(of: group, context) { replicas[group].trustLog() }
+            if !isCaughtUp, !doubtsLog(of: group, context) { replicas[group].core.trustLog() }
         }
     }
 }
 
 /// Sends consistency check digests to the leader, and its verdict to the replicas: see
-/// `Replica+ConsistencyCheck.swift`.
+/// `ConsistencyChecker`.
 extension Groups {
     /// Sends the digests of this node's replica to the leader.
     mutating func reportConsistencyChecks(
@@ -101,10 +101,10 @@ extension Groups {
     ) {
         let all = replicas[group].core.members.all
         let members = replicas[group].withKeys(all).count
-        let contradicted = replicas[group].judge(
-            digest: digest, of: node, at: index, members: members)
+        let contradicted = replicas[group].checker.add(
+            digest, of: node, at: index, members: members)
         // A witness breaks ties in elections, but not here.
-        if members < all.count, replicas[group].isCheckTied(at: index, members: members) {
+        if members < all.count, replicas[group].checker.isTied(at: index, members: members) {
             context.log(.warning, "state-diverged group=\(group) index=\(index) node=unknown")
         }
         for node in contradicted {

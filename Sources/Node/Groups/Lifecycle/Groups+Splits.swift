@@ -189,7 +189,7 @@ extension Groups {
             snapshots.groups[group].holder == nil, !splits.needLog(of: group),
             replicas.leader(of: .system, context) != nil,
             !splits.isBackingOff(group, now: context.now.boot),
-            !replicas[group].hasLocks(olderThan: drainTimeout(context), context.moment)
+            !replicas[group].state.hasLocks(olderThan: drainTimeout(context), context.moment)
         else { return false }
         let commit = replicas[group].core.commit
         return replicas[group].core.followers.allSatisfy {
@@ -254,7 +254,7 @@ extension Groups {
         snapshots.add(child, [], isInherited: false)
         snapshots.want(child)
         splits.begin(child, from: parent)
-        if replicas[parent].isLeader { replicas[child].campaignSoon(now: context.now.boot) }
+        if replicas[parent].isLeader { replicas[child].core.campaignSoon(now: context.now.boot) }
         context.log(.notice, "group-created group=\(child) from=\(parent) after=\(index)")
     }
 

@@ -91,7 +91,7 @@ struct MemoryPressure {
             {
                 fresh.append(group)
             } else {
-                staleBytes += replicas[group].liveKeyBytes
+                staleBytes += replicas[group].state.liveKeyBytes
             }
         }
         return fresh
@@ -108,7 +108,7 @@ struct MemoryPressure {
     ) {
         guard context.access.isCurrent, let time = context.clusterTime else { return }
         let groups = groups.filter { !replicas[$0].state.context.keyspace.isEmpty }
-        let sizes = groups.map { replicas[$0].liveKeyBytes }
+        let sizes = groups.map { replicas[$0].state.liveKeyBytes }
         let total = sizes.reduce(0, +)
         guard total > 0 else { return }
         let waited = context.now.boot - progressAt

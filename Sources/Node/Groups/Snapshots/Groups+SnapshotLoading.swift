@@ -158,7 +158,7 @@ extension Groups {
         snapshots.dropUnread(group)
         // Pending reads of the log are useless now, and other entries may soon replace the ones being read.
         wal.forgetReads(of: group)
-        replicas[group].forgetReads()
+        replicas[group].applier.cancelFetch()
         replicas[group].forgetState()
         lackState(group, reason, peers, &context)
     }

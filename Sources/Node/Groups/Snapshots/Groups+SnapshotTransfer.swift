@@ -40,7 +40,7 @@ extension Groups {
         snapshots.stopSending(group, to: peer)
         if let at = peers.index(of: peer), peers[at].snapshotRetryAt > context.now.boot {
             // The follower's disk was too full for the last snapshot.
-            replicas[group].snapshotFailed(at: peer)
+            replicas[group].core.snapshotFailed(at: peer)
             return
         }
         if replicas[group].core.witnesses.contains(peer) {
@@ -55,11 +55,11 @@ extension Groups {
             // only if it reaches `floor`: a shorter one would be useless too, and written again and
             // again.
             if replicas[group].state.applied >= floor { snapshots.want(group) }
-            replicas[group].snapshotFailed(at: peer)
+            replicas[group].core.snapshotFailed(at: peer)
             return
         }
         if awaitsSnapshot(of: group, for: peer, lacking: 1, peers, context) {
-            return replicas[group].snapshotFailed(at: peer)
+            return replicas[group].core.snapshotFailed(at: peer)
         }
         context.log(.notice, "snapshot-send id=\(stored.id) peer=\(context.name(of: peer))")
         snapshots.send(
@@ -92,12 +92,12 @@ extension Groups {
         of group: GroupID, _ peers: borrowing Peers, _ context: borrowing NodeContext
     ) {
         for learner in replicas[group].core.members.learners {
-            snapshots.moveBudget.charge(replicas[group].takeThrottledBytes(of: learner))
+            snapshots.moveBudget.charge(replicas[group].core.takeThrottledBytes(of: learner))
             guard replicas[group].core.isSendingBacklog(to: learner), let map = context.map,
                 let down = downNodesIfLimited(map, peers, context),
                 isMereMove(of: group, to: learner, map, down: down)
             else { continue }
-            replicas[group].throttle(learner, toBytes: snapshots.moveBudget.allowance)
+            replicas[group].core.throttle(learner, toBytes: snapshots.moveBudget.allowance)
         }
     }
 
@@ -132,7 +132,7 @@ extension Groups {
         guard let group = group(of: id) else { return }
         guard let bytes else {
             for sending in snapshots.groups[group].sending where sending.id == id {
-                replicas[group].snapshotFailed(at: sending.peer)
+                replicas[group].core.snapshotFailed(at: sending.peer)
             }
             snapshots.stopSending(id)
             return
@@ -183,7 +183,7 @@ extension Groups {
                 at: peer, index: progress.offset, now: context.now.boot)
         case .failed:
             snapshots.stopSending(group, to: peer)
-            replicas[group].snapshotFailed(at: peer)
+            replicas[group].core.snapshotFailed(at: peer)
             if let at = peers.index(of: peer) {
                 peers.failedToStore(at, retryAt: context.now.boot + Self.snapshotRetryTime)
             }
@@ -207,7 +207,7 @@ extension Groups {
             let timeout = sending.isOutline ? Self.outlineSilenceTime : Self.silenceTime
             guard !isMine || sending.heardAt + timeout <= context.now.boot else { continue }
             snapshots.stopSending(group, to: sending.peer)
-            if isMine { replicas[group].snapshotFailed(at: sending.peer) }
+            if isMine { replicas[group].core.snapshotFailed(at: sending.peer) }
         }
     }
 
@@ -372,7 +372,7 @@ extension Groups {
         guard
             isSnapshotCheaper(than: fetch.from, upTo: newest, of: group, for: peer, peers, context)
         else { return false }
-        replicas[group].preferSnapshot(for: peer, upTo: newest)
+        replicas[group].core.preferSnapshot(for: peer, upTo: newest)
         return true
     }
 
@@ -425,7 +425,7 @@ extension Groups {
         guard replicas[group].hasState,
             replicas[group].state.applied >= max(1, replicas[group].core.snapshotFloor(of: peer)),
             let header = snapshotHeader(of: group, context)
-        else { return replicas[group].snapshotFailed(at: peer) }
+        else { return replicas[group].core.snapshotFailed(at: peer) }
         let outline = replicas[group].state.outline()
         var file = ByteBuffer()
         var writer = SnapshotFileWriter(header, into: &file)
@@ -445,7 +445,7 @@ extension Groups {
     /// Handles a data node that needs entries older than this witness's log. It must wait for another data node's
     /// snapshot.
     mutating func refuseSnapshot(of group: GroupID, to peer: NodeID, _ context: inout NodeContext) {
-        replicas[group].snapshotFailed(at: peer)
+        replicas[group].core.snapshotFailed(at: peer)
         guard snapshots.isFirstRefusal(group, in: replicas[group].core.term) else { return }
         context.log(
             .warning,

@@ -117,7 +117,7 @@ extension Groups {
     private func isDue(_ group: GroupID, _ context: borrowing NodeContext) -> Bool {
         let newest = snapshots.groups[group].newestIndex
         guard replicas[group].state.applied > newest else { return false }
-        if replicas[group].loggedBytes >= context.walBytesMax / 3 { return true }
+        if replicas[group].applier.loggedBytes >= context.walBytesMax / 3 { return true }
         // Its first snapshot has failed. Until it has one, its parent can neither write nor receive any.
         if splits.unsaved[group] != nil, context.capacity.onDisk == .ample { return true }
         if waitsToCut(group) { return false }
@@ -220,7 +220,7 @@ extension Groups {
     private mutating func writeSnapshot(_ context: borrowing NodeContext) {
         guard let taking = snapshots.taking else { return }
         let group = taking.group
-        let grown = taking.growth(to: replicas[group].loggedBytes)
+        let grown = taking.growth(to: replicas[group].applier.loggedBytes)
         var budget = min(
             max(context.limits.snapshotBytesPerTurn, EngineLimits.snapshotBytesPerLogged * grown),
             EngineLimits.snapshotBytesPerTurnMax)
@@ -244,7 +244,7 @@ extension Groups {
     func outrunsSnapshot(_ group: GroupID, _ context: borrowing NodeContext) -> Bool {
         guard let taking = snapshots.taking, taking.group == group else { return false }
         let written = taking.given * SnapshotLimits.chunkBytes
-        return replicas[group].loggedBytes > context.walBytesMax + written / 2
+        return replicas[group].applier.loggedBytes > context.walBytesMax + written / 2
     }
 
     // MARK: Ending
@@ -370,7 +370,7 @@ extension Groups {
     }
 
     mutating func cutLog(of group: GroupID, after target: LogIndex, _ context: inout NodeContext) {
-        replicas[group].compact(upTo: target)
+        replicas[group].core.compact(upTo: target)
         snapshots.logCut(group, after: target)
         context.log(
             .notice,

@@ -298,7 +298,7 @@ extension Router {
         }
         for group in replicas.active
         where replicas[group].isLeader && replicas[group].hasTransactions {
-            let orphans = replicas[group].openTransactions { id, since in
+            let orphans = replicas[group].state.openTransactions { id, since in
                 since < limit || !alive.contains(id.origin)
             }
             for orphan in orphans { coordinator(&context).end(orphan, in: group) }

@@ -34,7 +34,7 @@ extension InfoReport {
             all.append(("storage_load_usec", tier.statistics.loadTimes))
         }
         for group in engine.groups.replicas.ids {
-            let timeline = engine.groups.replicas[group].timeline
+            let timeline = engine.groups.replicas[group].proposer.timeline
             all += [
                 ("queue_usec_group\(group.raw)", timeline.queue),
                 ("sync_usec_group\(group.raw)", timeline.fsync),

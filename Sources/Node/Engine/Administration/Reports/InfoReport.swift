@@ -422,7 +422,7 @@ enum InfoReport {
         }
         lines += engine.membership.clockLines(engine.context)
         if let group = engine.groups.replicas.ids.data.first {
-            let timeline = engine.groups.replicas[group].timeline
+            let timeline = engine.groups.replicas[group].proposer.timeline
             for (name, phase) in [
                 ("queue", timeline.queue), ("fsync", timeline.fsync),
                 ("replicate", timeline.replicate), ("apply", timeline.apply),

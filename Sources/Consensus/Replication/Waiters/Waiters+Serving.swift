@@ -1,24 +1,22 @@
-public import Bytes
+internal import Bytes
 internal import Commands
 internal import PeerProtocol
 internal import RESP
 internal import Raft
 internal import Store
 
-/// The leader's part in blocking commands: see `Waiters`.
-extension Replica {
-    /// Takes a node's news of its waiting clients, as leader: see `WaiterNews`.
-    ///
-    /// - Parameter refusal: why commands that add data must not do so now.
-    public mutating func receive(
-        news: Span<UInt8>, from origin: Origin, refusing refusal: GrowthRefusal?, now: Instant
+/// Decides from the state and the next entry which waiters are served, and replies to their nodes.
+extension Waiters {
+    /// See `Replica.receive(news:)`.
+    mutating func receive(
+        news: Span<UInt8>, from origin: Origin, refusing refusal: GrowthRefusal?, now: Instant,
+        _ core: borrowing RaftCore, _ state: inout ReplicatedState, _ delivery: inout Delivery
     ) throws(DecodeError) {
-        invariant(isLeader, "a follower is told who waits")
-        if waiters.term != core.term { waiters = Waiters(term: core.term) }
+        if term != core.term { self = Waiters(term: core.term) }
         var reader = ByteReader(news)
         let epoch = try reader.readVarint()
-        waiters.replied(try NumberSet(from: &reader), by: origin, epoch: epoch)
-        waiters.heard(from: origin.node, now: now)
+        replied(try NumberSet(from: &reader), by: origin, epoch: epoch)
+        heard(from: origin.node, now: now)
         while reader.remaining > 0 {
             guard let kind = WaiterNews(rawValue: try reader.read()) else {
                 throw .invalid("waiter")
@@ -30,17 +28,20 @@ extension Replica {
             case .begins:
                 let waited = try reader.readVarint()
                 let since = now - .microseconds(Int64(clamping: min(waited, 1 << 50)))
-                try add(id, try reader.readLengthPrefixed(), since: since, refusing: refusal)
+                try register(
+                    id, try reader.readLengthPrefixed(), since: since, refusing: refusal, core,
+                    &state, &delivery)
             case .ends:
-                waiters.end(id)
-                if waiters.hasReply(id) { tellUnserved(id) }
-            case .isGone: waiters.finish(id)
+                end(id)
+                if hasReply(id) { replyUnserved(id, &state, &delivery) }
+            case .isGone: finish(id)
             }
         }
     }
 
-    private mutating func add(
-        _ id: WaiterID, _ bytes: Span<UInt8>, since: Instant, refusing refusal: GrowthRefusal?
+    private mutating func register(
+        _ id: WaiterID, _ bytes: Span<UInt8>, since: Instant, refusing refusal: GrowthRefusal?,
+        _ core: borrowing RaftCore, _ state: inout ReplicatedState, _ delivery: inout Delivery
     ) throws(DecodeError) {
         var reader = ByteReader(bytes)
         let command = try LoggedCommand(from: &reader)
@@ -55,21 +56,21 @@ extension Replica {
         else {
             throw .invalid("waiter's command")
         }
-        if let known = waiters[id] {
-            if known.hasWaited { tell(id, .waits) }
+        if let known = self[id] {
+            if known.hasWaited { replyWaiting(id, &state, &delivery) }
             return
         }
         // Over several groups a wait is expensive even if it is never served.
         if state.sampler.countCommand() { state.sampler.sample(request, .command) }
         // Commands that are being tried out may fill the key, and are in no entry yet.
-        let lastIndex = core.lastIndex + (isRunningScript ? 1 : 0)
+        let lastIndex = core.lastIndex + (state.isSpeculating ? 1 : 0)
         if let refusal, spec.flags.contains(.denyoom), !command.flags.contains(.hasWaited) {
             var refused = ByteBuffer()
             LoggedCommand.encodeHead(
                 flags: command.flags.union(.growthRefused), database: Int(command.database),
                 argumentBytes: 1, into: &refused)
             refused.append(refusal.rawValue)
-            waiters.add(
+            add(
                 id, refused.copyBytes(), since: since, queues: [], target: 0,
                 lastIndex: lastIndex)
             return
@@ -84,7 +85,7 @@ extension Replica {
             target = Self.queue(key.hash(request[position]), database: database, kind)
         }
         let group = spec.awaitedGroup(of: request).map { key.hash(request[$0]) }
-        waiters.add(
+        add(
             id, bytes.copied, since: since, queues: queues, group: group,
             isShared: spec.awaits == .stream && group == nil, target: target, lastIndex: lastIndex)
     }
@@ -97,67 +98,71 @@ extension Replica {
 
     // MARK: The end of a turn
 
-    /// Whether a waiter can be looked after in another turn at once.
-    public var hasWaitersToCheck: Bool {
-        guard isLeader, !waiters.isEmpty else { return false }
-        return waiters.hasCheck(applied: state.applied)
-            || waiters.ending.contains { id in
-                guard let end = waiters[id]?.end else { return false }
+    /// Whether `update` has work that needs no further event.
+    func hasWork(_ core: borrowing RaftCore, _ state: borrowing ReplicatedState) -> Bool {
+        guard !isEmpty else { return false }
+        return hasCheck(applied: state.applied)
+            || ending.contains { id in
+                guard let end = self[id]?.end else { return false }
                 return end.index <= state.applied && end.round ?? .max <= core.confirmedReadRound
             }
     }
 
     /// Finds the waiters that the next entry must name, and ends waits.
-    mutating func lookAfterWaiters(_ moment: Moment) {
-        removeServed()
-        updateSilentNodes(moment)
-        if !delivery.lockedOut.isEmpty || !waiters.lockedOut.isEmpty { checkLockedOut() }
-        while let subject = waiters.takeCheck(applied: state.applied) {
+    mutating func update(
+        _ moment: Moment, _ core: inout RaftCore, _ state: inout ReplicatedState,
+        _ delivery: inout Delivery
+    ) {
+        guard !isEmpty || !delivery.served.isEmpty || !delivery.lockedOut.isEmpty else { return }
+        removeServed(&delivery)
+        updateSilentNodes(here: delivery.here, lastIndex: core.lastIndex, moment)
+        if !delivery.lockedOut.isEmpty || !lockedOut.isEmpty { checkLockedOut(&state, &delivery) }
+        while let subject = takeCheck(applied: state.applied) {
             switch subject {
-            case .waiter(let id): check(id)
-            case .queue(let queue): check(queue: queue)
+            case .waiter(let id): check(id, &state, &delivery)
+            case .queue(let queue): check(queue: queue, &state)
             }
         }
         // From the back, where `remove` looks first.
-        for id in waiters.ending.reversed() { proceed(toEnd: id, moment) }
+        for id in ending.reversed() { proceed(toEnd: id, moment, &core, &state, &delivery) }
     }
 
     /// A node is silent after an election timeout without a heartbeat. News count as a sign of life, too: a node
     /// whose disk stalls sends no heartbeats, but its clients must still be able to time out.
-    private mutating func updateSilentNodes(_ moment: Moment) {
-        let here = delivery.here.node
-        waiters.updateSilentNodes(lastIndex: core.lastIndex) { node, heardAt in
-            node == here || moment.now < heardAt + moment.liveness.promise
+    private mutating func updateSilentNodes(here: Origin, lastIndex: LogIndex, _ moment: Moment) {
+        updateSilentNodes(lastIndex: lastIndex) { node, heardAt in
+            node == here.node || moment.now < heardAt + moment.liveness.promise
                 || moment.liveness.isUp(NodeID(node), now: moment.now)
         }
     }
 
-    private mutating func check(queue: UInt64) {
-        if waiters.isShared(queue) {
+    private mutating func check(queue: UInt64, _ state: inout ReplicatedState) {
+        if isShared(queue) {
             // Those who wait for later entries must not take the space of the others.
-            for id in waiters.all(in: queue) where wouldReply(id) { waiters.serve(id) }
-        } else if let first = waiters.first(in: queue), wouldReply(first) {
-            waiters.fill(queue, with: .max)
+            for id in all(in: queue) where wouldReply(id, &state) { serve(id) }
+        } else if let first = first(in: queue), wouldReply(first, &state) {
+            fill(queue, with: .max)
         }
     }
 
     /// Looks at the waiters whose keys were locked, and at those behind them.
-    private mutating func checkLockedOut() {
+    private mutating func checkLockedOut(_ state: inout ReplicatedState, _ delivery: inout Delivery)
+    {
         for id in delivery.lockedOut {
-            waiters.lockOut(id)
+            lockOut(id)
             // That was no last try.
-            if waiters[id]?.end != nil { waiters.update(Waiters.End(), of: id) }
+            if self[id]?.end != nil { update(Waiters.End(), of: id) }
         }
         delivery.lockedOut.removeAll()
-        for id in waiters.takeLockedOut() where !meetsLock(id) {
-            check(id)
-            for queue in waiters[id]?.queues ?? [] { check(queue: queue) }
+        for id in takeLockedOut() where !meetsLock(id, &state) {
+            check(id, &state, &delivery)
+            for queue in self[id]?.queues ?? [] { check(queue: queue, &state) }
         }
     }
 
     /// Whether a transaction has locked one of a waiter's keys. The waiter is checked again later then.
-    private mutating func meetsLock(_ id: WaiterID) -> Bool {
-        guard state.hasLocks, let bytes = waiters[id]?.command else { return false }
+    private mutating func meetsLock(_ id: WaiterID, _ state: inout ReplicatedState) -> Bool {
+        guard state.hasLocks, let bytes = self[id]?.command else { return false }
         var reader = ByteReader(bytes.span)
         guard let command = try? LoggedCommand(from: &reader) else {
             invariantFailed("a checked command cannot be read")
@@ -165,50 +170,51 @@ extension Replica {
         guard (try? state.awaitedKeys(of: command, id.number, from: id.origin)) != nil else {
             return false
         }
-        waiters.lockOut(id)
+        lockOut(id)
         return true
     }
 
-    private mutating func removeServed() {
-        for id in delivery.served { waiters.remove(id) }
+    private mutating func removeServed(_ delivery: inout Delivery) {
+        for id in delivery.served { remove(id) }
         delivery.served.removeAll(keepingCapacity: true)
     }
 
     /// Looks at a new waiter, now that everything is applied that was proposed before it came.
-    private mutating func check(_ id: WaiterID) {
-        guard let waiter = waiters[id] else { return }
-        if replyAgain(id) || meetsLock(id) { return }
+    private mutating func check(
+        _ id: WaiterID, _ state: inout ReplicatedState, _ delivery: inout Delivery
+    ) {
+        guard let waiter = self[id] else { return }
+        if replyAgain(id, &state, &delivery) || meetsLock(id, &state) { return }
         var lastIDs: [StreamID] = []
-        if wouldReply(id, &lastIDs) { return waiters.serve(id) }
-        if !lastIDs.isEmpty { waiters.fix(id, Self.fixed(waiter.command, lastIDs)) }
-        if !waiter.hasWaited { waiters.hasWaited(id) }
-        tell(id, .waits)
+        if wouldReply(id, &lastIDs, &state) { return serve(id) }
+        if !lastIDs.isEmpty { fix(id, Self.fixed(waiter.command, lastIDs)) }
+        if !waiter.hasWaited { hasWaited(id) }
+        replyWaiting(id, &state, &delivery)
     }
 
     /// Replies to a waiter that was served, and whose node has not seen the reply.
-    private mutating func replyAgain(_ id: WaiterID) -> Bool {
+    private mutating func replyAgain(
+        _ id: WaiterID, _ state: inout ReplicatedState, _ delivery: inout Delivery
+    ) -> Bool {
         let (number, origin) = (id.number, id.origin.ofWaiters)
         guard state.deduplication.isFinished(number, of: origin) else { return false }
         let start = state.context.reply.bytes.count
         let isKept = state.deduplication.keepsReply(of: number, origin: origin)
         guard isKept || id.origin == delivery.here else {
             // Its node may not have applied the entry with the reply yet. So this goes through the log, behind it.
-            if var end = waiters[id]?.end {
+            if var end = self[id]?.end {
                 end.index = .max
-                waiters.update(end, of: id)
+                update(end, of: id)
             }
-            waiters.serve(id)
+            serve(id)
             return true
         }
         if isKept {
             state.deduplication.appendReply(
                 of: number, origin: origin, to: &state.context.reply.bytes)
         }
-        delivery.replies.append(
-            CommandReply(
-                origin: id.origin, sequence: number, status: isKept ? .complete : .evicted,
-                queue: .waiters, start: start, count: state.context.reply.bytes.count - start))
-        waiters.remove(id)
+        deliver(isKept ? .complete : .evicted, to: id, from: start, state, &delivery)
+        remove(id)
         return true
     }
 
@@ -234,64 +240,79 @@ extension Replica {
     }
 
     /// Tells a waiter's node that it waits, and with which command if that is another one now.
-    private mutating func tell(_ id: WaiterID, _ status: ReplyStatus) {
+    private func replyWaiting(
+        _ id: WaiterID, _ state: inout ReplicatedState, _ delivery: inout Delivery
+    ) {
         let start = state.context.reply.bytes.count
-        if let waiter = waiters[id], waiter.isFixed {
+        if let waiter = self[id], waiter.isFixed {
             state.context.reply.bytes.append(waiter.command.span)
         }
+        deliver(.waits, to: id, from: start, state, &delivery)
+    }
+
+    /// The wait has ended without an element, as of the node's epoch.
+    private func replyUnserved(
+        _ id: WaiterID, _ state: inout ReplicatedState, _ delivery: inout Delivery
+    ) {
+        let start = state.context.reply.bytes.count
+        state.context.reply.bytes.append(varint: epoch(of: id.origin))
+        deliver(.unserved, to: id, from: start, state, &delivery)
+    }
+
+    private func deliver(
+        _ status: ReplyStatus, to id: WaiterID, from start: Int, _ state: borrowing ReplicatedState,
+        _ delivery: inout Delivery
+    ) {
         delivery.replies.append(
             CommandReply(
                 origin: id.origin, sequence: id.number, status: status, queue: .waiters,
                 start: start, count: state.context.reply.bytes.count - start))
     }
 
-    /// The wait has ended without an element, as of the node's epoch.
-    private mutating func tellUnserved(_ id: WaiterID) {
-        let start = state.context.reply.bytes.count
-        state.context.reply.bytes.append(varint: waiters.epoch(of: id.origin))
-        delivery.replies.append(
-            CommandReply(
-                origin: id.origin, sequence: id.number, status: .unserved, queue: .waiters,
-                start: start, count: state.context.reply.bytes.count - start))
-    }
-
     /// Ends a wait when this replica certainly leads, everything proposed before is applied, and there is
     /// still nothing for the client. Otherwise an element that was there all the time could be missed.
-    private mutating func proceed(toEnd id: WaiterID, _ moment: Moment) {
-        guard var end = waiters[id]?.end, core.committedInTerm else { return }
+    private mutating func proceed(
+        toEnd id: WaiterID, _ moment: Moment, _ core: inout RaftCore,
+        _ state: inout ReplicatedState, _ delivery: inout Delivery
+    ) {
+        guard var end = self[id]?.end, core.committedInTerm else { return }
         // Nobody has seen its keys empty yet.
-        if waiters[id]?.hasWaited == false, meetsLock(id) {
-            return waiters.update(Waiters.End(), of: id)
+        if self[id]?.hasWaited == false, meetsLock(id, &state) {
+            return update(Waiters.End(), of: id)
         }
         guard let round = end.round else {
             let hasLease = core.holdsLease(now: moment.now, liveness: moment.liveness)
             end.round = hasLease ? 0 : core.beginReadRound()
             end.index = core.lastIndex
-            waiters.update(end, of: id)
-            if hasLease, end.index <= state.applied { proceed(toEnd: id, moment) }
+            update(end, of: id)
+            if hasLease, end.index <= state.applied {
+                proceed(toEnd: id, moment, &core, &state, &delivery)
+            }
             return
         }
         guard round <= core.confirmedReadRound, end.index <= state.applied else { return }
-        if replyAgain(id) { return }
-        if !end.isLastTry, wouldReply(id) {
+        if replyAgain(id, &state, &delivery) { return }
+        if !end.isLastTry, wouldReply(id, &state) {
             end.isLastTry = true
             end.index = .max
-            waiters.update(end, of: id)
-            waiters.serve(id)
+            update(end, of: id)
+            serve(id)
             return
         }
-        waiters.finish(id)
-        tellUnserved(id)
+        finish(id)
+        replyUnserved(id, &state, &delivery)
     }
 
-    private mutating func wouldReply(_ id: WaiterID) -> Bool {
+    private mutating func wouldReply(_ id: WaiterID, _ state: inout ReplicatedState) -> Bool {
         var ignored: [StreamID] = []
-        return !meetsLock(id) && wouldReply(id, &ignored)
+        return !meetsLock(id, &state) && wouldReply(id, &ignored, &state)
     }
 
     /// Whether a waiter's command would be answered now. Sets `lastIDs` as in `BlockingAttempt`.
-    private mutating func wouldReply(_ id: WaiterID, _ lastIDs: inout [StreamID]) -> Bool {
-        guard let waiter = waiters[id] else { return false }
+    private mutating func wouldReply(
+        _ id: WaiterID, _ lastIDs: inout [StreamID], _ state: inout ReplicatedState
+    ) -> Bool {
+        guard let waiter = self[id] else { return false }
         do throws(DecodeError) {
             var reader = ByteReader(waiter.command.span)
             let command = try LoggedCommand(from: &reader)
@@ -304,38 +325,30 @@ extension Replica {
 
     // MARK: Entries
 
-    /// Puts the waiters in front of the next entry's commands that these may serve. Returns who they are.
-    mutating func nameWaiters(_ moment: Moment) -> [WaiterID] {
-        removeServed()
-        updateSilentNodes(moment)
-        var runs = ByteBuffer()
-        swap(&runs, &proposals.runs)
-        do throws(DecodeError) {
-            var reader = ByteReader(runs.readable)
-            while reader.remaining > 0 {
-                let header = try RunHeader(from: &reader)
-                for _ in 0..<header.count {
-                    try noteFilling(by: try LoggedCommand(from: &reader), from: header.origin)
-                }
-            }
-        } catch {
-            invariantFailed("a checked run cannot be read: \(error)")
+    /// Prepends to an entry's runs the waiters that its commands may serve. Returns who they are.
+    mutating func prepend(
+        to runs: inout ByteBuffer, _ moment: Moment, _ entry: NextEntry,
+        _ state: borrowing ReplicatedState, _ delivery: inout Delivery
+    ) -> [WaiterID] {
+        guard !isEmpty || hasDue else { return [] }
+        removeServed(&delivery)
+        updateSilentNodes(here: entry.leader, lastIndex: entry.index - 1, moment)
+        LoggedCommand.forEach(inRuns: runs.readable) { command, origin, _ in
+            try noteFilling(by: command, from: origin, entry, state)
         }
-        guard waiters.hasDue else {
-            proposals.runs = runs
-            return []
-        }
-        let capacity = ReplicationLimits.entryBytesMax - runs.count - RunHeader.encodedBytesMax
-        let named = waiters.choose(
-            for: core.lastIndex + 1, applied: state.applied, limit: capacity,
-            into: &proposals.runs)
-        proposals.runs.append(runs.readable)
-        if proposals.runs.isEmpty { waiters.takeBack([], lastIndex: core.lastIndex) }
+        guard hasDue else { return [] }
+        let commands = runs.take()
+        let capacity = ReplicationLimits.entryBytesMax - commands.count - RunHeader.encodedBytesMax
+        let named = choose(for: entry.index, applied: state.applied, limit: capacity, into: &runs)
+        runs.append(commands.readable)
+        if runs.isEmpty { takeBack([], lastIndex: entry.index - 1) }
         return named
     }
 
     /// Whether a write may take elements that an earlier command of the batch has added for waiters.
-    func overtakesWaiters(_ write: Request, _ spec: CommandSpec, database: Int) -> Bool {
+    func isOvertaken(
+        by write: Request, _ spec: CommandSpec, database: Int, _ state: borrowing ReplicatedState
+    ) -> Bool {
         if case .everyGroup(.scripts) = spec.scope { return false }
         if case .everyGroup = spec.scope { return true }
         var filled: Int?
@@ -346,7 +359,7 @@ extension Replica {
             let digest = state.sessionKey.hash(write[position])
             // Reading a stream takes nothing from the clients of XREAD.
             for kind in [Awaited.list, .sortedSet]
-            where waiters.isFilled(Self.queue(digest, database: database, kind)) {
+            where isFilled(Self.queue(digest, database: database, kind)) {
                 overtakes = true
             }
         }
@@ -354,33 +367,28 @@ extension Replica {
     }
 
     mutating func noteFilling(
-        by command: borrowing LoggedCommand, from origin: Origin
+        by command: borrowing LoggedCommand, from origin: Origin, _ entry: NextEntry,
+        _ state: borrowing ReplicatedState
     ) throws(DecodeError) {
-        guard command.flags.isDisjoint(with: [.abandoned, .growthRefused]) else { return }
         let (kind, database) = (command.kind, Int(command.database))
-        guard command.flags.contains(.large) else {
-            var decoder = ArgumentDecoder()
-            _ = try decoder.decode(command.arguments)
-            noteFilling(by: decoder.request(over: command.arguments), kind, database)
-            return
-        }
-        let reference = try LargeReference(decoding: command.arguments)
-        let reassembly = state.reassembly
-        let isKnown: Void? = reassembly.lend(origin: origin, reference) { request in
-            guard kind.version(for: request) != nil else { return }
-            noteFilling(by: request, kind, database)
+        let isKnown = try state.withRequest(of: command, from: origin) {
+            noteFilling(by: $0, kind, database, entry, state)
         }
         // Its origin may have applied fragments that this leader has not applied yet.
-        if isKnown == nil { waiters.checkAll(after: core.lastIndex + 1) }
+        if !isKnown { checkAll(after: entry.index) }
     }
 
-    mutating func noteFilling(by request: Request, _ kind: CommandKind, _ database: Int) {
+    mutating func noteFilling(
+        by request: Request, _ kind: CommandKind, _ database: Int, _ entry: NextEntry,
+        _ state: borrowing ReplicatedState
+    ) {
         if kind == .step {
-            guard let writes = writes(committedBy: TransactionStep.decoding(request[0]).step) else {
-                return waiters.checkAll(after: core.lastIndex + 1)
-            }
+            guard
+                let writes = entry.writes(
+                    committedBy: TransactionStep.decoding(request[0]).step, state)
+            else { return checkAll(after: entry.index) }
             return Operation.forEach(in: writes.span) { operation, command, _, _ in
-                noteFilling(by: command, .command, operation.database)
+                noteFilling(by: command, .command, operation.database, entry, state)
             }
         }
         let key = state.sessionKey
@@ -391,7 +399,7 @@ extension Replica {
             switch spec.filling(by: command) {
             case .nothing: break
             case .removal:
-                guard waiters.hasGroups else { break }
+                guard hasGroups else { break }
                 if case .everyGroup = spec.scope { mayFillAll = true }
                 spec.keys.forEachKey(of: command) {
                     let digest = key.hash(command[$0])
@@ -412,9 +420,9 @@ extension Replica {
                 }
             }
         }
-        for (queue, count) in fillings { waiters.fill(queue, with: count) }
-        for queue in removals { waiters.fillGroups(of: queue, with: .max) }
-        if mayFillAll { waiters.checkAll(after: core.lastIndex + 1) }
+        for (queue, count) in fillings { fill(queue, with: count) }
+        for queue in removals { fillGroups(of: queue, with: .max) }
+        if mayFillAll { checkAll(after: entry.index) }
     }
 }
 

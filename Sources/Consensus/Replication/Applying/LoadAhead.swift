@@ -13,28 +13,26 @@ internal import Tiering
 /// is loaded by the command itself.
 struct LoadAhead {
     /// The values of the entries up to here were requested.
-    private(set) var scanned: LogIndex = 0
+    private var scanned: LogIndex = 0
     /// Those of them that are not applied yet and had something to load.
     private var entries = Deque<(index: LogIndex, ticket: LoadTicket, bytes: Int)>()
     private var bytes = 0
     /// Covers the reads that are executed between entries (`PlacedReads`).
     var placedTicket: LoadTicket = 0
     /// Covers the scripts of the next batch; nil until their values are requested.
-    var scriptTicket: LoadTicket?
-    /// Entries that were read back from disk, and wait for their values or for spilling.
-    var fetched: SharedBytes?
+    private var scriptTicket: LoadTicket?
 
     /// Forgets the entries that were applied or truncated.
-    mutating func trim(applied: LogIndex, lastIndex: LogIndex) {
+    private mutating func trim(applied: LogIndex, lastIndex: LogIndex) {
         scanned = max(applied, min(scanned, lastIndex))
         while !entries.isEmpty, entries[0].index <= applied { bytes -= entries.removeFirst().bytes }
         while let last = entries.last, last.index > scanned { bytes -= entries.removeLast().bytes }
     }
 
-    func hasCapacity(_ tier: ColdTier) -> Bool { bytes < tier.limits.readAheadBytes }
+    private func hasCapacity(_ tier: ColdTier) -> Bool { bytes < tier.limits.readAheadBytes }
 
     /// Notes that the values of the entry after `scanned` were requested.
-    mutating func add(awaiting awaited: Int, _ tier: ColdTier) {
+    private mutating func add(awaiting awaited: Int, _ tier: ColdTier) {
         scanned += 1
         guard awaited > 0 else { return }
         entries.append((scanned, tier.lastTicket, awaited))
@@ -47,20 +45,19 @@ struct LoadAhead {
         return tier.pressure.holdsWrites || tier.pressure.holdsFollowers && !isLeader
             || max(ticket, placedTicket) > tier.completedTicket
     }
-}
-
-extension Replica {
-    var tier: ColdTier? { state.context.keyspace.tier }
 
     /// Requests values for the entries in memory, and returns whether the next entry must wait before it is applied.
-    mutating func loadAheadOfApply(_ tier: ColdTier) -> Bool {
-        loadAhead.trim(applied: state.applied, lastIndex: core.lastIndex)
-        while loadAhead.scanned < core.lastIndex, loadAhead.hasCapacity(tier),
-            let awaited = Self.requestValues(in: core.log, at: loadAhead.scanned + 1, state)
+    mutating func scanLog(
+        _ tier: ColdTier, isLeader: Bool, _ core: borrowing RaftCore,
+        _ state: borrowing ReplicatedState
+    ) -> Bool {
+        trim(applied: state.applied, lastIndex: core.lastIndex)
+        while scanned < core.lastIndex, hasCapacity(tier),
+            let awaited = Self.requestValues(in: core.log, at: scanned + 1, state)
         {
-            loadAhead.add(awaiting: awaited, tier)
+            add(awaiting: awaited, tier)
         }
-        return loadAhead.holds(state.applied + 1, tier, isLeader: isLeader)
+        return holds(state.applied + 1, tier, isLeader: isLeader)
     }
 
     private static func requestValues(
@@ -71,34 +68,41 @@ extension Replica {
     }
 
     /// The same for entries that were read back from disk.
-    mutating func loadAheadOfApply(_ records: Span<UInt8>, _ tier: ColdTier) -> Bool {
-        loadAhead.trim(applied: state.applied, lastIndex: core.lastIndex)
-        if loadAhead.scanned == state.applied {
-            var entries = EntryRecords(records)
-            while loadAhead.hasCapacity(tier), let entry = try? entries.next() {
-                guard entry.index == loadAhead.scanned + 1 else { continue }
+    mutating func scan(
+        _ records: Span<UInt8>, _ tier: ColdTier, isLeader: Bool, _ core: borrowing RaftCore,
+        _ state: borrowing ReplicatedState
+    ) -> Bool {
+        trim(applied: state.applied, lastIndex: core.lastIndex)
+        if scanned == state.applied {
+            var records = EntryRecords(records)
+            while hasCapacity(tier), let entry = try? records.next() {
+                guard entry.index == scanned + 1 else { continue }
                 let awaited = state.requestValues(ofEntry: entry.payload, kind: entry.kindRaw)
-                loadAhead.add(awaiting: awaited, tier)
+                add(awaiting: awaited, tier)
             }
         }
-        return loadAhead.holds(state.applied + 1, tier, isLeader: isLeader)
+        return holds(state.applied + 1, tier, isLeader: isLeader)
     }
 
     /// Requests the values that the waiting scripts declare, and returns whether their batch must wait for them.
-    mutating func loadAheadOfScripts() -> Bool {
-        guard let tier else { return false }
-        if loadAhead.scriptTicket == nil {
-            let awaited = state.requestValues(ofRuns: proposals.runs.readable)
-            loadAhead.scriptTicket = awaited > 0 ? tier.lastTicket : 0
+    mutating func scanScripts(in runs: borrowing ByteBuffer, _ state: borrowing ReplicatedState)
+        -> Bool
+    {
+        guard let tier = state.tier else { return false }
+        if scriptTicket == nil {
+            let awaited = state.requestValues(ofRuns: runs.readable)
+            scriptTicket = awaited > 0 ? tier.lastTicket : 0
         }
-        guard loadAhead.scriptTicket ?? 0 <= tier.completedTicket else { return true }
-        loadAhead.scriptTicket = nil
+        guard scriptTicket ?? 0 <= tier.completedTicket else { return true }
+        scriptTicket = nil
         return false
     }
 }
 
 // Each of these returns the bytes that execution would have to wait for. What they cannot read, they leave to it.
 extension ReplicatedState {
+    var tier: ColdTier? { context.keyspace.tier }
+
     fileprivate func requestValues(ofEntry payload: Span<UInt8>, kind: UInt8) -> Int {
         var reader = ByteReader(payload)
         guard kind == EntryKind.commands.rawValue, context.keyspace.mayHaveColdValues,
@@ -125,9 +129,7 @@ extension ReplicatedState {
 
     private func requestValues(
         of command: borrowing LoggedCommand, _ decoder: inout ArgumentDecoder
-    )
-        throws(DecodeError) -> Int
-    {
+    ) throws(DecodeError) -> Int {
         guard command.flags.isDisjoint(with: [.large, .abandoned, .growthRefused]),
             command.kind != .returned
         else { return 0 }

@@ -2,7 +2,7 @@ internal import Bytes
 internal import Commands
 internal import DequeModule
 internal import PeerProtocol
-public import RESP
+internal import RESP
 internal import Raft
 internal import Store
 internal import Tiering
@@ -151,53 +151,6 @@ struct PlacedReads: ~Copyable {
         }
         invariant(number <= lastNumber, "a placed read's number will be given twice")
         invariant(total == bytes.count, "placed reads miscount their arguments")
-    }
-}
-
-extension Replica {
-    /// Whether reads may be placed among writes here: this replica applies what is committed, and without much delay.
-    public var takesPlacedReads: Bool {
-        hasState && state.failure == nil && !isFetching && core.leader != nil
-            && core.commit - state.applied <= ReplicationLimits.placedReadLagMax
-    }
-
-    /// Keeps a read until the node's write with the number `place` is applied. The reply bears the
-    /// number that is returned.
-    ///
-    /// - Parameter previous: the client's previous write; 0 if that is answered.
-    public mutating func place(
-        _ request: Request, after previous: UInt64, before place: UInt64,
-        flags: LoggedCommand.Flags, database: Int
-    ) -> UInt64 {
-        if let tier, case .found(let spec) = CommandTable.resolve(request),
-            state.context.requestValues(of: request, spec, in: database) > 0
-        {
-            loadAhead.placedTicket = tier.lastTicket
-        }
-        return delivery.placed.append(
-            request, after: previous, before: place, flags: flags, database: database)
-    }
-
-    public var placedReadBytes: Int { delivery.placed.byteCount }
-    /// The number of reads that are neither answered nor taken back.
-    public var placedReadCount: Int { delivery.placed.count }
-
-    /// A placed read: see `place`. Places never decrease.
-    public func placedRead(at position: Int) -> (number: UInt64, place: UInt64, previous: UInt64) {
-        let read = delivery.placed[position]
-        return (read.number, read.place, read.previous)
-    }
-
-    /// A placed read that is given back, with its arguments in binary form.
-    public typealias TakenRead = (
-        number: UInt64, flags: LoggedCommand.Flags, database: Int, arguments: [UInt8]
-    )
-
-    /// Gives placed reads back. Their positions must ascend.
-    public mutating func takePlacedReads(at positions: [Int]) -> [TakenRead] {
-        delivery.placed.take(positions).map { read, arguments in
-            (read.number, read.flags, read.database, arguments)
-        }
     }
 }
 

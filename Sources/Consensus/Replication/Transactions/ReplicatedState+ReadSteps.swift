@@ -1,71 +1,41 @@
-public import Bytes
+internal import Bytes
 internal import Commands
 internal import RESP
 internal import Raft
 internal import Store
 
-extension Replica {
-    /// Executes a `ReadStep` of this node's coordinator, and appends the reply. False if the leader must be asked instead.
-    ///
-    /// - Parameters:
-    ///   - needsLease: the step validates, or its reads must be linearizable.
-    ///   - limit: of the reply, in bytes.
-    ///   - moment: its time must have been read after the last event, so that the lease needs no second check.
-    public mutating func perform(
-        readStep step: Span<UInt8>, needsLease: Bool, limit: Int, _ moment: Moment,
-        into output: inout ByteBuffer
-    ) -> Bool {
-        guard hasState, !isWitness, !isRunningScript, state.failure == nil,
-            !needsLease || canReadByLease(now: moment.now, liveness: moment.liveness),
-            let clock = logTime(at: moment)?.time, state.requestValues(ofReadStep: step) == 0
-        else { return false }
-        swap(&state.context.reply.bytes, &output)
-        perform(readStep: step, clock: clock, limit: limit, asLeader: needsLease)
-        swap(&state.context.reply.bytes, &output)
-        return true
-    }
-
-    /// The same for a peer's step, under the lease: see `read`.
-    public mutating func read(
-        step: Span<UInt8>, clock: Int64, limit: Int, into output: inout ByteBuffer
-    ) -> ReadOutcome {
-        guard state.requestValues(ofReadStep: step) == 0 else { return .mustWait }
-        usedLease = true
-        swap(&state.context.reply.bytes, &output)
-        perform(readStep: step, clock: clock, limit: limit, asLeader: true)
-        swap(&state.context.reply.bytes, &output)
-        return .done
-    }
-
-    mutating func perform(readStep step: Span<UInt8>, clock: Int64, limit: Int, asLeader: Bool) {
-        let term = core.log.term(at: state.applied) ?? 0
-        let end =
-            state.context.reply.bytes.count + min(limit, ReplicationLimits.readStepReplyBytesMax)
-        state.context.reply.bytes.append(ReadStep.replyMark)
-        state.context.clock = clock
-        let due = state.context.keyspace.nextExpiry ?? .max
-        if asLeader { state.keepHistory() }
-        let isRead: Void? = try? ReadStep.forEach(in: step) { action, body in
-            state.perform(action, body, (term, due), asLeader: asLeader, replyEnd: end)
-        }
-        invariant(isRead != nil, "a checked read step cannot be read")
-        state.context.reply.limitReply(to: limit)
-    }
-}
-
 extension ReplicatedState {
     /// The term of the last entry that is applied, and the group's next expiry.
-    fileprivate typealias Position = (term: Term, due: Int64)
+    private typealias Position = (term: Term, due: Int64)
+
+    /// Executes a `ReadStep`, and appends the reply.
+    mutating func perform(
+        readStep step: Span<UInt8>, clock: Int64, limit: Int, asLeader: Bool,
+        _ core: borrowing RaftCore
+    ) {
+        let term = core.log.term(at: applied) ?? 0
+        let end =
+            context.reply.bytes.count + min(limit, ReplicationLimits.readStepReplyBytesMax)
+        context.reply.bytes.append(ReadStep.replyMark)
+        context.clock = clock
+        let due = context.keyspace.nextExpiry ?? .max
+        if asLeader { keepHistory() }
+        let isRead: Void? = try? ReadStep.forEach(in: step) { action, body in
+            perform(action, body, (term, due), asLeader: asLeader, replyEnd: end)
+        }
+        invariant(isRead != nil, "a checked read step cannot be read")
+        context.reply.limitReply(to: limit)
+    }
 
     /// Records writes from now on, if that is not being done.
-    fileprivate mutating func keepHistory() {
+    private mutating func keepHistory() {
         let history = context.history ?? WriteHistory(hash: sessionKey, entry: applied)
         history.usedAt = context.clock
         context.history = history
     }
 
     /// Appends the result of one request.
-    fileprivate mutating func perform(
+    private mutating func perform(
         _ action: ReadStep.Action, _ body: Span<UInt8>, _ position: Position, asLeader: Bool,
         replyEnd: Int
     ) {

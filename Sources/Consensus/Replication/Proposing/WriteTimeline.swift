@@ -55,7 +55,7 @@ public struct WriteTimeline {
     mutating func applied(upTo index: LogIndex) { applied = index }
 
     /// The turn ends.
-    mutating func flushed(now: Instant) {
+    public mutating func flushed(now: Instant) {
         replied = 0
         while executed < committed, stamps[executed].index <= applied {
             if let committedAt = stamps[executed].committedAt { apply.record(now - committedAt) }
@@ -68,10 +68,10 @@ public struct WriteTimeline {
     }
 
     /// Whether `flushed` or `sent` may have something to record.
-    var hasReplies: Bool { executed < committed || replied > 0 }
+    public var hasReplies: Bool { executed < committed || replied > 0 }
 
     /// The turn's replies are sent.
-    mutating func sent(now: Instant) {
+    public mutating func sent(now: Instant) {
         guard replied > 0 else { return }
         reply.record(now - repliedAt, times: replied)
         replied = 0

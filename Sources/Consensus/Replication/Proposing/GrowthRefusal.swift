@@ -28,18 +28,10 @@ public enum GrowthRefusal: UInt8 {
         "MISCONF Errors writing to the AOF file: No space left on device"
 }
 
-extension Replica {
-    /// The ceilings for an entry that is proposed now.
-    func ceilings(_ moment: Moment) -> AllocationBudget.Ceilings? {
-        guard let share = moment.memory else { return nil }
-        let reserved = state.transactions.parts.values.reduce(0) { $0 + $1.reservedBytes }
-        return state.context.allocation.ceilings(
-            inTerm: core.term, soft: share.soft - reserved, hard: share.hard - reserved)
-    }
-
+extension GrowthRefusal {
     /// A copy of the run in which every command is marked that must not add data now.
-    func refusingGrowth(
-        _ run: Span<UInt8>, _ reason: GrowthRefusal
+    func mark(
+        _ run: Span<UInt8>, _ state: borrowing ReplicatedState
     ) throws(DecodeError) -> ByteBuffer {
         var reader = ByteReader(run)
         var marked = ByteBuffer()
@@ -48,7 +40,7 @@ extension Replica {
         var decoder = ArgumentDecoder()
         for _ in 0..<header.count {
             let command = try LoggedCommand(from: &reader)
-            let growth = try growth(of: command, from: header.origin, &decoder)
+            let growth = try growth(of: command, from: header.origin, &decoder, state)
             guard growth != .none else {
                 LoggedCommand.encodeHead(
                     command.kind, flags: command.flags, database: Int(command.database),
@@ -63,7 +55,7 @@ extension Replica {
                 command.kind, flags: command.flags.union(.growthRefused),
                 database: Int(command.database), after: command.after,
                 argumentBytes: 1 + (isLarge ? command.arguments.count : 0), into: &marked)
-            marked.append(reason.rawValue + (growth == .transaction ? 1 : 0))
+            marked.append(rawValue + (growth == .transaction ? 1 : 0))
             if isLarge { marked.append(command.arguments) }
         }
         return marked
@@ -75,7 +67,7 @@ extension Replica {
 
     private func growth(
         of command: borrowing LoggedCommand, from origin: Origin,
-        _ decoder: inout ArgumentDecoder
+        _ decoder: inout ArgumentDecoder, _ state: borrowing ReplicatedState
     ) throws(DecodeError) -> Growth {
         if command.flags.contains(.abandoned) { return .none }
         if command.flags.contains(.large) {
@@ -106,6 +98,14 @@ extension Replica {
 }
 
 extension ReplicatedState {
+    /// The ceilings for an entry that is proposed now.
+    func ceilings(inTerm term: Term, _ moment: Moment) -> AllocationBudget.Ceilings? {
+        guard let share = moment.memory else { return nil }
+        let reserved = transactions.parts.values.reduce(0) { $0 + $1.reservedBytes }
+        return context.allocation.ceilings(
+            inTerm: term, soft: share.soft - reserved, hard: share.hard - reserved)
+    }
+
     /// Answers a command that the leader refused.
     mutating func refuse(
         _ command: borrowing LoggedCommand, origin: Origin

@@ -7,7 +7,7 @@ internal import Scripting
 internal import Store
 
 /// Executes the commands with scripts one by one, within the speculative execution of their batch.
-extension Replica {
+extension ScriptRunner {
     enum TaskOutcome {
         case finished
         /// It goes on in the next turn.
@@ -22,15 +22,15 @@ extension Replica {
     private static let bytesPerInstruction = 4
 
     /// Goes on with a command.
-    mutating func run(_ task: inout ScriptTask, _ instructions: inout Int) -> TaskOutcome {
-        if let reply = proposals.killedReply.take() { return fail(&task, with: reply) }
+    mutating func run(_ task: inout ScriptTask, _ state: inout ReplicatedState) -> TaskOutcome {
+        if let reply = killedReply.take() { return fail(&task, with: reply) }
         if task.next == 0, task.sample == nil, state.sampler.countCommand() {
             task.sample = state.sampler.beginSample()
         }
         swap(&state.context.reply, &task.reply)
-        let isDone = execute(&task, &instructions)
+        let isDone = execute(&task, &state)
         swap(&state.context.reply, &task.reply)
-        if !task.effects.lines.isEmpty { task.effects.takeLines(into: &proposals.logLines) }
+        if !task.effects.lines.isEmpty { task.effects.takeLines(into: &logLines) }
         if task.remote?.question != nil {
             machine.abandon()
             return .returned
@@ -56,7 +56,8 @@ extension Replica {
     }
 
     /// Returns false if a script is not finished.
-    private mutating func execute(_ task: inout ScriptTask, _ instructions: inout Int) -> Bool {
+    private mutating func execute(_ task: inout ScriptTask, _ state: inout ReplicatedState) -> Bool
+    {
         var arguments = ByteBuffer()
         swap(&arguments, &task.arguments)
         defer { swap(&arguments, &task.arguments) }
@@ -75,25 +76,25 @@ extension Replica {
             return true
         }
         var isFinished: Bool?
-        repeat { isFinished = step(whole, &task, &instructions) } while isFinished == nil
+        repeat { isFinished = step(whole, &task, &state) } while isFinished == nil
         return isFinished == true
     }
 
     /// Goes on with a script, or begins the next command. Returns nil if there may be more to do, and false
     /// if a script must wait for the next turn.
     private mutating func step(
-        _ request: Request, _ task: inout ScriptTask, _ instructions: inout Int
+        _ request: Request, _ task: inout ScriptTask, _ state: inout ReplicatedState
     ) -> Bool? {
-        if machine.isRunning { return resume(&task, &instructions) ? nil : false }
+        if machine.isRunning { return resume(&task, &state) ? nil : false }
         guard task.isTransaction else {
             if task.next > 0 { return true }
             guard instructions > 0 else { return false }
             task.next = 1
-            begin(request, &task)
+            begin(request, &task, &state)
             instructions -= request.argumentBytes / Self.bytesPerInstruction
             return nil
         }
-        if task.next == 0, !beginTransaction(request, &task) { return true }
+        if task.next == 0, !beginTransaction(request, &task, &state) { return true }
         guard task.next < request.count, task.abortReason == nil, !task.needsOtherGroups else {
             return true
         }
@@ -104,13 +105,15 @@ extension Replica {
             invariantFailed("a queued command that cannot be read")
         }
         task.next += 1
-        begin(decoder.request(over: encoded), &task)
+        begin(decoder.request(over: encoded), &task, &state)
         instructions -= encoded.count / Self.bytesPerInstruction
         return nil
     }
 
     /// Begins the array of replies. False if the conditions of WATCH are not met, or there is no memory.
-    private mutating func beginTransaction(_ request: Request, _ task: inout ScriptTask) -> Bool {
+    private mutating func beginTransaction(
+        _ request: Request, _ task: inout ScriptTask, _ state: inout ReplicatedState
+    ) -> Bool {
         task.first = LoggedTransaction.firstCommand(of: request)
         task.next = task.first
         guard task.next == 1 || state.context.areWatchedUnchanged else {
@@ -123,7 +126,9 @@ extension Replica {
     }
 
     /// Executes a command, or begins its script.
-    private mutating func begin(_ request: Request, _ task: inout ScriptTask) {
+    private mutating func begin(
+        _ request: Request, _ task: inout ScriptTask, _ state: inout ReplicatedState
+    ) {
         guard case .found(let spec) = CommandTable.resolve(request) else {
             invariantFailed("a command in the log that is not in the table")
         }
@@ -132,7 +137,7 @@ extension Replica {
         task.sample?.add(request, spec)
         let seed = task.seeds.next()
         state.context.random = SeededGenerator(seed: seed)
-        if let script = spec.script { return begin(script, request, spec, &task) }
+        if let script = spec.script { return begin(script, request, spec, &task, &state) }
         state.context.database = task.database
         let start = state.context.reply.bytes.count
         state.context.allocation.hasRefused = false
@@ -160,33 +165,35 @@ extension Replica {
     // MARK: Scripts
 
     private mutating func begin(
-        _ script: ScriptCommand, _ request: Request, _ spec: CommandSpec, _ task: inout ScriptTask
+        _ script: ScriptCommand, _ request: Request, _ spec: CommandSpec, _ task: inout ScriptTask,
+        _ state: inout ReplicatedState
     ) {
-        proposals.scriptStartedAt = nil
-        proposals.runsFunction = if case .call = script { true } else { false }
+        startedAt = nil
+        runsFunction = if case .call = script { true } else { false }
         var call = ScriptCall()
         call.isReadOnly = spec.flags.contains(.readonly)
         call.version = state.context.reply.version
         call.database = task.database
-        task.remote = remoteCalls()
+        task.remote = state.remoteCalls()
         call.remote = task.remote
         if let sample = task.sample { call.observer = { sample.add($0, $1) } }
         if task.remote == nil { call.slots = state.slots ?? .all }
         call.time = (state.context.keyspace.logTime - state.context.keyspace.ahead) * 1000
         let isFull = state.context.allocation.isBeyondSoftCeiling
-        call.growthError = (proposals.refusal ?? (isFull ? .memory : nil))?.error
+        call.growthError = (refusal ?? (isFull ? .memory : nil))?.error
         call.isMonitored = task.flags.contains(.monitored)
-        if task.flags.user != 0 { call.user = proposals.users.user(numbered: task.flags.user) }
+        if task.flags.user != 0 { call.user = users.user(numbered: task.flags.user) }
         if task.isTransaction { task.effects.place = task.next - 1 - task.first }
         do {
-            try start(script, request, call, &task)
+            try start(script, request, call, &task, &state)
         } catch {
             state.context.reply.error(text: error.text)
         }
     }
 
     private mutating func start(
-        _ script: ScriptCommand, _ request: Request, _ call: ScriptCall, _ task: inout ScriptTask
+        _ script: ScriptCommand, _ request: Request, _ call: ScriptCall, _ task: inout ScriptTask,
+        _ state: inout ReplicatedState
     ) throws(ScriptProblem) {
         switch script {
         case .evaluate:
@@ -202,34 +209,15 @@ extension Replica {
                 throw ScriptProblem(text: ScriptMachine.error(forUnknown: request))
             }
             machine.start(call, request, body: body.span, named: digest)
-        case .call: callFunction(request, call)
-        case .loadScript: try loadScript(request[2], &task)
-        case .loadLibrary: try loadLibrary(request, &task)
-        case .restoreLibraries: try restoreLibraries(request, &task)
-        }
-    }
-
-    /// Finds the commands of a script that this group cannot execute now; nil if no coordinator could either.
-    func remoteCalls() -> RemoteCalls? {
-        guard let slots = state.slots, slots != .all || state.hasLocks else {
-            return nil
-        }
-        let (transactions, hash) = (state.transactions, state.sessionKey)
-        return RemoteCalls { request, spec in
-            guard case .keyed = spec.scope, ReplicatedState.owns(request, spec, slots),
-                slots == .all || !spec.sortsByForeignKeys(request, isOwn: slots.contains)
-            else {
-                return true
-            }
-            guard !transactions.parts.isEmpty else { return false }
-            var footprint = Footprint()
-            footprint.add(request, spec, hash, in: nil)
-            return transactions.blocks(footprint)
+        case .call: callFunction(request, call, &state)
+        case .loadScript: try loadScript(request[2], &task, &state)
+        case .loadLibrary: try loadLibrary(request, &task, &state)
+        case .restoreLibraries: try restoreLibraries(request, &task, &state)
         }
     }
 
     /// Runs a slice of the interpreter. Returns false if the task cannot go on in this turn.
-    private mutating func resume(_ task: inout ScriptTask, _ instructions: inout Int) -> Bool {
+    private mutating func resume(_ task: inout ScriptTask, _ state: inout ReplicatedState) -> Bool {
         guard instructions > 0 else { return false }
         let progress = machine.resume(instructions: &instructions, &state.context, &task.effects)
         if progress == .paused { return false }
@@ -239,9 +227,11 @@ extension Replica {
         switch (progress, task.pending.take()) {
         case (.finished, nil): break
         case (.finished, .evaluated(let script)):
-            adopt([Array("EVAL".utf8), script, Array("0".utf8)], in: &task)
-        case (.compiled, .loaded(let script, let digest)): adopt(script: script, digest, in: &task)
-        case (.checked(let library), .libraries(let libraries)): add(library, to: libraries, &task)
+            adopt([Array("EVAL".utf8), script, Array("0".utf8)], in: &task, &state)
+        case (.compiled, .loaded(let script, let digest)):
+            adopt(script: script, digest, in: &task, &state)
+        case (.checked(let library), .libraries(let libraries)):
+            add(library, to: libraries, &task, &state)
         case (.refused(let problem), _): state.context.reply.error(text: problem.text)
         case (.aborted(let problem), _):
             task.abortReason = problem.text
@@ -252,7 +242,9 @@ extension Replica {
     }
 
     /// Changes the registry, and logs that: see `ScriptRegistry.adopt`.
-    mutating func adopt(_ change: [[UInt8]], in task: inout ScriptTask) {
+    mutating func adopt(
+        _ change: [[UInt8]], in task: inout ScriptTask, _ state: inout ReplicatedState
+    ) {
         var bytes = ByteBuffer()
         bytes.append(varint: UInt64(change.count))
         for argument in change { bytes.append(lengthPrefixed: argument.span) }
@@ -265,6 +257,23 @@ extension Replica {
                 request, database: 0, version: .two, seed: 0, reply: ByteBuffer().readable)
         } catch {
             invariantFailed("a change of the registry cannot be read: \(error)")
+        }
+    }
+}
+
+extension ReplicatedState {
+    /// Finds the commands of a script that this group cannot execute now; nil if no coordinator could either.
+    func remoteCalls() -> RemoteCalls? {
+        guard let slots, slots != .all || hasLocks else { return nil }
+        let (transactions, hash) = (transactions, sessionKey)
+        return RemoteCalls { request, spec in
+            guard case .keyed = spec.scope, ReplicatedState.owns(request, spec, slots),
+                slots == .all || !spec.sortsByForeignKeys(request, isOwn: slots.contains)
+            else { return true }
+            guard !transactions.parts.isEmpty else { return false }
+            var footprint = Footprint()
+            footprint.add(request, spec, hash, in: nil)
+            return transactions.blocks(footprint)
         }
     }
 }

@@ -3,7 +3,7 @@ public import PeerProtocol
 public import Raft
 
 /// How far a leader has received the streams of commands that other nodes forward to it.
-struct InboundStreams {
+public struct InboundStreams {
     private var origins: [(node: NodeID, writes: InboundStream, reads: InboundStream)] = []
 
     private mutating func position(of node: NodeID) -> Int {
@@ -12,7 +12,10 @@ struct InboundStreams {
         return origins.count - 1
     }
 
-    mutating func judge(
+    /// Checks the next frame of a peer's stream, as leader in the term that the frame names.
+    ///
+    /// - Parameter boot: the peer's process.
+    public mutating func judge(
         _ header: ForwardHeader, from node: NodeID, boot: UInt64, isRead: Bool
     ) -> StreamVerdict {
         let at = position(of: node)
@@ -21,7 +24,8 @@ struct InboundStreams {
             : origins[at].writes.judge(header, boot: boot)
     }
 
-    mutating func spoil(_ node: NodeID, isRead: Bool) {
+    /// The frame that was just accepted could not be used: the peer must begin its stream again.
+    public mutating func spoil(_ node: NodeID, isRead: Bool) {
         guard let at = origins.firstIndex(where: { $0.node == node }) else {
             invariantFailed("a stream is given up that never began")
         }
@@ -34,7 +38,8 @@ struct InboundStreams {
 
     mutating func forget(_ node: NodeID) { origins.removeAll { $0.node == node } }
 
-    func current(of node: NodeID, isRead: Bool) -> UInt64 {
+    /// The stream that is being received from a peer.
+    public func current(of node: NodeID, isRead: Bool) -> UInt64 {
         guard let origin = origins.first(where: { $0.node == node }) else { return 0 }
         return isRead ? origin.reads.current : origin.writes.current
     }
@@ -56,27 +61,6 @@ public enum StreamVerdict {
     case ignore
     /// An earlier frame is missing: the origin must begin again.
     case gap
-}
-
-extension Replica {
-    /// Judges the next frame of a peer's stream, as leader in the term that the frame names.
-    ///
-    /// - Parameter boot: the peer's process.
-    public mutating func judge(
-        _ header: ForwardHeader, from peer: NodeID, boot: UInt64, isRead: Bool
-    ) -> StreamVerdict {
-        inbound.judge(header, from: peer, boot: boot, isRead: isRead)
-    }
-
-    /// The frame that was just accepted could not be used: the peer must begin its stream again.
-    public mutating func spoilStream(of peer: NodeID, isRead: Bool) {
-        inbound.spoil(peer, isRead: isRead)
-    }
-
-    /// The stream that is being received from a peer.
-    public func currentStream(of peer: NodeID, isRead: Bool) -> UInt64 {
-        inbound.current(of: peer, isRead: isRead)
-    }
 }
 
 /// One stream. Its frames are accepted in order, each once.

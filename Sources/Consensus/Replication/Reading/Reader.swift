@@ -1,0 +1,279 @@
+internal import Bytes
+internal import Commands
+internal import PeerProtocol
+internal import RESP
+internal import Raft
+internal import Store
+internal import Tiering
+
+/// Holds the reads that cannot be executed on arrival until they are linearizable, and then executes them.
+public struct Reader: ~Copyable {
+    private var backlog = ReadBacklog()
+    /// WATCHes, which wait longer than other reads.
+    private var watches = ReadBacklog()
+    /// Requests for the read index, this replica's and its followers'.
+    public var readIndex = ReadIndexRequests()
+    /// Whether reads of this turn relied on the lease.
+    var usedLease = false
+    /// The backlog has reads that can be executed in the next turn.
+    private(set) var hasMoreToServe = false
+    private let addressOnly = AddressOnly()
+
+    /// Bytes of the waiting reads, without WATCHes.
+    public var backlogBytes: Int { backlog.byteCount }
+    /// Whether reads other than WATCHes wait.
+    public var hasBacklog: Bool { !backlog.isEmpty }
+    var isEmpty: Bool { backlog.isEmpty && watches.isEmpty }
+
+    mutating func add(
+        _ command: borrowing LoggedCommand, _ sequence: UInt64, from origin: Origin,
+        _ queue: OriginQueue, stream: UInt64
+    ) {
+        if command.flags.contains(.watches) {
+            watches.append(
+                command, sequence: sequence, origin: origin, queue: queue, stream: stream)
+        } else {
+            backlog.append(
+                command, sequence: sequence, origin: origin, queue: queue, stream: stream)
+        }
+    }
+
+    /// The role changed: the origins will send their reads again.
+    mutating func removeAll() {
+        backlog.removeAll()
+        watches.removeAll()
+        readIndex.removeAll()
+    }
+
+    func checkInvariants() {
+        backlog.checkInvariants()
+        watches.checkInvariants()
+        readIndex.checkInvariants()
+    }
+
+    // MARK: Confirming
+
+    /// Whether reads wait that no request for the read index covers, or stale reads need a newer proof.
+    public var needsReadIndex: Bool { backlog.waiting > 0 || readIndex.freshness.isWanted }
+
+    /// Makes one request for all reads that have none, as follower.
+    mutating func requestReadIndex(now: Instant, applied: LogIndex) -> (
+        number: UInt64, wantsTime: Bool
+    ) {
+        let number = readIndex.ask(now: now, applied: applied)
+        backlog.assign(round: number, index: .max)
+        return (number, exchange(&readIndex.isTimeWanted, with: false))
+    }
+
+    mutating func receive(_ reply: ReadIndexReplyFrame) {
+        readIndex.freshness.replied(to: reply.number, index: reply.index)
+        backlog.confirm(round: reply.number, index: reply.index, clock: reply.clock)
+    }
+
+    /// The index that the previous leader sent may belong to a time entry that was lost with it.
+    mutating func followNewLeader() { backlog.forgetRounds() }
+
+    /// Confirms all reads that arrived in this turn: by the lease if it holds, and otherwise by one ReadIndex round.
+    ///
+    /// A WATCH also waits until the last entry is applied. The client's later reads then see
+    /// everything that was proposed before, and the leader compares only what comes after.
+    ///
+    /// - Parameter moment: its time must have been read after the reads arrived.
+    mutating func beginRound(
+        _ moment: Moment, _ core: inout RaftCore, _ state: borrowing ReplicatedState
+    ) {
+        // Commands that are being tried out come before a WATCH, and have no index yet.
+        let hasWatches = watches.waiting > 0 && !state.isSpeculating
+        guard backlog.waiting > 0 || hasWatches, core.committedInTerm else { return }
+        // Under the lease they join the last confirmed round, unless earlier reads wait for a later one.
+        var round = core.confirmedReadRound
+        if round < max(1, backlog.lastRound, watches.lastRound)
+            || !core.holdsLease(now: moment.now, liveness: moment.liveness)
+        {
+            round = core.beginReadRound()
+        }
+        backlog.assign(round: round, index: core.commit)
+        guard hasWatches else { return }
+        watches.assign(round: round, index: core.lastIndex)
+    }
+
+    // MARK: Serving
+
+    /// Replies to confirmed requests for the read index, and unparks the reads whose values are loaded.
+    mutating func prepare(_ core: borrowing RaftCore, _ state: borrowing ReplicatedState) {
+        readIndex.replyToConfirmed(core)
+        hasMoreToServe = false
+        if backlog.hasParked, !state.isSpeculating, let tier = state.tier {
+            backlog.unpark(upTo: tier.completedTicket)
+        }
+    }
+
+    /// Runs `serveBacklog` for the reads, and then for the WATCHes.
+    mutating func serve(
+        clock: Int64?, defersPeers: Bool, _ core: borrowing RaftCore,
+        _ state: inout ReplicatedState, _ delivery: inout Delivery, _ scripts: inout ScriptRunner,
+        _ random: inout SeededGenerator
+    ) -> (reads: Int64?, watches: Int64?) {
+        let ofReads = serveBacklog(
+            clock: clock, defersPeers: defersPeers, core, &state, &delivery, &scripts, &random)
+        guard !watches.isEmpty else { return (ofReads, nil) }
+        swap(&backlog, &watches)
+        defer { swap(&backlog, &watches) }
+        let ofWatches = serveBacklog(
+            clock: clock, defersPeers: defersPeers, core, &state, &delivery, &scripts, &random)
+        return (ofReads, ofWatches)
+    }
+
+    /// Answers waiting reads in order, as long as their round is confirmed and their index is
+    /// applied.
+    ///
+    /// A read that meets a key which has expired by the clock, but not by the log's time, stops
+    /// them all. A leader then assigns its current clock to all waiting reads, which arrived
+    /// before. They are executed with this clock when the log's time has reached it, so that no
+    /// read can meet such a key again. With a newer clock at each attempt, another key would have
+    /// expired each time, for as long as keys expire.
+    ///
+    /// - Parameter clock: the leader's current clock; nil on a follower, whose reads have their
+    ///   own.
+    /// - Returns: on a leader, the time that the log must reach before the first read can continue. A follower
+    ///   requests that time from its leader.
+    private mutating func serveBacklog(
+        clock: Int64?, defersPeers: Bool, _ core: borrowing RaftCore,
+        _ state: inout ReplicatedState, _ delivery: inout Delivery, _ scripts: inout ScriptRunner,
+        _ random: inout SeededGenerator
+    ) -> Int64? {
+        if defersPeers, backlog.first?.origin != delivery.here { return nil }
+        let round = clock == nil ? .max : core.confirmedReadRound
+        while let item = backlog.first {
+            guard item.round > 0, item.round <= round, item.index <= state.applied else {
+                return nil
+            }
+            if clock != nil, let held = item.clock, held > state.context.keyspace.logTime {
+                return held
+            }
+            if !item.wasParked, let tier = state.tier, tier.valueCount > 0 || backlog.hasParked,
+                backlog.requestValuesOfFirst(&state) > 0 || backlog.followsParked(item)
+            {
+                backlog.parkFirst(until: tier.lastTicket)
+                continue
+            }
+            guard let time = item.clock ?? clock else {
+                invariantFailed("a read with an index and without a clock")
+            }
+            let start = state.context.reply.bytes.count
+            if start > ReplicationLimits.replyBytesAtOnce {
+                hasMoreToServe = true
+                return nil
+            }
+            var status: ReplyStatus = state.hasSlots(upTo: item.slotsEnd) ? .complete : .moved
+            if !item.flags.contains(.abandoned), status == .complete {
+                state.context.mode = .read
+                state.context.prepare(item.flags, database: item.database)
+                state.context.clock = time
+                state.context.watchMark =
+                    item.flags.contains(.watches)
+                    ? WatchMark(term: core.term, index: state.applied) : nil
+                state.context.positions =
+                    item.flags.contains(.countsReplicas) && clock != nil
+                    ? ReplicaPositions(
+                        committed: item.index, own: core.durableIndex,
+                        followers: core.followersWithKeys.map(\.match)) : nil
+                state.context.random = SeededGenerator(seed: random.next())
+                state.context.reply.limitReply(to: delivery.replyLimit)
+                let outcome =
+                    item.isStep || item.flags.contains(.scripted)
+                    ? executeFirst(
+                        item, clock: time, limit: delivery.replyLimit, core, &state, &scripts,
+                        &random) : backlog.executeFirst(&state)
+                if outcome == .moved || outcome == .divided { status = .moved }
+                // In the log it gets its turn, and here it would hold up all other reads.
+                if outcome == .needsLog { status = .returned }
+                guard outcome != .pastDue else {
+                    state.context.reply.bytes.truncate(to: start)
+                    if clock != nil {
+                        invariant(item.clock == nil, "a key past due by a time that is in the log")
+                        backlog.hold(at: time)
+                        return time
+                    }
+                    readIndex.isTimeWanted = true
+                    backlog.forgetRounds()
+                    return nil
+                }
+            }
+            let isCut =
+                !item.flags.contains(.abandoned) && status == .complete && state.context.reply.isCut
+            if isCut { state.context.reply.bytes.truncate(to: start) }
+            delivery.replies.append(
+                CommandReply(
+                    origin: item.origin, sequence: item.sequence,
+                    status: isCut ? .tooLong : status,
+                    queue: item.queue, order: item.order,
+                    start: start, count: state.context.reply.bytes.count - start))
+            backlog.removeFirst()
+        }
+        return nil
+    }
+
+    /// Executes the first read of the backlog, a `ReadStep` or a script.
+    private func executeFirst(
+        _ item: ReadBacklog.Item, clock: Int64, limit: Int, _ core: borrowing RaftCore,
+        _ state: inout ReplicatedState, _ scripts: inout ScriptRunner,
+        _ random: inout SeededGenerator
+    ) -> ReplicatedState.WaitedRead {
+        let packed = PackedRequest(backlog.copyFirst())
+        let request = packed.request
+        guard !item.isStep else {
+            state.perform(readStep: request[0], clock: clock, limit: limit, asLeader: true, core)
+            return .done
+        }
+        guard case .found(let spec) = CommandTable.resolve(request) else {
+            invariantFailed("a checked script is not in the table")
+        }
+        // The log tells whether its keys have moved, and lets it wait for locks.
+        guard ReplicatedState.owns(request, spec, state.slots),
+            !state.isLocked(reading: request, spec)
+        else { return .needsLog }
+        let isDone = scripts.read(
+            script: request, spec, flags: item.flags, database: item.database, clock: clock, &state,
+            &random)
+        return isDone ? .done : .needsLog
+    }
+}
+
+extension ReplicatedState {
+    enum WaitedRead {
+        case done
+        /// It met a key that has expired by the clock, but not by the log's time.
+        case pastDue
+        /// Its keys belong to another group. There is no reply.
+        case moved
+        /// Some of them do.
+        case divided
+        /// A transaction has locked some of them, or a script cannot run as a read. There is no reply.
+        case needsLog
+    }
+
+    /// Executes a read that waited.
+    mutating func read(_ arguments: Span<UInt8>) -> WaitedRead {
+        var decoder = ArgumentDecoder()
+        swap(&decoder, &self.arguments)
+        defer { swap(&decoder, &self.arguments) }
+        guard (try? decoder.decode(arguments)) != nil else {
+            context.reply.error("ERR unreadable command")
+            return .done
+        }
+        let request = decoder.request(over: arguments)
+        guard case .found(let spec) = CommandTable.resolve(request), case .some = spec.handler
+        else {
+            context.reply.error("ERR unreadable command")
+            return .done
+        }
+        guard Self.owns(request, spec, slots) else {
+            var own = Footprint()
+            own.add(request, spec, sessionKey, in: slots)
+            return own.keys.isEmpty ? .moved : .divided
+        }
+        if isLocked(reading: request, spec) { return .needsLog }
+        return spec.run(&context, request) == .done ? .done : .pastDue
+    }
+}
