@@ -149,7 +149,9 @@ extension Engine {
             if case .split(let slot) = request {
                 groups.requestSplit(group, at: slot, &peers, &context)
             } else {
-                membership.handle(request, of: group, &groups.replicas, &peers, &context)
+                groups.replicas.withControl {
+                    membership.handle(request, of: group, &$0, &peers, &context)
+                }
             }
         default:
             try groups.receive(frame.kind, frame.body, of: group, from: peer, &peers, &context)

@@ -192,7 +192,9 @@ extension Engine {
             case .snapshotLoaded(let group): router.snapshotLoaded(group, context)
             case .exportRead(let session): clients.wake(session)
             case .request(let request):
-                membership.submit(request: request, &groups.replicas, &peers, &context)
+                groups.replicas.withControl {
+                    membership.submit(request: request, &$0, &peers, &context)
+                }
             }
         }
     }
@@ -209,7 +211,7 @@ extension Engine {
 
     /// Reconciles the cluster with the map: its clock, its nodes, and the members, splits and placement of its groups.
     private mutating func maintainCluster() {
-        membership.endTurn(&groups.replicas, peers, &context)
+        groups.replicas.withControl { membership.endTurn(&$0, peers, &context) }
         if context.cluster.mayLackEntries {
             membership.considerTrust(
                 awaitsSplits: groups.awaitsSplits(context), groups.replicas, &peers, &context)
@@ -233,10 +235,14 @@ extension Engine {
             groups.replicas.contains(.system), !context.isShuttingDown
         else { return }
         // The system group takes one change at a time, so this order is their priority.
-        var isPending = membership.admitNodes(map, &groups.replicas, &peers, &context)
+        var isPending = groups.replicas.withControl {
+            membership.admitNodes(map, &$0, &peers, &context)
+        }
         if groups.reconcile(with: map, peers, &context) { isPending = true }
         handleGroupEvents()
-        if membership.decideChanges(map, &groups.replicas, &peers, &context) { isPending = true }
+        groups.replicas.withControl {
+            if membership.decideChanges(map, &$0, &peers, &context) { isPending = true }
+        }
         if isPending {
             context.reconcile(at: context.now.boot + EngineLimits.reconcileInterval)
         } else if let absence = membership.nextAbsence(map, groups.replicas, peers, context) {
@@ -255,14 +261,16 @@ extension Engine {
             if groups.replicas.contains(group) {
                 groups.replicas.wake(group)
             } else {
-                router.route(group, backpressure, &groups.replicas, &peers, &context)
+                groups.replicas.withIntake {
+                    router.route(group, backpressure, &$0, &peers, &context)
+                }
                 if groups.mayQuiesce { quiesceIfIdle(group) }
             }
         }
         for group in groups.replicas.active {
-            router.route(group, backpressure, &groups.replicas, &peers, &context)
+            groups.replicas.withIntake { router.route(group, backpressure, &$0, &peers, &context) }
             if !groups.replicas[group].isLeader {
-                router.requestReadIndex(group, &groups.replicas, &peers, context)
+                groups.replicas.withIntake { router.requestReadIndex(group, &$0, &peers, context) }
             } else if groups.replicas[group].hasTransactions {
                 router.watchTransactions(context)
             }
@@ -275,7 +283,7 @@ extension Engine {
         }
         groups.endTurn(keyBytes: keyBytes, &peers, &context)
         if peers.watch(&context) {
-            membership.peersWatched(&groups.replicas, &peers, &context)
+            groups.replicas.withControl { membership.peersWatched(&$0, &peers, &context) }
             groups.considerPromises(now: context.now.boot, context)
             // Not in every turn: at the limit it can change with each command.
             let refusal = context.growthRefusal(asLeaderOf: groups.replicas)

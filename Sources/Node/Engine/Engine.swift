@@ -147,7 +147,7 @@ public struct Engine: ~Copyable {
     }
 
     private mutating func diskSpaceChanged() {
-        membership.considerSpace(&groups.replicas, peers, &context)
+        groups.replicas.withControl { membership.considerSpace(&$0, peers, &context) }
         membership.sendHelloAgain(&peers, context)
         // A new snapshot may free space.
         groups.snapshots.checkSoon()

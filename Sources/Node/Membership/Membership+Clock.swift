@@ -17,9 +17,10 @@ extension Membership {
     // MARK: Once a second
 
     mutating func watchClocks(
-        _ replicas: inout LocalReplicas, _ peers: borrowing Peers, _ context: inout NodeContext
+        _ control: inout LeaderControl, _ peers: borrowing Peers, _ context: inout NodeContext
     ) {
-        guard context.now.boot >= clusterClock.checkAt, map != nil, replicas.contains(.system)
+        guard context.now.boot >= clusterClock.checkAt, map != nil,
+            control.replicas.contains(.system)
         else {
             return
         }
@@ -28,20 +29,21 @@ extension Membership {
             (node: $0.id, dates: context.liveness.dates(of: $0.id, now: context.now.boot))
         }
         let walls = [own...own] + dates.compactMap { $0.dates?.wall }
-        if knowsSystemGroup(replicas) {
+        if knowsSystemGroup(control.replicas) {
             leadClock(
-                walls, running: dates.compactMap { $0.dates?.clusterClock }, &replicas, peers,
+                walls, running: dates.compactMap { $0.dates?.clusterClock }, &control, peers,
                 &context)
         } else {
-            let leader = replicas[.system].core.leader
+            let leader = control.replicas[.system].core.leader
             let running = dates.filter { $0.dates?.clusterClock != nil }
             let chosen =
                 running.first { $0.node == leader }
                 ?? (clusterClock.offset == nil ? running.first : nil)
             if let clock = chosen?.dates?.clusterClock { clusterClock.follow(clock) }
         }
-        for group in replicas.ids {
-            clusterClock.reach(replicas[group].state.context.keyspace.logTime, at: context.now.boot)
+        for group in control.replicas.ids {
+            clusterClock.reach(
+                control.replicas[group].state.context.keyspace.logTime, at: context.now.boot)
         }
         context.liveness.clusterClock = clusterClock.offset
         context.cluster.clockOffset = clusterClock.offset
@@ -61,19 +63,19 @@ extension Membership {
 
     private mutating func leadClock(
         _ walls: [ClosedRange<Int64>], running: [ClosedRange<Int64>],
-        _ replicas: inout LocalReplicas, _ peers: borrowing Peers, _ context: inout NodeContext
+        _ control: inout LeaderControl, _ peers: borrowing Peers, _ context: inout NodeContext
     ) {
         if clusterClock.offset == nil {
             if let clock = running.first {
                 clusterClock.follow(clock)
             } else {
-                startClock(walls, now: context.now.boot, replicas, peers, &context)
+                startClock(walls, now: context.now.boot, control.replicas, peers, &context)
             }
         }
         let next = clusterClock.compare(walls, of: peers.count + 1, ahead: context.cluster.ahead)
         context.cluster.clockOffset = clusterClock.offset
         guard next != context.cluster.ahead,
-            replicas[.system].proposeDate(ahead: next, context.moment)
+            control.proposeDate(ahead: next, context.moment)
         else { return }
         context.log(
             .warning,

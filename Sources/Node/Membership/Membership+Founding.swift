@@ -14,12 +14,13 @@ extension Membership {
 
     /// Proposes genesis if this node leads the system group and there is none yet.
     mutating func considerGenesis(
-        _ replicas: inout LocalReplicas, _ peers: borrowing Peers, _ context: inout NodeContext
+        _ control: inout LeaderControl, _ peers: borrowing Peers, _ context: inout NodeContext
     ) {
-        guard state != .bound, replicas.contains(.system), replicas[.system].state.map == nil,
-            replicas[.system].isLeader, replicas[.system].core.committedInTerm,
-            replicas[.system].state.applied == replicas[.system].core.commit,
-            replicas[.system].core.commit == replicas[.system].core.lastIndex
+        guard state != .bound, control.replicas.contains(.system),
+            control.replicas[.system].state.map == nil,
+            control.replicas[.system].isLeader, control.replicas[.system].core.committedInTerm,
+            control.replicas[.system].state.applied == control.replicas[.system].core.commit,
+            control.replicas[.system].core.commit == control.replicas[.system].core.lastIndex
         else { return }
         // A founder that has not sent a hello yet may run an older build. After `foundersTimeout` it is presumed down,
         // and the cluster starts at the oldest supported version.
@@ -67,7 +68,7 @@ extension Membership {
                 settings: settings.fits ? settings : ClusterSettings())
             var payload = ByteBuffer()
             map.encode(into: &payload)
-            _ = replicas[.system].propose(.genesis, payload.readable, context.moment)
+            _ = control.propose(.genesis, payload.readable, context.moment)
         } catch {
             context.fail("genesis cannot be made: \(error)")
         }

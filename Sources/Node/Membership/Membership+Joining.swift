@@ -111,7 +111,7 @@ extension Membership {
     /// Submits an `add` change for each applicant, and sends the map to the applicants that have been added. Returns
     /// whether any applicant is waiting.
     mutating func considerApplicants(
-        _ map: ClusterMap, _ replicas: inout LocalReplicas, _ peers: inout Peers,
+        _ map: ClusterMap, _ control: inout LeaderControl, _ peers: inout Peers,
         _ context: inout NodeContext
     ) -> Bool {
         var isWaiting = false
@@ -131,7 +131,7 @@ extension Membership {
             peers.links[index].submitted(at: context.now.boot)
             guard let new = newcomer(hello, over: index, peers) else { continue }
             submit(
-                .add(new, replacing: roster.staying(named: hello.name)?.id.raw), &replicas, &peers,
+                .add(new, replacing: roster.staying(named: hello.name)?.id.raw), &control, &peers,
                 &context)
         }
         return isWaiting

@@ -21,14 +21,14 @@ extension Membership {
 
     /// Called once a second.
     mutating func spreadLeaders(
-        _ replicas: inout LocalReplicas, _ peers: borrowing Peers, _ context: inout NodeContext
+        _ control: inout LeaderControl, _ peers: borrowing Peers, _ context: inout NodeContext
     ) {
         guard let map = map, !context.isShuttingDown else { return }
         let priorities = prioritiesOfHealthyNodes(peers, context)
         guard leadsTooMany || priorities != loads.priorities else { return }
         loads.priorities = priorities
         leadsTooMany = false
-        var plan = LeaderPlan(map, conditions(replicas, peers, context))
+        var plan = LeaderPlan(map, conditions(control.replicas, peers, context))
         var handedOver = 0
         let moment = context.moment
         for transfer in plan.transfers(atMost: EngineLimits.plannedMovesMax)
@@ -36,11 +36,12 @@ extension Membership {
             leadsTooMany = true
             let (group, next) = (GroupID(transfer.group), NodeID(transfer.target))
             // Check that the transfer pays off even if the other nodes cannot carry out theirs.
-            guard handedOver < transfersAtOnce(replicas), plan.pays(transfer),
-                replicas.contains(group),
-                let follower = replicas[group].core.followers.first(where: { $0.id == next }),
-                canTakeOver(follower, group, now: context.now.boot, replicas, peers),
-                replicas[group].transferLeadership(to: next, moment)
+            guard handedOver < transfersAtOnce(control.replicas), plan.pays(transfer),
+                control.replicas.contains(group),
+                let follower = control.replicas[group].core.followers.first(where: { $0.id == next }
+                ),
+                canTakeOver(follower, group, now: context.now.boot, control.replicas, peers),
+                control.transferLeadership(in: group, to: next, moment)
             else { continue }
             plan.count(transfer)
             handedOver += 1
@@ -67,7 +68,7 @@ extension Membership {
     /// Transfers leadership to members with more space while this node is short of it. Called once
     /// per turn.
     public func considerSpace(
-        _ replicas: inout LocalReplicas, _ peers: borrowing Peers, _ context: inout NodeContext
+        _ control: inout LeaderControl, _ peers: borrowing Peers, _ context: inout NodeContext
     ) {
         guard context.capacity.mustTransfer(now: context.now.boot) else { return }
         let better = peers.all.filter {
@@ -75,8 +76,8 @@ extension Membership {
         }
         .sorted { $0.space < $1.space }
         let moment = context.moment
-        for group in replicas.ids where replicas[group].isLeader {
-            _ = better.first { replicas[group].transferLeadership(to: $0.id, moment) }
+        for group in control.replicas.ids where control.replicas[group].isLeader {
+            _ = better.first { control.transferLeadership(in: group, to: $0.id, moment) }
         }
     }
 }
@@ -103,19 +104,21 @@ extension Membership {
     }
 
     func considerPreference(
-        _ replicas: inout LocalReplicas, _ peers: inout Peers, _ context: inout NodeContext
+        _ control: inout LeaderControl, _ peers: inout Peers, _ context: inout NodeContext
     ) {
-        guard prefersPeer(replicas, peers, context), context.capacity.onDisk == .ample else {
+        guard prefersPeer(control.replicas, peers, context), context.capacity.onDisk == .ample
+        else {
             return
         }
         // Increase a peer's backoff only after the loop, so that it can receive several groups in one pass.
         var handedTo: [Int] = []
         let moment = context.moment
-        for group in replicas.ids where replicas[group].isLeader {
+        for group in control.replicas.ids where control.replicas[group].isLeader {
             guard
-                let at = preferredPeer(for: group, now: context.now.boot, replicas, peers, context)
+                let at = preferredPeer(
+                    for: group, now: context.now.boot, control.replicas, peers, context)
             else { continue }
-            guard replicas[group].transferLeadership(to: peers[at].id, moment) else { continue }
+            guard control.transferLeadership(in: group, to: peers[at].id, moment) else { continue }
             if !handedTo.contains(at) { handedTo.append(at) }
             context.log(
                 .notice,

@@ -63,31 +63,31 @@ extension Membership {
     /// Adds the nodes that want to join, and dials members that should have dialed. Returns whether there is more to
     /// do.
     public mutating func admitNodes(
-        _ map: ClusterMap, _ replicas: inout LocalReplicas, _ peers: inout Peers,
+        _ map: ClusterMap, _ control: inout LeaderControl, _ peers: inout Peers,
         _ context: inout NodeContext
     ) -> Bool {
         considerJoins(map, peers, &context)
         var isPending =
-            considerApplicants(map, &replicas, &peers, &context) || !pendingJoins.isEmpty
-        if considerOwnPlace(map, &replicas, &peers, &context) { isPending = true }
+            considerApplicants(map, &control, &peers, &context) || !pendingJoins.isEmpty
+        if considerOwnPlace(map, &control, &peers, &context) { isPending = true }
         // Normally the lower of two ids dials. But a node that lost its directory knows no peers, and nobody dials a
         // node that was removed.
         if peers.dialMissing(below: id, after: EngineLimits.linkTimeout, now: context.now.boot) {
             isPending = true
         }
-        if offerFirstValues(map, &replicas, &peers, &context) { isPending = true }
+        if offerFirstValues(map, &control, &peers, &context) { isPending = true }
         return isPending
     }
 
     /// As the system group's leader, decides on moves, removals and the cluster version. Returns whether there is more
     /// to decide.
     public mutating func decideChanges(
-        _ map: ClusterMap, _ replicas: inout LocalReplicas, _ peers: inout Peers,
+        _ map: ClusterMap, _ control: inout LeaderControl, _ peers: inout Peers,
         _ context: inout NodeContext
     ) -> Bool {
-        var isPending = considerPlacements(map, &replicas, &peers, &context)
-        if considerLeavers(map, &replicas, &peers, &context) { isPending = true }
-        if considerVersion(map, &replicas, &peers, &context) { isPending = true }
+        var isPending = considerPlacements(map, &control, &peers, &context)
+        if considerLeavers(map, &control, &peers, &context) { isPending = true }
+        if considerVersion(map, &control, &peers, &context) { isPending = true }
         return isPending
     }
 
@@ -95,19 +95,19 @@ extension Membership {
     /// recovered directory may come from another machine. In a larger cluster, a node keeps the
     /// address where the others met it. Returns whether the update is still pending.
     mutating func considerOwnPlace(
-        _ map: ClusterMap, _ replicas: inout LocalReplicas, _ peers: inout Peers,
+        _ map: ClusterMap, _ control: inout LeaderControl, _ peers: inout Peers,
         _ context: inout NodeContext
     ) -> Bool {
         guard map.members.count == 1 else { return false }
         let own = map.members[0]
         let named = context.configuration.initialCluster.first { $0.name == own.name }
-        return proposeOwnPlace(in: map, host: named?.host ?? own.host, &replicas, &peers, &context)
+        return proposeOwnPlace(in: map, host: named?.host ?? own.host, &control, &peers, &context)
     }
 
     /// Proposes the address of a cluster's only node. Returns false if the map already has it.
     @discardableResult
     public mutating func proposeOwnPlace(
-        in map: ClusterMap, host: String, _ replicas: inout LocalReplicas, _ peers: inout Peers,
+        in map: ClusterMap, host: String, _ control: inout LeaderControl, _ peers: inout Peers,
         _ context: inout NodeContext
     ) -> Bool {
         let own = map.members[0]
@@ -117,7 +117,7 @@ extension Membership {
             clientPort: UInt16(context.configuration.clientPort),
             storeID: own.storeID)
         guard map.applying(.add(place, replacing: nil)) != nil else { return false }
-        proposeNodes(.add(place, replacing: nil), &replicas, &peers, &context)
+        proposeNodes(.add(place, replacing: nil), &control, &peers, &context)
         return true
     }
 
@@ -218,16 +218,16 @@ extension Membership {
     /// Removes leaving nodes from the map once they are in no group. Returns whether any node is
     /// leaving.
     private mutating func considerLeavers(
-        _ map: ClusterMap, _ replicas: inout LocalReplicas, _ peers: inout Peers,
+        _ map: ClusterMap, _ control: inout LeaderControl, _ peers: inout Peers,
         _ context: inout NodeContext
     ) -> Bool {
-        guard replicas[.system].isLeader else { return false }
+        guard control.replicas[.system].isLeader else { return false }
         var isAnyLeaving = false
         for member in map.members where member.isLeaving {
             isAnyLeaving = true
             let node = NodeID(member.id)
-            if !isMember(node, of: .system, replicas), !map.placesReplicas(on: node.raw) {
-                proposeNodes(.remove(member.id), &replicas, &peers, &context)
+            if !isMember(node, of: .system, control.replicas), !map.placesReplicas(on: node.raw) {
+                proposeNodes(.remove(member.id), &control, &peers, &context)
             }
         }
         return isAnyLeaving
@@ -243,10 +243,10 @@ extension Membership {
     /// Raises the cluster's version if all members support a newer one, unless
     /// `cluster-version-hold` forbids it. Returns whether there is anything to raise.
     mutating func considerVersion(
-        _ map: ClusterMap, _ replicas: inout LocalReplicas, _ peers: inout Peers,
+        _ map: ClusterMap, _ control: inout LeaderControl, _ peers: inout Peers,
         _ context: inout NodeContext
     ) -> Bool {
-        guard replicas[.system].core.role == .leader,
+        guard control.replicas[.system].core.role == .leader,
             roster.versions.upperBound > map.clusterVersion
         else {
             return false
@@ -259,7 +259,7 @@ extension Membership {
         }
         guard common > map.clusterVersion else { return false }
         guard !context.configuration.clusterVersionHold else { return true }
-        proposeNodes(.raise(version: common), &replicas, &peers, &context)
+        proposeNodes(.raise(version: common), &control, &peers, &context)
         return true
     }
 

@@ -34,10 +34,10 @@ extension Membership {
 
     /// Decides the next replica move. Returns whether there is more to decide.
     mutating func considerPlacements(
-        _ map: ClusterMap, _ replicas: inout LocalReplicas, _ peers: inout Peers,
+        _ map: ClusterMap, _ control: inout LeaderControl, _ peers: inout Peers,
         _ context: inout NodeContext
     ) -> Bool {
-        guard replicas[.system].isLeader else { return false }
+        guard control.replicas[.system].isLeader else { return false }
         for member in map.members {
             let node = NodeID(member.id)
             let zone =
@@ -47,23 +47,25 @@ extension Membership {
                 ? context.configuration.machine : peers.hello(of: node)?.machine ?? member.machine
             if zone != member.zone || machine != member.machine {
                 proposeNodes(
-                    .describe(member.id, zone: zone, machine: machine), &replicas, &peers, &context)
+                    .describe(member.id, zone: zone, machine: machine), &control, &peers, &context)
                 return true
             }
         }
-        if considerAbsence(map, &replicas, &peers, &context) { return true }
+        if considerAbsence(map, &control, &peers, &context) { return true }
         guard
             let decision = PlacementPlanner.next(
-                map, conditions(for: map, now: context.now.boot, replicas, peers, context))
+                map, conditions(for: map, now: context.now.boot, control.replicas, peers, context))
         else {
             // Poll: no event signals that a cool-down has ended, a node has free space again, or a move has stalled.
             loads.mustPlan =
                 map.groups.contains { $0.placement.isMoving }
-                || !PlacementPlanner.plan(map, conditions(replicas, peers, context), atMost: 1)
-                    .isEmpty
+                || !PlacementPlanner.plan(
+                    map, conditions(control.replicas, peers, context), atMost: 1
+                )
+                .isEmpty
             return false
         }
-        if proposeNodes(decision.change, &replicas, &peers, &context) {
+        if proposeNodes(decision.change, &control, &peers, &context) {
             if decision.reason == .receiverStalls {
                 // A receiver that is up can only have stalled for lack of disk space.
                 for node in map.placement(of: decision.group)?.target ?? []
@@ -84,7 +86,7 @@ extension Membership {
     /// Declares a node dead once it has been disconnected for longer than `node-replace-after`, and reinstates it when
     /// it returns. Returns whether such a change is pending.
     private mutating func considerAbsence(
-        _ map: ClusterMap, _ replicas: inout LocalReplicas, _ peers: inout Peers,
+        _ map: ClusterMap, _ control: inout LeaderControl, _ peers: inout Peers,
         _ context: inout NodeContext
     ) -> Bool {
         let timeout = Interval.seconds(Int64(context.configuration.nodeReplaceAfterSeconds))
@@ -95,7 +97,7 @@ extension Membership {
                 continue
             }
             guard !isGone || timeout > .seconds(0) else { continue }
-            if proposeNodes(.away(member.id, isGone), &replicas, &peers, &context) {
+            if proposeNodes(.away(member.id, isGone), &control, &peers, &context) {
                 context.log(
                     .warning,
                     isGone

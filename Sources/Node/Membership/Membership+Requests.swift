@@ -79,27 +79,27 @@ extension Membership {
     /// Sends a change to the system group's leader. The caller repeats this until it sees the
     /// change in the map.
     public mutating func submit(
-        _ change: NodeChange, _ replicas: inout LocalReplicas, _ peers: inout Peers,
+        _ change: NodeChange, _ control: inout LeaderControl, _ peers: inout Peers,
         _ context: inout NodeContext
     ) {
-        guard map?.applying(change) != nil, replicas.contains(.system) else { return }
-        if replicas[.system].isLeader {
-            proposeNodes(change, &replicas, &peers, &context)
+        guard map?.applying(change) != nil, control.replicas.contains(.system) else { return }
+        if control.replicas[.system].isLeader {
+            proposeNodes(change, &control, &peers, &context)
             return
         }
-        askLeader(of: .system, for: .changeNodes(change), replicas, &peers, context)
+        askLeader(of: .system, for: .changeNodes(change), control.replicas, &peers, context)
     }
 
     /// Asks a group's leader to transfer leadership to a node.
     public func requestTransfer(
-        _ group: GroupID, to node: NodeID, _ replicas: inout LocalReplicas, _ peers: inout Peers,
+        _ group: GroupID, to node: NodeID, _ control: inout LeaderControl, _ peers: inout Peers,
         _ context: borrowing NodeContext
     ) {
-        if replicas.contains(group), replicas[group].isLeader {
-            _ = replicas[group].transferLeadership(to: node, context.moment)
+        if control.replicas.contains(group), control.replicas[group].isLeader {
+            _ = control.transferLeadership(in: group, to: node, context.moment)
             return
         }
-        askLeader(of: group, for: .transfer(to: node.raw), replicas, &peers, context)
+        askLeader(of: group, for: .transfer(to: node.raw), control.replicas, &peers, context)
     }
 
     /// Sends a request to a group's leader, if one is known.
@@ -113,47 +113,47 @@ extension Membership {
 
     /// Handles a request addressed to the leader of `group`. The caller must handle `.split` itself.
     public mutating func handle(
-        _ request: OperatorRequest, of group: GroupID, _ replicas: inout LocalReplicas,
+        _ request: OperatorRequest, of group: GroupID, _ control: inout LeaderControl,
         _ peers: inout Peers, _ context: inout NodeContext
     ) {
         switch request {
         case .changeNodes(let change):
-            if group == .system { proposeNodes(change, &replicas, &peers, &context) }
+            if group == .system { proposeNodes(change, &control, &peers, &context) }
         case .suggestSplit(let number, let slot):
             if group == .system {
-                considerSuggestion(toSplit: number, at: slot, &replicas, &peers, &context)
+                considerSuggestion(toSplit: number, at: slot, &control, &peers, &context)
             }
         case .transfer(let node):
-            guard replicas.contains(group), replicas[group].isLeader else { return }
-            _ = replicas[group].transferLeadership(to: NodeID(node), context.moment)
+            guard control.replicas.contains(group), control.replicas[group].isLeader else { return }
+            _ = control.transferLeadership(in: group, to: NodeID(node), context.moment)
         case .split: invariantFailed("the group's leader splits it")
         }
     }
 
     /// Routes a request from a local group to the system group's leader.
     public mutating func submit(
-        request: OperatorRequest, _ replicas: inout LocalReplicas, _ peers: inout Peers,
+        request: OperatorRequest, _ control: inout LeaderControl, _ peers: inout Peers,
         _ context: inout NodeContext
     ) {
         if case .changeNodes(let change) = request {
-            return submit(change, &replicas, &peers, &context)
+            return submit(change, &control, &peers, &context)
         }
-        if replicas[.system].isLeader {
-            handle(request, of: .system, &replicas, &peers, &context)
+        if control.replicas[.system].isLeader {
+            handle(request, of: .system, &control, &peers, &context)
         } else {
-            askLeader(of: .system, for: request, replicas, &peers, context)
+            askLeader(of: .system, for: request, control.replicas, &peers, context)
         }
     }
 
     /// Proposes a change as an entry, one at a time. Returns false if it must wait, or has no effect.
     @discardableResult
     mutating func proposeNodes(
-        _ change: NodeChange, _ replicas: inout LocalReplicas, _ peers: inout Peers,
+        _ change: NodeChange, _ control: inout LeaderControl, _ peers: inout Peers,
         _ context: inout NodeContext
     ) -> Bool {
-        guard let map = map, map.applying(change) != nil, replicas[.system].isLeader,
-            replicas[.system].core.committedInTerm,
-            roster.mayPropose(applied: replicas[.system].state.applied)
+        guard let map = map, map.applying(change) != nil, control.replicas[.system].isLeader,
+            control.replicas[.system].core.committedInTerm,
+            roster.mayPropose(applied: control.replicas[.system].state.applied)
         else { return false }
         if case .add(let new, let replaced?) = change {
             let node = NodeID(replaced)
@@ -174,22 +174,22 @@ extension Membership {
         }
         var payload = ByteBuffer()
         change.encode(into: &payload)
-        guard replicas[.system].propose(.nodes, payload.readable, context.moment) else {
+        guard control.propose(.nodes, payload.readable, context.moment) else {
             return false
         }
-        roster.proposes(in: replicas[.system].core.lastIndex)
+        roster.proposes(in: control.replicas[.system].core.lastIndex)
         return true
     }
 
     mutating func considerSuggestion(
-        toSplit group: UInt32, at slot: HashSlot, _ replicas: inout LocalReplicas,
+        toSplit group: UInt32, at slot: HashSlot, _ control: inout LeaderControl,
         _ peers: inout Peers, _ context: inout NodeContext
     ) {
         // `map` may not yet reflect the entries applied in this turn.
-        guard context.configuration.autoSplit, let bytes = replicas[.system].state.map,
+        guard context.configuration.autoSplit, let bytes = control.replicas[.system].state.map,
             let applied = try? ClusterMap(decoding: bytes.span),
             applied.groups.count < context.configuration.splitMaxGroups
         else { return }
-        proposeNodes(.split(group: group, at: slot), &replicas, &peers, &context)
+        proposeNodes(.split(group: group, at: slot), &control, &peers, &context)
     }
 }

@@ -183,24 +183,24 @@ public struct Membership: ~Copyable {
 
     /// End-of-turn work. Runs before `Groups` ends its turn.
     public mutating func endTurn(
-        _ replicas: inout LocalReplicas, _ peers: borrowing Peers, _ context: inout NodeContext
+        _ control: inout LeaderControl, _ peers: borrowing Peers, _ context: inout NodeContext
     ) {
         if !context.access.isCurrent || context.access.confirmedAt + .seconds(1) <= context.now.boot
         {
             considerCurrency(&context)
         }
-        watchClocks(&replicas, peers, &context)
-        considerGenesis(&replicas, peers, &context)
-        considerSpace(&replicas, peers, &context)
+        watchClocks(&control, peers, &context)
+        considerGenesis(&control, peers, &context)
+        considerSpace(&control, peers, &context)
     }
 
     /// Called once a second, when the peers' health is known.
     public mutating func peersWatched(
-        _ replicas: inout LocalReplicas, _ peers: inout Peers, _ context: inout NodeContext
+        _ control: inout LeaderControl, _ peers: inout Peers, _ context: inout NodeContext
     ) {
-        tellAwaited(now: context.now.boot, replicas, &peers, &context)
-        considerPreference(&replicas, &peers, &context)
-        spreadLeaders(&replicas, peers, &context)
+        tellAwaited(now: context.now.boot, control.replicas, &peers, &context)
+        considerPreference(&control, &peers, &context)
+        spreadLeaders(&control, peers, &context)
     }
 
     public func nextDeadline(

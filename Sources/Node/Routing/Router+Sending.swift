@@ -11,25 +11,25 @@ extension Router {
     /// Sends unsent commands to the leader of a group: into its next entry when this node leads,
     /// otherwise over the link. Called at the end of a turn.
     public mutating func route(
-        _ group: GroupID, _ backpressure: WriteBackpressure, _ replicas: inout LocalReplicas,
+        _ group: GroupID, _ backpressure: WriteBackpressure, _ intake: inout CommandIntake,
         _ peers: inout Peers, _ context: inout NodeContext
     ) {
-        routes[group].address(replicas.leadership(of: group, context), now: context.now.boot)
+        routes[group].address(intake.replicas.leadership(of: group, context), now: context.now.boot)
         if let fence = routes[group].fence, routes[fence.parent].isPast(fence.marks) {
             routes[group].endFence()
         }
         guard context.cluster.isStarted, context.cluster.muteReason == nil else { return }
         guard routes[group].maySend(now: context.now.boot) else { return }
         finishLargeCommands(group, context)
-        let isHere = replicas.contains(group)
-        if isHere { releasePlacedReads(group, &replicas) }
+        let isHere = intake.replicas.contains(group)
+        if isHere { releasePlacedReads(group, &intake) }
         guard !routes[group].isIdle, let target = routes[group].target else { return }
         restartWhenStuck(group, &context)
         if target.node == context.id {
-            routeHere(group, backpressure, &replicas, context)
+            routeHere(group, backpressure, &intake, context)
             return
         }
-        if isHere { takeReads(group, .followerReads, &replicas, context) }
+        if isHere { takeReads(group, .followerReads, &intake, context) }
         if peers.isLinked(target.node) { forward(group, to: target, &peers, context) }
     }
 
@@ -55,50 +55,48 @@ extension Router {
     // MARK: This node leads
 
     private mutating func routeHere(
-        _ group: GroupID, _ backpressure: WriteBackpressure, _ replicas: inout LocalReplicas,
+        _ group: GroupID, _ backpressure: WriteBackpressure, _ intake: inout CommandIntake,
         _ context: borrowing NodeContext
     ) {
-        guard replicas[group].isLeader, context.cluster.clockOffset != nil else { return }
-        if routes[group].blocked.hasNews { tellWaiters(group, &replicas, context) }
+        guard intake.replicas[group].isLeader, context.cluster.clockOffset != nil else { return }
+        if routes[group].blocked.hasNews { tellWaiters(group, &intake, context) }
         let queuedAt = routes[group].writes.oldestUnsent?.queuedAt
         var isRefused = false
         let isTooFast = backpressure.throttles(group)
         let holdsBack =
             isTooFast || backpressure.batches(bytes: routes[group].writes.unsentBytes)
         while routes[group].writes.unsent > 0, !isRefused, !holdsBack,
-            hasCapacityHere(group, replicas)
+            hasCapacityHere(group, intake.replicas)
         {
             var run = scratch.take()
             _ = routes[group].takeRun(
                 .writes, origin: context.origin, limit: context.limits.batchBytes, into: &run)
-            isRefused = !replicas[group].add(
-                run: run.readable, queuedAt: queuedAt, refusing: context.growthRefusal(in: group),
-                entryBytes: context.limits.batchBytes,
-                hasScripts: routes[group].writes.mayHaveScripts, context.moment)
+            isRefused = !intake.add(
+                in: group, run: run.readable, queuedAt: queuedAt,
+                hasScripts: routes[group].writes.mayHaveScripts, context)
             run.removeAll(keepingCapacityUpTo: 1 << 20)
             scratch = run
         }
-        let moment = context.moment
         for at in routes[group].largeCommands.indices
-        where !isRefused && !isTooFast && !replicas[group].isRunningScript {
+        where !isRefused && !isTooFast && !intake.replicas[group].isRunningScript {
             while !isRefused, let piece = routes[group].largeCommands[at].nextPiece() {
                 let large = routes[group].largeCommands[at]
                 let command = large.command
-                isRefused = !replicas[group].addFragment(
-                    of: large.number, from: context.origin, offset: UInt64(piece.lowerBound),
-                    command.span.extracting(piece), moment)
+                isRefused = !intake.addFragment(
+                    in: group, of: large.number, offset: piece.lowerBound,
+                    command.span.extracting(piece), context)
                 if !isRefused {
                     routes[group].sent(piece, ofLarge: at, now: context.now.boot)
                 }
             }
         }
         if isRefused {
-            retry(group, replicas, context)
+            retry(group, intake.replicas, context)
             return
         }
         routes[group].readsAreServedHere()
-        takeReads(group, .reads, &replicas, context)
-        takeReads(group, .followerReads, &replicas, context)
+        takeReads(group, .reads, &intake, context)
+        takeReads(group, .followerReads, &intake, context)
     }
 
     /// Whether this node's replica accepts another run. It applies backpressure when too much is queued behind a
@@ -110,14 +108,14 @@ extension Router {
 
     /// Moves the unsent reads of a queue into the backlog of this node's own replica.
     private mutating func takeReads(
-        _ group: GroupID, _ queue: OriginQueue, _ replicas: inout LocalReplicas,
+        _ group: GroupID, _ queue: OriginQueue, _ intake: inout CommandIntake,
         _ context: borrowing NodeContext
     ) {
         var run = scratch.take()
         while routes[group].takeRun(
             queue, origin: context.origin, limit: context.limits.batchBytes, into: &run)
         {
-            replicas[group].add(reads: run.readable, queue, now: context.now.boot)
+            intake.add(in: group, reads: run.readable, queue, now: context.now.boot)
             run.removeAll(keepingCapacityUpTo: 1 << 20)
         }
         scratch = run
@@ -125,32 +123,25 @@ extension Router {
 
     /// Tells the leader which clients have started or stopped waiting.
     private mutating func tellWaiters(
-        _ group: GroupID, _ replicas: inout LocalReplicas, _ context: borrowing NodeContext
+        _ group: GroupID, _ intake: inout CommandIntake, _ context: borrowing NodeContext
     ) {
         var news = ByteBuffer()
         while routes[group].takeNews(
             limit: context.limits.batchBytes, now: context.now.boot, into: &news)
         {
-            do throws(DecodeError) {
-                try replicas[group].receive(
-                    news: news.readable, from: context.origin,
-                    refusing: context.growthRefusal(in: group),
-                    now: context.now.boot)
-            } catch {
-                invariantFailed("own news cannot be read: \(error)")
-            }
+            intake.receive(in: group, news: news.readable, context)
             news.removeAll()
         }
     }
 
     /// Turns placed reads into ordinary reads if no write has followed them and their clients' previous writes have
     /// been replied to.
-    private mutating func releasePlacedReads(_ group: GroupID, _ replicas: inout LocalReplicas) {
-        let positions = readsToRelease(group, replicas)
+    private mutating func releasePlacedReads(_ group: GroupID, _ intake: inout CommandIntake) {
+        let positions = readsToRelease(group, intake.replicas)
         guard !positions.isEmpty else { return }
         // Each session's last released read.
         var last: [SessionID: UInt64] = [:]
-        for read in replicas[group].takePlacedReads(at: positions) {
+        for read in intake.takePlacedReads(in: group, at: positions) {
             guard let item = routes[group].takePlacedRead(read.number) else {
                 invariantFailed("a placed read that nobody waits for")
             }
@@ -255,13 +246,13 @@ extension Router {
 
     /// Asks the leader for the index that the turn's reads wait for.
     public func requestReadIndex(
-        _ group: GroupID, _ replicas: inout LocalReplicas, _ peers: inout Peers,
+        _ group: GroupID, _ intake: inout CommandIntake, _ peers: inout Peers,
         _ context: borrowing NodeContext
     ) {
-        guard replicas[group].reader.needsReadIndex, let target = routes[group].target,
+        guard intake.replicas[group].reader.needsReadIndex, let target = routes[group].target,
             target.node != context.id, peers.isLinked(target.node)
         else { return }
-        let (number, wantsTime) = replicas[group].requestReadIndex(now: context.now.boot)
+        let (number, wantsTime) = intake.requestReadIndex(in: group, now: context.now.boot)
         let request = ReadIndexFrame(
             term: target.term, stream: routes[group].followerReads.stream, number: number,
             wantsTime: wantsTime)

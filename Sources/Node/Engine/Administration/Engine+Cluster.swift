@@ -90,7 +90,9 @@ extension Engine {
         guard groups.replicas.holders(of: group, context).contains(target) else {
             return reply(index, "ERR The node is no voter of the group")
         }
-        membership.requestTransfer(group, to: target, &groups.replicas, &peers, context)
+        groups.replicas.withControl {
+            membership.requestTransfer(group, to: target, &$0, &peers, context)
+        }
         return clients.retryLater(index, context)
     }
 
@@ -171,7 +173,7 @@ extension Engine {
     /// Sends a change to the system group's leader. The command runs again until it finds the change in the map.
     mutating func submit(_ change: NodeChange, _ index: Int) -> NodeCommandStep? {
         clients.markBegun(index)
-        membership.submit(change, &groups.replicas, &peers, &context)
+        groups.replicas.withControl { membership.submit(change, &$0, &peers, &context) }
         return clients.retryLater(index, context)
     }
 
@@ -224,7 +226,9 @@ extension Engine {
             }
             membership.firstGrowth = .wanted
         } else if needsAddress, let map = membership.map {
-            membership.proposeOwnPlace(in: map, host: address, &groups.replicas, &peers, &context)
+            _ = groups.replicas.withControl {
+                membership.proposeOwnPlace(in: map, host: address, &$0, &peers, &context)
+            }
         } else {
             return reply(
                 index,

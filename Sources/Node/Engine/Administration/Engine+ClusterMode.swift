@@ -184,7 +184,9 @@ extension Engine {
         where groups.replicas.contains(group)
             && groups.replicas.holders(of: group, context).contains(membership.id)
         {
-            membership.requestTransfer(group, to: membership.id, &groups.replicas, &peers, context)
+            groups.replicas.withControl {
+                membership.requestTransfer(group, to: membership.id, &$0, &peers, context)
+            }
         }
         return reply(index, nil)
     }

@@ -135,7 +135,9 @@ extension Engine {
                 voters.contains($0.id) && context.reaches($0.id) && (target ?? $0.id) == $0.id
             }
             guard let heir = heirs.max(by: { $0.match < $1.match }) else { continue }
-            membership.requestTransfer(group, to: heir.id, &groups.replicas, &peers, context)
+            groups.replicas.withControl {
+                membership.requestTransfer(group, to: heir.id, &$0, &peers, context)
+            }
             hasBegun = true
         }
         return reply(
@@ -362,7 +364,10 @@ extension Engine {
         if let reason = context.cluster.muteReason {
             return .failure(SettingsRefusal(error: "CLUSTERDOWN \(reason)"))
         }
-        switch membership.progress(of: session, &groups.replicas, &peers, &context) {
+        let progress = groups.replicas.withControl {
+            membership.progress(of: session, &$0, &peers, &context)
+        }
+        switch progress {
         case .done(let result): return .success(result)
         case .unknown: return .failure(uncertain)
         case .mayBegin where !isLate && context.access.isCurrent:
@@ -374,10 +379,10 @@ extension Engine {
             switch compute(&users) {
             case .failure(let refusal): return .failure(refusal)
             case .success(let (values, result)):
-                guard
-                    membership.change(
-                        values, for: session, result: result, &groups.replicas, &peers, &context)
-                else {
+                let isSubmitted = groups.replicas.withControl {
+                    membership.change(values, for: session, result: result, &$0, &peers, &context)
+                }
+                guard isSubmitted else {
                     let error =
                         "ERR The cluster's users and settings must not exceed \(ClusterSettings.bytesMax) bytes"
                     return .failure(SettingsRefusal(error: error))

@@ -159,17 +159,17 @@ extension Membership {
 
     /// Proposes the first values until the cluster has them. Returns whether that is still pending.
     mutating func offerFirstValues(
-        _ map: ClusterMap, _ replicas: inout LocalReplicas, _ peers: inout Peers,
+        _ map: ClusterMap, _ control: inout LeaderControl, _ peers: inout Peers,
         _ context: inout NodeContext
     ) -> Bool {
         guard settings.mayHaveFirstValues else { return false }
-        switch progress(of: nil, &replicas, &peers, &context) {
+        switch progress(of: nil, &control, &peers, &context) {
         case .pending: return true
         case .done, .unknown: settings.mustReset = false
         case .mayBegin: break
         }
         let values = firstValues(beside: map.settings, context)
-        guard !values.isEmpty, change(values, for: nil, result: 0, &replicas, &peers, &context)
+        guard !values.isEmpty, change(values, for: nil, result: 0, &control, &peers, &context)
         else {
             if !values.isEmpty {
                 context.log(
@@ -187,7 +187,7 @@ extension Membership {
 
     /// Advances the change of `owner`, and says how far it is. The owner must ask at least once a second.
     public mutating func progress(
-        of owner: SessionID?, _ replicas: inout LocalReplicas, _ peers: inout Peers,
+        of owner: SessionID?, _ control: inout LeaderControl, _ peers: inout Peers,
         _ context: inout NodeContext
     ) -> SettingsChanges.Progress {
         let now = context.now.boot
@@ -221,16 +221,16 @@ extension Membership {
         guard current.version == change.base else {
             settings.pending.remove(at: at)
             let isLost = current.version - change.base > ClusterSettings.tokensMax
-            return isLost ? .unknown : progress(of: owner, &replicas, &peers, &context)
+            return isLost ? .unknown : progress(of: owner, &control, &peers, &context)
         }
-        submit(at, &replicas, &peers, &context)
+        submit(at, &control, &peers, &context)
         return .pending
     }
 
     /// Begins a change, after `progress` has allowed it. Returns false if the settings would be too large.
     public mutating func change(
         _ values: [String: [UInt8]], for owner: SessionID?, result: Int,
-        _ replicas: inout LocalReplicas, _ peers: inout Peers,
+        _ control: inout LeaderControl, _ peers: inout Peers,
         _ context: inout NodeContext
     ) -> Bool {
         let change = ClusterSettings.Change(
@@ -239,7 +239,7 @@ extension Membership {
         settings.pending.append(
             SettingsChanges.Pending(
                 owner: owner, change: change, result: result, askedAt: context.now.boot))
-        submit(settings.pending.count - 1, &replicas, &peers, &context)
+        submit(settings.pending.count - 1, &control, &peers, &context)
         return true
     }
 
@@ -254,14 +254,14 @@ extension Membership {
     }
 
     private mutating func submit(
-        _ at: Int, _ replicas: inout LocalReplicas, _ peers: inout Peers,
+        _ at: Int, _ control: inout LeaderControl, _ peers: inout Peers,
         _ context: inout NodeContext
     ) {
-        guard settings.pending[at].submitAt <= context.now.boot, replicas.contains(.system),
-            replicas.leader(of: .system, context) != nil
+        guard settings.pending[at].submitAt <= context.now.boot, control.replicas.contains(.system),
+            control.replicas.leader(of: .system, context) != nil
         else { return }
         settings.pending[at].submitAt = context.now.boot + EngineLimits.blockedRetryInterval
         settings.pending[at].wasSent = true
-        submit(.configure(settings.pending[at].change), &replicas, &peers, &context)
+        submit(.configure(settings.pending[at].change), &control, &peers, &context)
     }
 }
