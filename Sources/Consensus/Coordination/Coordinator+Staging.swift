@@ -163,7 +163,7 @@ extension Coordinator {
     private func step(of job: Job, _ attempt: Attempt, in group: GroupID, waits: Bool)
         -> TransactionStep
     {
-        var step = TransactionStep(.stage, attempt.id)
+        var step = TransactionStep(.prepare, attempt.id)
         (step.home, step.slotsEnd) = (attempt.home, attempt.environment.slotsEnds[group] ?? 0)
         step.importID = job.importID
         if waits { step.options.insert(.waits) }

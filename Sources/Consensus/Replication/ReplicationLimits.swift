@@ -8,7 +8,7 @@ public enum ReplicationLimits {
     /// Bytes of replies that the deduplication table keeps for one origin. The oldest are dropped
     /// first; the client then gets -UNCERTAIN.
     public static let keptBytesPerOriginMax = 4 << 20
-    /// The longest answer to a logged command that replicas keep in case the command is repeated.
+    /// The longest reply to a logged command that replicas keep in case the command is repeated.
     /// Only the command's origin produces longer replies at all. A repeated command whose reply
     /// was longer is told that it was executed (-UNCERTAIN, or -ONCEDONE under SKEIN.ONCE).
     public static let keptReplyBytesMax = 64 << 10
@@ -38,7 +38,7 @@ public enum ReplicationLimits {
     /// Reads of committed entries from the WAL that may fail in a row before the node stops.
     static let fetchAttemptsMax = 16
     /// Instructions of Lua that scripts may execute in one turn: a few milliseconds. Longer scripts span
-    /// several turns, so that the node's other groups and its links go on.
+    /// several turns, so that the node's other groups and its links keep running.
     public static let scriptInstructionsPerTurn = 300_000
     /// Instructions that a script may execute as a read. A longer one runs again through the log, where it can be killed.
     static let readScriptInstructionsMax = 50_000
@@ -72,7 +72,7 @@ public enum ReplicationLimits {
     static let entryBytesMax = 58 << 10
     /// Bytes that cross-group transactions keep in one group until they end. Beyond it, they try again. One that needs
     /// more than half of it gets an error.
-    static let stagedBytesMax = 512 << 20
+    static let preparedBytesMax = 512 << 20
     /// Elements and pieces of 64 bytes in a value that a script's coordinator gets a copy of. It must ask about larger ones.
     static let copiedEffortMax = 64
     /// The same for a key that the transaction has used many times.

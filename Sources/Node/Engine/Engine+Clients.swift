@@ -64,7 +64,7 @@ extension Engine {
     private mutating func accept(_ count: Int, _ index: Int) {
         context.diagnostics.count(.clientReads)
         context.diagnostics.count(.clientBytesReceived, count)
-        groups.applyAllowance.tookUp(count)
+        groups.applyAllowance.noteInput(count)
         run(index, mayRead: true)
         clients.boundInput(index, &context)
     }

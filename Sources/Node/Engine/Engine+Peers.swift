@@ -28,7 +28,7 @@ extension Engine {
     /// Takes bytes that a peer sent. Closes the link if they violate the protocol.
     public mutating func receive(_ bytes: Span<UInt8>, link: LinkID, now: ClockReading) {
         begin(now)
-        groups.applyAllowance.tookUp(bytes.count)
+        groups.applyAllowance.noteInput(bytes.count)
         if let index = peers.links.index(of: link), !peers.links[index].isClosing {
             receiveFrames(bytes, over: index)
         }

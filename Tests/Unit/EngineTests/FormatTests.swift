@@ -73,7 +73,7 @@ import Testing
 
     @Test func `steps of transactions, and what they leave in a snapshot`() throws {
         let id = TransactionID(origin: Origin(node: 2, boot: 9), number: 300)
-        var step = TransactionStep(.stage, id)
+        var step = TransactionStep(.prepare, id)
         (step.options, step.home, step.slotsEnd) = ([.first, .waits], GroupID(3), 16384)
         var bytes = ByteBuffer()
         step.encode(into: &bytes)

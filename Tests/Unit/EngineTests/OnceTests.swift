@@ -248,7 +248,7 @@ import Testing
         #expect(cluster.expect("$100000\r\n\(value)\r\n", to: get, client) == nil)
         #expect(
             cluster.expect(
-                "-ONCEDONE The command was executed before, its answer was too large to be kept\r\n",
+                "-ONCEDONE The command was executed before, its reply was too large to be kept\r\n",
                 to: get, client) == nil)
         #expect(cluster.run(until: cluster.isConverged))
     }

@@ -22,13 +22,13 @@ import Testing
     @Test func `a turn that receives more commands applies more entries`() {
         let step = ReplicationLimits.applyInputStep
         var allowance = ApplyAllowance(bytesPerTurn: 1000)
-        allowance.tookUp(step - 1)
+        allowance.noteInput(step - 1)
         #expect(Self.entries(&allowance, of: 100) == 10)
-        allowance.tookUp(1)
+        allowance.noteInput(1)
         #expect(Self.entries(&allowance, of: 100) == 10)
         allowance.renew(groups: 2)
         // In several steps, before anything is applied.
-        for _ in 0..<6 { allowance.tookUp(step / 2) }
+        for _ in 0..<6 { allowance.noteInput(step / 2) }
         #expect(Self.entries(&allowance, of: 100) == 40)
         allowance.renew(groups: 2)
         #expect(Self.entries(&allowance, of: 100) == 10)

@@ -78,7 +78,7 @@ extension Coordinator {
             readSteps.add(
                 .predict, to: part.group, needsLeader: job.mispredictions > 0, for: round, at: at
             ) { bytes in
-                var step = TransactionStep(.stage, attempt.id)
+                var step = TransactionStep(.prepare, attempt.id)
                 step.importID = job.importID
                 step.encode(into: &bytes)
                 for write in part.writes { write.encode(into: &bytes) }

@@ -1,5 +1,5 @@
 /// How much one turn may still apply, all groups of the node together. While a node applies, it
-/// answers nobody.
+/// serves no client.
 ///
 /// The groups take turns at going first, so that a busy one does not use up what the others need.
 public struct ApplyAllowance {
@@ -24,7 +24,7 @@ public struct ApplyAllowance {
     /// The turn received `bytes` from clients and peers. Each `applyInputStep` of them adds another
     /// `bytesPerTurn` to the allowance. Otherwise a node that has much input to read and to refuse
     /// would hardly apply anything.
-    public mutating func tookUp(_ bytes: Int) {
+    public mutating func noteInput(_ bytes: Int) {
         input += bytes
         left += input / ReplicationLimits.applyInputStep * most
         input %= ReplicationLimits.applyInputStep

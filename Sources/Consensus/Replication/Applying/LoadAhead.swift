@@ -14,7 +14,7 @@ internal import Tiering
 struct LoadAhead {
     /// The values of the entries up to here were requested.
     private var scanned: LogIndex = 0
-    /// Those of them that are not applied yet and had something to load.
+    /// The scanned entries that are not applied yet and had something to load.
     private var entries = Deque<(index: LogIndex, ticket: LoadTicket, bytes: Int)>()
     private var bytes = 0
     /// Covers the reads that are executed between entries (`PlacedReads`).
@@ -165,7 +165,7 @@ extension ReplicatedState {
 
     private func requestValues(ofStep bytes: Span<UInt8>) -> Int {
         let (step, rest) = TransactionStep.decoding(bytes)
-        return step.action == .stage ? requestValues(ofOperations: bytes.extracting(rest)) : 0
+        return step.action == .prepare ? requestValues(ofOperations: bytes.extracting(rest)) : 0
     }
 
     private func requestValues(ofOperations list: Span<UInt8>) -> Int {

@@ -60,7 +60,7 @@ public struct Evictor {
     private var cursors: [ScanCursor] = []
 
     private static let freedMax = 1024
-    /// Of the names in one entry. A key with a longer name is never evicted.
+    /// The total length of the names in one entry. A key with a longer name is never evicted.
     private static let entryBytesMax = 24 << 10
     /// Keys that one turn looks at: about a millisecond.
     private static let visitsMax = 8192

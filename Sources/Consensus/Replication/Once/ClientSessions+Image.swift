@@ -75,7 +75,7 @@ extension ClientSessions {
         var entry = Entry(session: session, lastUsed: try reader.read())
         entry.floor = try reader.readVarint()
         let count = try reader.readCount()
-        guard count <= window else { throw .invalid("answers") }
+        guard count <= window else { throw .invalid("replies") }
         for _ in 0..<count {
             let (sequence, overflow) = entry.floor.addingReportingOverflow(try reader.readVarint())
             guard !overflow, sequence > entry.replies.last?.sequence ?? entry.floor else {

@@ -95,12 +95,12 @@ public struct ClientSessions {
         func checkInvariants() {
             var (last, total) = (floor, 0)
             for at in replies.indices {
-                invariant(replies[at].sequence > last, "answers out of order, or below the floor")
+                invariant(replies[at].sequence > last, "replies out of order, or below the floor")
                 last = replies[at].sequence
                 total += replies[at].reply?.count ?? 0
             }
             invariant(total == replyBytes, "a session miscounts its replies")
-            invariant(last - floor <= UInt64(session.window), "answers beyond the window")
+            invariant(last - floor <= UInt64(session.window), "replies beyond the window")
         }
     }
 
@@ -301,7 +301,7 @@ public struct ClientSessions {
         return at
     }
 
-    /// Records the reply to a `fresh` request. Drops whatever exceeds a limit: answers below the
+    /// Records the reply to a `fresh` request. Drops whatever exceeds a limit: replies below the
     /// session's window, then its oldest replies, then the longest idle sessions.
     ///
     /// - Parameter reply: nil if it is too large to keep.

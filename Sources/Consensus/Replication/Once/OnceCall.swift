@@ -78,7 +78,7 @@ public enum OnceCall {
     static let behind: StaticString =
         "ONCEEXPIRED The sequence is behind the window of its session, the command was not executed"
     static let replyDropped: StaticString =
-        "ONCEDONE The command was executed before, its answer was too large to be kept"
+        "ONCEDONE The command was executed before, its reply was too large to be kept"
     static let mismatch: StaticString =
         "ONCEMISMATCH The sequence belongs to another command, this one was not executed"
     public static let noSequence: StaticString =

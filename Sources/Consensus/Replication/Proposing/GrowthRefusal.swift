@@ -106,7 +106,7 @@ extension ReplicatedState {
             inTerm: term, soft: share.soft - reserved, hard: share.hard - reserved)
     }
 
-    /// Answers a command that the leader refused.
+    /// Replies to a command that the leader refused.
     mutating func refuse(
         _ command: borrowing LoggedCommand, origin: Origin
     ) throws(DecodeError) {
@@ -120,10 +120,10 @@ extension ReplicatedState {
 }
 
 extension TransactionStep {
-    /// Whether a checked step stages a write that may add data. A commit is never refused.
+    /// Whether a checked step prepares a write that may add data. A commit is never refused.
     static func addsData(_ bytes: Span<UInt8>) -> Bool {
         let (step, rest) = decoding(bytes)
-        guard step.action == .stage else { return false }
+        guard step.action == .prepare else { return false }
         var adds = false
         Operation.forEach(in: bytes.extracting(rest)) { operation, _, spec, _ in
             if operation.use.isKept, !operation.ignoresMaxMemory, spec.flags.contains(.denyoom) {
@@ -160,7 +160,7 @@ extension LoggedTransaction {
     /// Whether none of the queued commands will be refused for memory. If one would, writes the error reply.
     ///
     /// A command's size can depend on those before it, so a transaction with charged commands is executed speculatively
-    /// first. Within a leader's trial that is not possible: there the caller looks at `hasRefused` afterwards.
+    /// first. Inside a `ScriptBatch` that is not possible: there the caller looks at `hasRefused` afterwards.
     static func fits(_ request: Request, from first: Int, _ context: inout CommandContext) -> Bool {
         guard context.allocation.ceilings != nil, !context.keyspace.isSpeculating else {
             return true

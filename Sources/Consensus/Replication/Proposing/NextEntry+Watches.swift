@@ -84,7 +84,7 @@ extension NextEntry {
         }
         let bytes = request[0]
         let (step, rest) = TransactionStep.decoding(bytes)
-        guard step.action == .stage else { return }
+        guard step.action == .prepare else { return }
         Operation.forEach(in: bytes.extracting(rest)) { _, command, _, _ in
             if let mark = WatchMark(of: command) { body(command, mark) }
         }
@@ -106,7 +106,7 @@ extension NextEntry {
 }
 
 extension ReplicatedState {
-    /// Begins to track the keys of a WATCH. It is answered only when all entries proposed so far are applied.
+    /// Begins to track the keys of a WATCH. It gets its reply only when all entries proposed so far are applied.
     mutating func track(_ watch: borrowing LoggedCommand, lastIndex: LogIndex, now: Instant) {
         var decoder = ArgumentDecoder()
         guard (try? decoder.decode(watch.arguments)) != nil else { return }

@@ -48,7 +48,7 @@ struct NextEntry {
     /// The list of operations that take effect if a step is proposed now; nil if this leader cannot tell yet.
     func writes(committedBy step: TransactionStep, _ state: borrowing ReplicatedState) -> [UInt8]? {
         guard step.action == .decide || step.action == .commit else { return [] }
-        // The coordinator has had answers to all stages, so they are committed.
+        // The coordinator has had replies to all prepare steps, so they are committed.
         guard isCaughtUp else { return nil }
         return state.transactions.parts[step.id]?.writes ?? []
     }

@@ -17,7 +17,7 @@ internal import Tiering
 ///
 /// Any write of this node will do, no matter which client sent it: the session's earlier writes are
 /// before it, and its later ones are not. If no write follows, the reads are released: see
-/// `takePlacedRead`.
+/// `Replica.takePlacedReads`.
 ///
 /// When the session's earlier write is missing in the log, the read waits until that has been
 /// applied. It holds up no other read.
@@ -29,11 +29,11 @@ struct PlacedReads: ~Copyable {
         let number: UInt64
         /// The sequence number that the node's next write to the group will have.
         var place: UInt64
-        /// The session's previous write to the group; 0 if that is answered.
+        /// The session's previous write to the group; 0 if it has its reply.
         var previous: UInt64
         var flags: LoggedCommand.Flags
         var database: Int
-        /// Of its arguments.
+        /// The length of its arguments.
         var length: Int
     }
 
@@ -201,7 +201,7 @@ extension ReplicatedState {
     }
 
     /// Refuses the reads whose place was among the entries that a loaded snapshot skipped. They can
-    /// no longer be answered.
+    /// no longer be served.
     mutating func refuseSkippedReads(_ delivery: inout Delivery) {
         guard let last = deduplication.last(of: delivery.here) else { return }
         delivery.placed.meet(last)

@@ -5,7 +5,7 @@ internal import RESP
 internal import Raft
 internal import Tiering
 
-/// Reads that wait at the leader, or at a follower that answers them itself, in the order of their
+/// Reads that wait at the leader, or at a follower that serves them itself, in the order of their
 /// arrival. Each waits for a ReadIndex round that began after its arrival, and until everything
 /// that was committed before that round is applied.
 ///

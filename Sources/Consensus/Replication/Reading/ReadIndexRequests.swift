@@ -2,12 +2,12 @@ internal import Bytes
 public import PeerProtocol
 public import Raft
 
-// Reads that a follower answers itself, and that are linearizable all the same (ReadIndex; thesis, 6.4).
+// Reads that a follower serves itself, and that are linearizable all the same (ReadIndex; thesis, 6.4).
 //
 // The reads that arrive in a turn wait in the follower's own backlog. At the end of the turn the follower sends the
 // leader one request for all of them. The leader makes sure that it still leads: by its lease, on a clock reading taken
-// after the request arrived, or by a round that began after that. Then it answers with its commit index. Everything that
-// was acknowledged to anybody before the reads arrived is committed by then. The follower answers the reads when it has
+// after the request arrived, or by a round that began after that. Then it replies with its commit index. Everything that
+// was acknowledged to anybody before the reads arrived is committed by then. The follower serves the reads when it has
 // applied that much.
 //
 // Expiry: the leader's reply includes its clock. If a read meets a key that has expired by this clock, but not by the
@@ -27,7 +27,7 @@ public struct ReadIndexRequests {
     var freshness = Freshness()
     /// At the leader: requests without a reply.
     private(set) var waiting: [Waiting] = []
-    /// At the leader: answers to be sent.
+    /// At the leader: replies to be sent.
     private var replies: [ReadIndexReply] = []
 
     struct Waiting {
@@ -35,7 +35,7 @@ public struct ReadIndexRequests {
         var number: UInt64
         /// The round that will confirm it; 0 before one has begun.
         var round: UInt64 = 0
-        /// The index to answer with, once there is a round; `.max` before that if a time entry is wanted.
+        /// The index to reply with, once there is a round; `.max` before that if a time entry is wanted.
         var index: LogIndex
         var clock: Int64 = 0
     }
@@ -93,7 +93,7 @@ public struct ReadIndexRequests {
         waiting = left
     }
 
-    /// Answers the requests whose round is confirmed.
+    /// Replies to the requests whose round is confirmed.
     mutating func replyToConfirmed(_ core: borrowing RaftCore) {
         guard !waiting.isEmpty else { return }
         let confirmed = core.confirmedReadRound

@@ -82,7 +82,7 @@ public struct Reader: ~Copyable {
     mutating func beginRound(
         _ moment: Moment, _ core: inout RaftCore, _ state: borrowing ReplicatedState
     ) {
-        // Commands that are being tried out come before a WATCH, and have no index yet.
+        // Speculatively executed commands come before a WATCH, and have no index yet.
         let hasWatches = watches.waiting > 0 && !state.isSpeculating
         guard backlog.waiting > 0 || hasWatches, core.committedInTerm else { return }
         // Under the lease they join the last confirmed round, unless earlier reads wait for a later one.
@@ -124,7 +124,7 @@ public struct Reader: ~Copyable {
         return (ofReads, ofWatches)
     }
 
-    /// Answers waiting reads in order, as long as their round is confirmed and their index is
+    /// Serves waiting reads in order, as long as their round is confirmed and their index is
     /// applied.
     ///
     /// A read that meets a key which has expired by the clock, but not by the log's time, stops

@@ -5,7 +5,7 @@ public import Raft
 internal import Store
 
 /// Compares the replicas of a group while they work. From time to time the leader logs an entry at which all replicas
-/// compute a digest of some slots and send it to the leader. A replica that a majority contradicts is stopped and rebuilt
+/// compute a digest of some slots and send it to the leader. A replica that disagrees with the majority is stopped and rebuilt
 /// from the others. This finds what no checksum can: a bit that flipped in memory, or two versions of this program that
 /// execute a command differently.
 public struct ConsistencyChecker {

@@ -33,7 +33,7 @@ extension Replica {
         waiters.removeAll(of: peer.raw)
     }
 
-    /// The peer is no member of the cluster any more.
+    /// The peer is no longer a member of the cluster.
     public mutating func forget(_ peer: NodeID) {
         linkDown(peer)
         inbound.forget(peer)
@@ -55,7 +55,7 @@ extension Replica {
 
     /// Until `RaftCore.endSilence` this replica neither votes nor campaigns: its log may lack entries that it acknowledged.
     public mutating func silence(now: Instant) {
-        // Practically for ever.
+        // Effectively forever.
         core.silence(until: now + .seconds(1_000_000_000))
     }
 
@@ -92,7 +92,7 @@ extension Replica {
         public var membersChanged = false
         /// The outcome of a membership change that this leader carried out.
         public var changeEnded: ChangeOutcome?
-        /// This node is no member of the group any more.
+        /// This node is no longer a member of the group.
         public var removed = false
     }
 
@@ -102,7 +102,7 @@ extension Replica {
         return effects.overtaken
     }
 
-    /// Tells what happened, and drops what a lost leadership left behind.
+    /// Reports what happened, and drops what a lost leadership left behind.
     public mutating func takeEvents(_ moment: Moment) -> Events {
         let events = Events(
             roleChanged: effects.roleChanged, leaderChanged: effects.leaderChanged,
@@ -159,7 +159,7 @@ extension Replica {
         if state.tier != nil { core.evictLog(toBytes: 2 * bytes, applied: core.commit) }
     }
 
-    /// Gives entries that were read back for a follower to the core. Returns why the node cannot go on, if it cannot.
+    /// Gives entries that were read back for a follower to the core. Returns why the node cannot continue, if it cannot.
     public mutating func fetched(_ records: Span<UInt8>?, of fetch: LogFetch, now: Instant)
         -> String?
     {

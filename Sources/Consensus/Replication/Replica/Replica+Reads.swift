@@ -8,7 +8,7 @@ internal import Tiering
 
 /// The ways to read: at once under the lease, or through the `Reader`.
 extension Replica {
-    /// Whether a read that arrives now may be answered from the state at once: this replica leads
+    /// Whether a read that arrives now may be served from the state at once: this replica leads
     /// with a lease, an entry of its term is committed, and everything committed is applied.
     public func canReadByLease(now: Instant, liveness: PairLiveness) -> Bool {
         isLeader && state.applied == core.commit && state.failure == nil
@@ -158,7 +158,7 @@ extension Replica {
         }
     }
 
-    /// Whether this replica can answer reads as a follower.
+    /// Whether this replica can serve reads as a follower.
     public var servesFollowerReads: Bool { !isLeader && hasState }
 
     /// Makes one request for all reads that have none. The leader's reply goes to `receive(_: ReadIndexReplyFrame)`.
@@ -243,7 +243,7 @@ extension Replica {
     /// Keeps a read until the node's write with the number `place` is applied. The reply bears the
     /// number that is returned.
     ///
-    /// - Parameter previous: the client's previous write; 0 if that is answered.
+    /// - Parameter previous: the client's previous write; 0 if it has its reply.
     public mutating func place(
         _ request: Request, after previous: UInt64, before place: UInt64,
         flags: LoggedCommand.Flags, database: Int
@@ -258,7 +258,7 @@ extension Replica {
     }
 
     public var placedReadBytes: Int { delivery.placed.byteCount }
-    /// The number of reads that are neither answered nor taken back.
+    /// The number of reads that are neither served nor taken back.
     public var placedReadCount: Int { delivery.placed.count }
 
     /// A placed read: see `place`. Places never decrease.

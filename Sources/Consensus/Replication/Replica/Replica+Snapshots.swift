@@ -3,7 +3,7 @@ internal import Commands
 public import Raft
 internal import Store
 
-/// The replica's part in writing and loading snapshots. Which one, and when, is the node's affair: it writes one at a time,
+/// The replica's part in writing and loading snapshots. The node decides which one, and when: it writes one at a time,
 /// and the files are its own.
 extension Replica {
     // MARK: Writing

@@ -15,18 +15,18 @@ extension Replica {
         noteResponder()
     }
 
-    /// Those of the nodes that are no witnesses.
+    /// The given nodes without the witnesses.
     public func withKeys(_ nodes: [NodeID]) -> [NodeID] {
         let witnesses = core.witnesses
         return witnesses.isEmpty ? nodes : nodes.filter { !witnesses.contains($0) }
     }
 
-    /// The followers that are no witnesses.
+    /// The followers that are not witnesses.
     public var followersWithKeys: [FollowerStatus] { core.followersWithKeys }
 
     /// A leader replies to all nodes in full but those that work out the replies themselves.
     mutating func noteResponder() {
-        // Those that are on their way out may miss entries.
+        // Members that are being removed may miss entries.
         delivery.voters = isLeader ? withKeys(core.members.voters).map(\.raw) : nil
     }
 
@@ -52,9 +52,9 @@ extension Replica {
             ready = core.followers.filter { $0.isLinked && $0.match == last }
         }
         guard !ready.isEmpty else { return nil }
-        // By lot, so that one that cannot win does not get every attempt.
-        let heir = ready[Int(random.below(UInt64(ready.count)))].id
-        return transferLeadership(to: heir, moment) ? heir : nil
+        // At random, so that one that cannot win does not get every attempt.
+        let successor = ready[Int(random.below(UInt64(ready.count)))].id
+        return transferLeadership(to: successor, moment) ? successor : nil
     }
 }
 

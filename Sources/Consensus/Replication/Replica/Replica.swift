@@ -161,7 +161,7 @@ public struct Replica: ~Copyable {
     /// Whether `defragment` may be called now.
     public var canDefragment: Bool { state.context.keyspace.canDefragment }
 
-    /// Goes on with a pass over the keys; whether it is done with them.
+    /// Continues a pass over the keys; whether it is done with them.
     public mutating func defragment(_ pass: inout Defragmentation, budget: Int) -> Bool {
         state.context.keyspace.defragment(&pass, budget: budget)
     }
@@ -172,13 +172,13 @@ public struct Replica: ~Copyable {
     /// Commands that were skipped, because the previous one of their client was missing.
     public var skippedCommands: Int { state.deduplication.skipped }
 
-    // MARK: Answers
+    // MARK: Replies
 
     public var hasReplies: Bool { !delivery.replies.isEmpty || !delivery.fragments.isEmpty }
 
-    /// Moves out what was answered since the last call. `taken` must be empty, and lends its memory.
+    /// Moves out the replies produced since the last call. `taken` must be empty, and lends its memory.
     public mutating func takeReplies(_ taken: inout ReplyBatch) {
-        invariant(taken.list.isEmpty && taken.bytes.isEmpty, "answers that were not delivered")
+        invariant(taken.list.isEmpty && taken.bytes.isEmpty, "replies that were not delivered")
         swap(&taken.list, &delivery.replies)
         swap(&taken.fragments, &delivery.fragments)
         swap(&taken.bytes, &state.context.reply.bytes)
@@ -218,7 +218,7 @@ public struct Replica: ~Copyable {
             || waiters.hasSilentClients
     }
 
-    /// Whether `takeEvents` has something to tell.
+    /// Whether `takeEvents` has something to report.
     private var hasEvents: Bool {
         effects.roleChanged || effects.leaderChanged || effects.membersChanged || effects.removed
             || effects.changeEnded != nil

@@ -2,8 +2,8 @@ internal import Bytes
 internal import Commands
 internal import Raft
 
-/// Commands, some of which run scripts or have undecided conditions of WATCH, that a leader tries out before it
-/// logs them.
+/// Commands, some of which run scripts or have undecided conditions of WATCH, that a leader executes
+/// speculatively before it logs them.
 ///
 /// The commands run in order on the leader's own keyspace, as a speculative execution (`Keyspace.beginSpeculation`). Scripts
 /// leave a `ScriptRun` in the log, all others are logged as they came. A long script spans several

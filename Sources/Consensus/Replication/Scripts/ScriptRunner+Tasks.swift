@@ -10,7 +10,7 @@ internal import Store
 extension ScriptRunner {
     enum TaskOutcome {
         case finished
-        /// It goes on in the next turn.
+        /// It continues in the next turn.
         case paused
         /// It was killed, or has exceeded a limit. Nothing of it will happen.
         case failed
@@ -21,7 +21,7 @@ extension ScriptRunner {
     /// What it costs to hash and copy a command before its script begins.
     private static let bytesPerInstruction = 4
 
-    /// Goes on with a command.
+    /// Continues a command.
     mutating func run(_ task: inout ScriptTask, _ state: inout ReplicatedState) -> TaskOutcome {
         if let reply = killedReply.take() { return fail(&task, with: reply) }
         if task.next == 0, task.sample == nil, state.sampler.countCommand() {
@@ -80,7 +80,7 @@ extension ScriptRunner {
         return isFinished == true
     }
 
-    /// Goes on with a script, or begins the next command. Returns nil if there may be more to do, and false
+    /// Continues a script, or begins the next command. Returns nil if there may be more to do, and false
     /// if a script must wait for the next turn.
     private mutating func step(
         _ request: Request, _ task: inout ScriptTask, _ state: inout ReplicatedState
@@ -216,7 +216,7 @@ extension ScriptRunner {
         }
     }
 
-    /// Runs a slice of the interpreter. Returns false if the task cannot go on in this turn.
+    /// Runs a slice of the interpreter. Returns false if the task cannot continue in this turn.
     private mutating func resume(_ task: inout ScriptTask, _ state: inout ReplicatedState) -> Bool {
         guard instructions > 0 else { return false }
         let progress = machine.resume(instructions: &instructions, &state.context, &task.effects)

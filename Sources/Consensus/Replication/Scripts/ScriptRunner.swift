@@ -145,7 +145,7 @@ public struct ScriptRunner: ~Copyable {
         }
     }
 
-    /// Handles the next command, or goes on with the script in progress. Returns false when the batch is
+    /// Handles the next command, or continues the script in progress. Returns false when the batch is
     /// complete, or must wait for the next turn.
     private mutating func advance(
         _ batch: inout ScriptBatch, _ entry: NextEntry, _ waiters: inout Waiters,
@@ -158,7 +158,7 @@ public struct ScriptRunner: ~Copyable {
         var reader = ByteReader(runs.readable.extracting(batch.position..<runs.count))
         let command = try LoggedCommand(from: &reader)
         let number = header.first + UInt64(batch.done)
-        var goesOn = true
+        var continues = true
         if command.kind == .step, batch.scriptsLeft > 0, !command.flags.contains(.large),
             try entry.verdict(on: command, from: header.origin, at: batch.time, state) == nil
         {
@@ -173,7 +173,7 @@ public struct ScriptRunner: ~Copyable {
             runsFunction = false
             switch try batch.begin(command, number, header, entry, &waiters, &state) {
             case .logged: break
-            case .ends: goesOn = false
+            case .ends: continues = false
             case .postponed: return false
             }
         }
@@ -197,12 +197,12 @@ public struct ScriptRunner: ~Copyable {
                 batch.log(task, command, number, header, leader: entry.leader, &longRecords)
             }
             // What a script did that has failed as a whole is still in the speculative execution.
-            goesOn = outcome == .finished
+            continues = outcome == .finished
         }
         batch.position += reader.offset
         batch.done += 1
         batch.owesWaiters = waiters.hasFilledQueues
-        return goesOn && batch.entries.byteCount < ReplicationLimits.batchBytesMax
+        return continues && batch.entries.byteCount < ReplicationLimits.batchBytesMax
     }
 
     // MARK: The script in progress
@@ -230,7 +230,7 @@ public struct ScriptRunner: ~Copyable {
         return command
     }
 
-    /// Kills the script if a read asks for that, and answers at once what concerns it. False for all other reads:
+    /// Kills the script if a read asks for that, and replies at once to reads about it. False for all other reads:
     /// they wait for the script's end, also SCRIPT KILL.
     mutating func replyDuringScript(
         _ command: borrowing LoggedCommand, _ sequence: UInt64, from origin: Origin,

@@ -7,7 +7,7 @@ internal import Scripting
 enum PendingCode {
     /// The script of an EVAL.
     case evaluated([UInt8])
-    /// That of a SCRIPT LOAD.
+    /// The script of a SCRIPT LOAD.
     case loaded([UInt8], SHA1)
     case libraries(PendingLibraries)
 }

@@ -7,14 +7,14 @@ internal import Store
 ///
 ///     payload:  u8 format version (3 or 4) | log time (`LogTime`) | u64 seed | [ceilings] | run ...
 ///     ceilings: term | soft | hard                                   (`AllocationBudget`; only in version 4)
-///     run:      origin node | origin boot | answered | first number | count | command ...
-///     answered: floor | count of ranges | (gap | length) ...         (`NumberSet`)
+///     run:      origin node | origin boot | replied | first number | count | command ...
+///     replied:  floor | count of ranges | (gap | length) ...         (`NumberSet`)
 ///     command:  u8 kind | u8 flags | u8 database | [user] | [import] | slots | after | length | arguments
 ///
 /// Numbers without a type are LEB128. A run consists of commands from one origin with consecutive
 /// numbers. A forward frame carries one run, and the leader copies it into the entry unchanged.
 ///
-/// `replied` are the commands that the origin needs no reply to: all below its oldest unanswered
+/// `replied` are the commands that the origin needs no reply to: all below its oldest pending
 /// one, the floor, and some above it. Replicas need not keep the replies to these.
 ///
 /// `user` follows if 128 is added to the database: see `Flags.user`. No effect of apply depends on it.
@@ -97,7 +97,7 @@ public struct Origin: Hashable, Sendable {
     private static let waiterBit: UInt16 = 0x8000
 
     /// The node's clients that wait in blocking commands. They are numbered apart from its other
-    /// commands, because they may be answered hours later.
+    /// commands, because they may get their replies hours later.
     var ofWaiters: Origin { Origin(node: node | Self.waiterBit, boot: boot) }
     var isOfWaiters: Bool { node & Self.waiterBit != 0 }
     /// The node itself.
@@ -134,7 +134,7 @@ public struct RunHeader: Equatable {
     public init(from reader: inout ByteReader) throws(DecodeError) {
         origin = try Origin(from: &reader)
         replied = try NumberSet(from: &reader)
-        guard replied.ranges.count <= Self.rangesMax else { throw .invalid("answered") }
+        guard replied.ranges.count <= Self.rangesMax else { throw .invalid("replied") }
         first = try reader.readVarint()
         count = try reader.readCount()
         guard count >= 1, count <= reader.remaining / LoggedCommand.encodedBytesMin else {

@@ -17,12 +17,12 @@ enum Arrival: Equatable {
 /// The deduplication table: for each origin node, which of its commands are finished, and the
 /// replies that the origin has not confirmed yet.
 ///
-/// It is part of the group's state and the same on every replica. So a new leader answers a
+/// It is part of the group's state and the same on every replica. So a new leader replies to a
 /// repeated command as the old one did.
 ///
 /// 1. A finished command never takes effect again.
 /// 2. Commands may finish in any order. One that waits for long holds up no other.
-/// 3. Each run of commands says which answers have arrived at the origin (`confirm`). These are
+/// 3. Each run of commands says which replies have arrived at the origin (`confirm`). These are
 ///    dropped.
 /// 4. Of the other replies, an origin's oldest are dropped when they take more than
 ///    `ReplicationLimits.keptBytesPerOriginMax`. Their commands stay finished.
@@ -146,7 +146,7 @@ struct DeduplicationTable {
 
     // MARK: Images
     //
-    //     count of origins | (node | boot | finished | answers) ...      LEB128, by node
+    //     count of origins | (node | boot | finished | replies) ...      LEB128, by node
     //
     // See `NumberSet` and `KeptReplies` for the last two.
 

@@ -14,7 +14,7 @@ struct Delivery: ~Copyable {
     var replyLimit = 0
     /// Replies to deliver. Their bytes are in the state's `context.reply.bytes`.
     var replies: [CommandReply] = []
-    /// Waiters that were answered, for the leader.
+    /// Waiters that were served, for the leader.
     var served: [WaiterID] = []
     /// Waiters that have met a lock, likewise.
     var lockedOut: [WaiterID] = []
@@ -67,7 +67,7 @@ public struct ReadOrder: Sendable {
 /// The queues that an origin has for each group.
 public enum OriginQueue {
     case writes, reads
-    /// Follower reads, which the origin's own replica answers.
+    /// Follower reads, which the origin's own replica serves.
     case followerReads
     /// Reads between writes (`PlacedReads`). Their replies come in the order in which they were placed.
     case placedReads
@@ -83,7 +83,7 @@ public struct AppliedFragment {
     public var upTo: UInt64
 }
 
-/// What a replica has answered, for the node to deliver.
+/// A replica's replies, for the node to deliver.
 public struct ReplyBatch: ~Copyable {
     public internal(set) var list: [CommandReply] = []
     public internal(set) var fragments: [AppliedFragment] = []

@@ -6,7 +6,7 @@ internal import Store
 /// numbers. Their size is limited: the oldest are dropped first.
 ///
 /// Only the replies and the order in which they were recorded are part of the state. What removed
-/// answers leave behind in memory is not.
+/// replies leave behind in memory is not.
 struct KeptReplies {
     private struct KeptReply {
         var number: UInt64
@@ -18,7 +18,7 @@ struct KeptReplies {
     }
 
     /// What a reply counts besides its own bytes. All replicas must use the same number, because
-    /// it determines which answers are dropped.
+    /// it determines which replies are dropped.
     static let overheadBytes = 32
 
     /// In ascending order of number.
@@ -73,7 +73,7 @@ struct KeptReplies {
         if at == replies.count {
             replies.append(response)
         } else {
-            invariant(replies[at].number != number, "a second answer to command \(number)")
+            invariant(replies[at].number != number, "a second reply to command \(number)")
             if order.isEmpty { order = Deque(replies.map(\.number)) }
             replies.insert(response, at: at)
         }
@@ -110,11 +110,11 @@ struct KeptReplies {
         invariantFailed("no reply to drop")
     }
 
-    /// Frees the memory of removed answers when they take much more than the others.
+    /// Frees the memory of removed replies when they take much more than the others.
     private mutating func tidyUp() {
         guard bytes.count > bytesMax || order.count > 2 * replies.count + 1024 else { return }
         if replies.isEmpty {
-            invariant(byteCount == 0, "no answers, and \(byteCount) bytes")
+            invariant(byteCount == 0, "no replies, and \(byteCount) bytes")
             order.removeAll(keepingCapacity: true)
             bytes.removeAll(keepingCapacity: true)
         } else {
@@ -135,24 +135,24 @@ struct KeptReplies {
             kept.append(contentsOf: bytes[reply.start..<reply.start + reply.length])
         }
         bytes = kept
-        // The command that was answered late may be gone.
+        // The command that got its reply late may be gone.
         order = zip(recorded, recorded.dropFirst()).allSatisfy(<) ? [] : recorded
     }
 
-    /// - Parameter finished: the commands that may have answers.
+    /// - Parameter finished: the commands that may have replies.
     func checkInvariants(to finished: NumberSet) {
         var (last, total): (UInt64, Int) = (0, 0)
         for at in replies.indices {
             let reply = replies[at]
-            invariant(reply.number > last, "answers out of order")
+            invariant(reply.number > last, "replies out of order")
             last = reply.number
             total += reply.cost
             invariant(finished.contains(reply.number), "a reply to an unfinished command")
             invariant(reply.start + reply.length <= bytes.count, "a reply without its bytes")
         }
-        invariant(total == byteCount, "answers miscount their bytes")
+        invariant(total == byteCount, "replies miscount their bytes")
         invariant(byteCount <= ReplicationLimits.keptBytesPerOriginMax, "too many replies are kept")
-        invariant(bytes.count <= bytesMax, "removed answers take too much memory")
+        invariant(bytes.count <= bytesMax, "removed replies take too much memory")
         invariant(
             order.isEmpty || order.count(where: contains) == count,
             "a reply that was never recorded, or twice")
@@ -173,7 +173,7 @@ struct KeptReplies {
 
     init() {}
 
-    /// - Parameter finished: the commands that may have answers.
+    /// - Parameter finished: the commands that may have replies.
     init(from reader: inout ByteReader, to finished: NumberSet) throws(DecodeError) {
         for _ in 0..<(try reader.readCount()) {
             let number = try reader.readVarint()

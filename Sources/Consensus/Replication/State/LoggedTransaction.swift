@@ -33,7 +33,7 @@ public enum LoggedTransaction {
         spec.handler != nil || isServable(spec) || isSelect(spec)
     }
 
-    /// PING and ECHO, which any node that executes the transaction can answer.
+    /// PING and ECHO, which any node that executes the transaction can serve.
     public static func isServable(_ spec: CommandSpec) -> Bool {
         switch spec.scope {
         case .node(.ping), .node(.echo): true

@@ -49,7 +49,7 @@ public final class Redivision {
         try loader.load(bytes, into: &state)
     }
 
-    /// Goes on to the next source. Throws if the image is incomplete, or has other slots than its group.
+    /// Advances to the next source. Throws if the image is incomplete, or has other slots than its group.
     public func endSource() throws(SnapshotContentError) {
         guard loader.isComplete else { throw SnapshotContentError("it ends in the middle") }
         guard state.slots == sources[sessions.count].slots else {

@@ -90,7 +90,8 @@ extension ReplicatedState {
         case .step:
             applyStep(request[0])
             return .complete
-        case .effects, .returned: invariantFailed("what a leader logs for a script is no request")
+        case .effects, .returned:
+            invariantFailed("what a leader logs for a script is not a request")
         }
     }
 

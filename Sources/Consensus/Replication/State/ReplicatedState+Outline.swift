@@ -32,7 +32,7 @@ extension ReplicatedState {
             if reader.remaining > 0 { _ = try decode(.slots, &reader) }
             guard reader.remaining == 0 else { throw .invalid("length") }
         } catch {
-            throw SnapshotContentError("it is no snapshot of a witness: \(error)")
+            throw SnapshotContentError("it is not a witness's snapshot: \(error)")
         }
     }
 }

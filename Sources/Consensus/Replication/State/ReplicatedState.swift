@@ -19,7 +19,7 @@ public struct ReplicatedState: ~Copyable {
     let slotsAtBirth: SlotRange?
     /// Of a witness: only `slots` and `applied` follow the log.
     public var isWitness = false
-    /// The group's commands that an operator has told all replicas not to execute. It is no part of a snapshot.
+    /// The group's commands that an operator has told all replicas not to execute. It is not part of a snapshot.
     public var skipList: [CommandPosition] = []
     /// The keyspace and the context in which commands run.
     public internal(set) var context: CommandContext
@@ -75,7 +75,7 @@ public struct ReplicatedState: ~Copyable {
             retained, keyspace
     }
 
-    /// Bytes of commands that are logged and not executed yet: large ones in reassembly, and staged writes.
+    /// Bytes of commands that are logged and not executed yet: large ones in reassembly, and prepared writes.
     public var pendingCommandBytes: Int { reassembly.byteCount + transactions.byteCount }
 
     /// Whether the group was split since its birth.

@@ -27,7 +27,7 @@ extension ReplicatedState {
     /// Gives the upper slots to a new group. Does nothing if they have gone already, because two leaders have proposed it.
     ///
     /// The new group gets what concerns its keys: client sessions, scripts, retained changes and the time. Nodes number their commands to it
-    /// from the beginning, so it needs no deduplication table, and whatever is on its way to the old group is answered there.
+    /// from the beginning, so it needs no deduplication table, and whatever is in flight to the old group gets its reply there.
     mutating func applySplit(
         _ payload: Span<UInt8>, _ delivery: inout Delivery
     ) throws(DecodeError) {

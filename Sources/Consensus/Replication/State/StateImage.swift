@@ -12,7 +12,7 @@ public import Store
 ///           key affinity | retained changes | [term | count, of the `AllocationBudget`, unless that count is 0]
 ///
 /// The head is small enough to be copied at once: its size is limited by
-/// `ReplicationLimits.keptBytesPerOriginMax` per node, by `once-max-size`, `watch-history-size` and `stagedBytesMax`.
+/// `ReplicationLimits.keptBytesPerOriginMax` per node, by `once-max-size`, `watch-history-size` and `preparedBytesMax`.
 public struct StateImage: ~Copyable {
     /// Says which parts the head has: trailing ones that are empty are left out.
     enum Version: UInt8 {

@@ -9,7 +9,7 @@ internal import Raft
 /// transaction has ended everywhere or taken effect nowhere. So the groups' states behind its steps belong together. If it
 /// needs several attempts, each leaves marks, and the last ones count.
 ///
-/// Only the replica that the backup reads from looks for the mark. It is no part of the replicated state.
+/// Only the replica that the backup reads from looks for the mark. It is not part of the replicated state.
 struct BackupMark {
     var expected: [UInt8]?
     /// The newest applied entry has the mark. Nothing more is applied until the node has taken note.

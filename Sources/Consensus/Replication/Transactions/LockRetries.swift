@@ -4,7 +4,7 @@ internal import Raft
 
 /// Decides, on a leader, which commands of the `LockQueue` are logged again.
 struct LockRetries {
-    /// The commands that are on their way into the log again, with their `triedAt` at that time.
+    /// The commands that are being logged again, with their `triedAt` at that time.
     private var inFlight: [LockQueue.CommandID: LogIndex] = [:]
 
     /// The commands whose keys are free, in order. Each counts as in flight only after `noteLogged`.

@@ -12,13 +12,13 @@ public struct Operation: Equatable {
     public enum Use: UInt8, Sendable {
         /// Nothing. A WATCH with its mark is a condition of the step.
         case lock
-        /// The command is answered, and never takes effect. Commands that run scripts are answered with their code.
+        /// The command gets a reply, and never takes effect. For commands that run scripts, the reply is their code.
         case ask
-        /// The command is answered, and takes effect with the commit.
+        /// The command gets a reply, and takes effect with the commit.
         case write
         /// The same without a reply, which saves trying the command out.
         case writeBlindly
-        /// A DUMP that is answered with an error if the key is large, is a stream, or can expire.
+        /// A DUMP that fails if the key is large, is a stream, or can expire.
         case copy
         /// The same with a higher limit on the size.
         case copyLarge

@@ -17,7 +17,7 @@ public enum ReadStep {
         /// Asks the leader whether a stamp's keys are still as they were read: not written, not expired, and not locked
         /// for writing.
         case validate
-        /// Executes a `TransactionStep` that stages operations speculatively on any replica, and keeps nothing.
+        /// Executes a `TransactionStep` that prepares operations speculatively on any replica, and keeps nothing.
         case predict
     }
 

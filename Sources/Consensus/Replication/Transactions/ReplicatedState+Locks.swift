@@ -10,7 +10,7 @@ extension ReplicatedState {
 
     /// Whether a read must not be executed now: a transaction that may have been decided can write its keys.
     ///
-    /// Reads of all keys, like SCAN, go on. They are not atomic over groups anyway, and a transaction is acknowledged only
+    /// Reads of all keys, like SCAN, proceed. They are not atomic over groups anyway, and a transaction is acknowledged only
     /// when its writes are in place.
     func isLocked(reading request: Request, _ spec: CommandSpec) -> Bool {
         guard hasLocks, case .keyed = spec.scope else { return false }

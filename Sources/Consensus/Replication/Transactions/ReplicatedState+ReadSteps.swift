@@ -147,7 +147,7 @@ extension ReplicatedState {
     /// Appends the replies that the step would get now.
     private mutating func predict(_ bytes: Span<UInt8>) -> StepVerdict {
         let (step, rest) = TransactionStep.decoding(bytes)
-        guard step.action == .stage else { return .unavailable }
+        guard step.action == .prepare else { return .unavailable }
         let operations = bytes.extracting(rest)
         if hasLocks {
             var footprint = footprint(of: step, operations)
@@ -169,7 +169,7 @@ extension ReplicatedState {
             limits: context.keyspace.limits)
         let circumstances = Array(
             repeating: TransactionTable.Circumstances(time: time, seed: 0), count: count)
-        let growth = tryOut(operations, circumstances, behind: part, keepsScripts: false)
+        let growth = speculate(operations, circumstances, behind: part, keepsScripts: false)
         return growth == nil ? .unavailable : .done
     }
 }

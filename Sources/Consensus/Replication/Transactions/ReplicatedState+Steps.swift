@@ -13,7 +13,7 @@ extension ReplicatedState {
     mutating func applyStep(_ bytes: Span<UInt8>) {
         let (step, rest) = TransactionStep.decoding(bytes)
         switch step.action {
-        case .stage: stage(step, bytes.extracting(rest))
+        case .prepare: prepare(step, bytes.extracting(rest))
         case .decide: decide(step, reply: bytes.extracting(rest))
         case .commit, .abort:
             guard let part = transactions.remove(step.id) else { return respond(.gone) }
@@ -34,9 +34,9 @@ extension ReplicatedState {
         context.reply.integer(Int64(verdict.rawValue))
     }
 
-    // MARK: Staging
+    // MARK: Preparing
 
-    private mutating func stage(_ step: TransactionStep, _ operations: Span<UInt8>) {
+    private mutating func prepare(_ step: TransactionStep, _ operations: Span<UInt8>) {
         // Its commit needs no check: until then, the locks keep everybody from writing before it.
         context.importID = step.importID
         if context.refusesForImport(operations: operations) { return }
@@ -44,7 +44,7 @@ extension ReplicatedState {
         let bytes = operations.count + 32 * footprint.keys.count
         guard
             bytes + (transactions.parts[step.id]?.byteCount ?? 0) <= ReplicationLimits
-                .stagedBytesMax / 2
+                .preparedBytesMax / 2
         else {
             return context.reply.error("ERR The command is too large for keys of several groups")
         }
@@ -69,7 +69,7 @@ extension ReplicatedState {
         -> StepVerdict?
     {
         guard hasSlots(upTo: step.slotsEnd),
-            transactions.byteCount + bytes <= ReplicationLimits.stagedBytesMax
+            transactions.byteCount + bytes <= ReplicationLimits.preparedBytesMax
         else { return .unavailable }
         if step.options.contains(.first) {
             if transactions.isClosed { return .unavailable }
@@ -84,7 +84,7 @@ extension ReplicatedState {
         return transactions.blocks(footprint, for: step.id) ? .locked : nil
     }
 
-    /// Answers operations whose keys the part has locked, and adds their writes to it.
+    /// Replies to operations whose keys the part has locked, and adds their writes to it.
     private mutating func extend(_ part: inout TransactionTable.Part, by operations: Span<UInt8>) {
         var all: [Circumstances] = []
         var (replies, kept, isWatching) = (0, 0, false)
@@ -101,7 +101,7 @@ extension ReplicatedState {
         let start = context.reply.bytes.count
         context.reply.array(replies)
         if replies > 0 {
-            guard let growth = tryOut(operations, all, behind: part, keepsScripts: true) else {
+            guard let growth = speculate(operations, all, behind: part, keepsScripts: true) else {
                 context.reply.bytes.truncate(to: start)
                 return context.refuseAllocation()
             }
@@ -138,7 +138,7 @@ extension ReplicatedState {
     /// Executes the part's writes and then the operations, appends the replies to these, and takes all changes back.
     ///
     /// - Returns: the bytes that the operations have allocated, which stay counted; nil if one was refused for memory.
-    mutating func tryOut(
+    mutating func speculate(
         _ operations: Span<UInt8>, _ circumstances: [TransactionTable.Circumstances],
         behind part: TransactionTable.Part, keepsScripts: Bool
     ) -> Int? {
@@ -227,7 +227,7 @@ extension ReplicatedState {
     /// Returns the number of elements that they have looked at.
     private mutating func executeWrites(of part: TransactionTable.Part) -> Int {
         context.lookedAt = 0
-        // They were admitted when they were staged.
+        // They were admitted when they were prepared.
         context.allocation.enforcement = .none
         defer { context.allocation.enforcement = .both }
         var next = 0

@@ -32,14 +32,14 @@ public struct TransactionID: Hashable, Comparable, Sendable {
 /// `step` with one argument:
 ///
 ///     u8 action | origin node | origin boot | number | rest
-///     rest of stage:   u8 options | home | end of the slots | [import] | `Operation` ...
+///     rest of prepare: u8 options | home | end of the slots | [import] | `Operation` ...
 ///     rest of decide:  count | group ... | [session | sequence | u64 digest | reply]
 ///
 /// Numbers without a type are LEB128.
 public struct TransactionStep {
     public enum Action: UInt8, Sendable {
-        /// Locks keys, answers commands, and keeps their writes for the commit.
-        case stage
+        /// Locks keys, computes the commands' replies, and keeps their writes for the commit.
+        case prepare
         /// The commit point, in the home group: commits that group's part, and keeps the decision.
         case decide
         /// Executes the writes, and releases the locks.
@@ -85,7 +85,7 @@ public struct TransactionStep {
     public func encode(into bytes: inout ByteBuffer) {
         bytes.append(action.rawValue)
         id.encode(into: &bytes)
-        if action == .stage {
+        if action == .prepare {
             bytes.append(options.union(importID == 0 ? [] : .imports).rawValue)
             bytes.append(varint: UInt64(home.raw))
             bytes.append(varint: UInt64(slotsEnd))
@@ -101,7 +101,7 @@ public struct TransactionStep {
     init(from reader: inout ByteReader) throws(DecodeError) {
         guard let action = Action(rawValue: try reader.read()) else { throw .invalid("step") }
         self.init(action, try TransactionID(from: &reader))
-        if action == .stage {
+        if action == .prepare {
             options = Options(rawValue: try reader.read())
             home = GroupID(try reader.readNumber())
             slotsEnd = try reader.readNumber()
@@ -127,13 +127,13 @@ public struct TransactionStep {
     public static func version(of bytes: Span<UInt8>) -> UInt32? {
         var reader = ByteReader(bytes)
         guard let step = try? Self(from: &reader) else { return nil }
-        guard step.action == .stage else { return 1 }
+        guard step.action == .prepare else { return 1 }
         let operations = bytes.extracting(reader.offset..<bytes.count)
         return Operation.version(of: operations, mayWrite: !step.options.contains(.shares))
     }
 }
 
-/// A group's reply to a step, as an integer in RESP. Instead, a stage that succeeds has an array of replies; a
+/// A group's reply to a step, as an integer in RESP. Instead, a prepare that succeeds has an array of replies; a
 /// decision under SKEIN.ONCE that came before has an array with the reply of then; and an error is for the client.
 public enum StepVerdict: UInt8, Sendable {
     case done = 0

@@ -6,8 +6,8 @@ internal import Store
 ///
 /// 1. A key is locked by one part that may write, or by any number that only read.
 /// 2. A part that has locked all keys is the only one.
-/// 3. Nothing changes a locked key, not even its expiry. So a staged write does at the commit what it did when it was
-///    answered.
+/// 3. Nothing changes a locked key, not even its expiry. So a prepared write does at the commit what it did when its reply
+///    was computed.
 /// 4. A transaction that `resolve` has aborted never begins afterwards (`fences`).
 /// 5. A group is split only while it has no parts.
 struct TransactionTable {
@@ -23,7 +23,7 @@ struct TransactionTable {
         var keys: [UInt64: Int64] = [:]
         /// Since when all keys are locked.
         var allSince: Int64?
-        /// The staged writes, as a list of `Operation`, and what each of them is executed with.
+        /// The prepared writes, as a list of `Operation`, and what each of them is executed with.
         var writes: [UInt8] = []
         var circumstances: [Circumstances] = []
         /// What the writes will allocate at the commit. A leader leaves that free. Not replicated state.
@@ -210,7 +210,7 @@ extension TransactionTable.Part {
         }
         let list = try reader.readLengthPrefixed()
         guard Operation.version(of: list, mayWrite: true) != nil else {
-            throw .invalid("staged writes")
+            throw .invalid("prepared writes")
         }
         writes = list.copied
         var count = 0

@@ -41,7 +41,7 @@ struct PresentWaiters {
     /// The digests of the awaited keys that were written since waiters were last served, in order. A key that
     /// is written a million times is there once.
     private(set) var written: [UInt64] = []
-    /// For quick answers only: the digests in `keys`, and those in `written` that nobody has looked at yet.
+    /// Only for fast lookups: the digests in `keys`, and those in `written` that nobody has looked at yet.
     private var awaited: Set<UInt64> = []
     private var pending: Set<UInt64> = []
     /// Any key may have been written.

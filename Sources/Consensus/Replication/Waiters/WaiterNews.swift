@@ -2,19 +2,19 @@ public import Bytes
 
 /// What a node tells the leader of a group about its clients that wait in blocking commands.
 ///
-///     news:   epoch | answered | record ...
+///     news:   epoch | replied | record ...
 ///     record: u8 kind | number | only of a beginning: microseconds waited | command, length first
 ///
 /// `replied` are the waiters that need no reply any more (`NumberSet`). The command is encoded as in a
 /// run.
 ///
-/// A node tells everything again when another node leads, over a new link, and what was not answered for
+/// A node tells everything again when another node leads, over a new link, and what has had no reply for
 /// long. So a leader ignores what it knows. The first two begin a new epoch: a reply that ends a wait names
 /// the epoch, because the next leader may serve a client whose wait an earlier one ended.
 public enum WaiterNews: UInt8 {
     /// A client waits.
     case begins = 0
-    /// The time is over, or CLIENT UNBLOCK was called. The leader answers when it is certain that no entry
+    /// The time is over, or CLIENT UNBLOCK was called. The leader replies when it is certain that no entry
     /// gives the client anything.
     case ends = 1
     /// The client is gone. There is no reply.

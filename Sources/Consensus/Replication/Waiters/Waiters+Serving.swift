@@ -60,9 +60,9 @@ extension Waiters {
             if known.hasWaited { replyWaiting(id, &state, &delivery) }
             return
         }
-        // Over several groups a wait is expensive even if it is never served.
+        // A cross-group wait is expensive even if it is never served.
         if state.sampler.countCommand() { state.sampler.sample(request, .command) }
-        // Commands that are being tried out may fill the key, and are in no entry yet.
+        // Speculatively executed commands may fill the key, and are in no entry yet.
         let lastIndex = core.lastIndex + (state.isSpeculating ? 1 : 0)
         if let refusal, spec.flags.contains(.denyoom), !command.flags.contains(.hasWaited) {
             var refused = ByteBuffer()
@@ -90,7 +90,7 @@ extension Waiters {
             isShared: spec.awaits == .stream && group == nil, target: target, lastIndex: lastIndex)
     }
 
-    /// The name of the queue for a key. Two keys with one name only cost vain attempts.
+    /// The name of the queue for a key. Two keys with one name only cost wasted attempts.
     private static func queue(_ digest: UInt64, database: Int, _ kind: Awaited) -> UInt64 {
         let lookup = UInt64(database * Awaited.allCases.count + kind.rawValue)
         return (digest ^ lookup) &* 0x9e37_79b9_7f4a_7c15 | 1
@@ -138,7 +138,7 @@ extension Waiters {
 
     private mutating func check(queue: UInt64, _ state: inout ReplicatedState) {
         if isShared(queue) {
-            // Those who wait for later entries must not take the space of the others.
+            // Clients that wait for later entries must not take the space of the others.
             for id in all(in: queue) where wouldReply(id, &state) { serve(id) }
         } else if let first = first(in: queue), wouldReply(first, &state) {
             fill(queue, with: .max)
@@ -308,7 +308,7 @@ extension Waiters {
         return !meetsLock(id, &state) && wouldReply(id, &ignored, &state)
     }
 
-    /// Whether a waiter's command would be answered now. Sets `lastIDs` as in `BlockingAttempt`.
+    /// Whether a waiter's command would get a reply now. Sets `lastIDs` as in `BlockingAttempt`.
     private mutating func wouldReply(
         _ id: WaiterID, _ lastIDs: inout [StreamID], _ state: inout ReplicatedState
     ) -> Bool {
@@ -427,7 +427,7 @@ extension Waiters {
 }
 
 extension ReplicatedState {
-    /// Whether a blocking command would be answered as of the last entry. Sets `lastIDs` as in
+    /// Whether a blocking command would get a reply as of the last entry. Sets `lastIDs` as in
     /// `BlockingAttempt`.
     mutating func wouldReply(
         _ command: borrowing LoggedCommand, _ lastIDs: inout [StreamID]

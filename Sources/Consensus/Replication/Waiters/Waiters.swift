@@ -16,17 +16,17 @@ internal import Raft
 /// Nothing here iterates over a dictionary: the order would differ between runs.
 struct Waiters: ~Copyable {
     /// The order of service: who has waited longer comes first.
-    struct Turn: Comparable {
+    struct Priority: Comparable {
         let since: Instant
         let serial: UInt64
 
-        static func < (left: Turn, right: Turn) -> Bool {
+        static func < (left: Priority, right: Priority) -> Bool {
             (left.since, left.serial) < (right.since, right.serial)
         }
     }
 
     struct Waiter {
-        let turn: Turn
+        let priority: Priority
         /// As in a run.
         var command: [UInt8]
         /// It is another command than its node has sent: see `StreamWait`.
@@ -57,7 +57,7 @@ struct Waiters: ~Copyable {
     }
 
     private struct Queue {
-        var waiters = Deque<(turn: Turn, id: WaiterID)>()
+        var waiters = Deque<(priority: Priority, id: WaiterID)>()
         /// Elements that unapplied entries may add.
         var added: [(index: LogIndex, count: Int)] = []
         /// All get the elements: the clients of XREAD.
@@ -120,7 +120,7 @@ struct Waiters: ~Copyable {
     ) {
         guard waiters[id] == nil, !hasReply(id) else { return }
         serial += 1
-        let turn = Turn(since: since, serial: serial)
+        let priority = Priority(since: since, serial: serial)
         var own: [UInt64] = []
         var seen: Set<UInt64> = []
         for stream in names {
@@ -131,13 +131,13 @@ struct Waiters: ~Copyable {
             queues[name] = Queue(stream: stream)
             groups[stream, default: []].append(name)
         }
-        waiters[id] = Waiter(turn: turn, command: command, queues: own, target: target)
+        waiters[id] = Waiter(priority: priority, command: command, queues: own, target: target)
         for name in own {
             var queue = queues.removeValue(forKey: name) ?? Queue()
             // Usually at the end.
             var at = queue.waiters.count
-            while at > 0, turn < queue.waiters[at - 1].turn { at -= 1 }
-            queue.waiters.insert((turn, id), at: at)
+            while at > 0, priority < queue.waiters[at - 1].priority { at -= 1 }
+            queue.waiters.insert((priority, id), at: at)
             queue.isShared = isShared
             queues[name] = queue
         }
@@ -181,7 +181,7 @@ struct Waiters: ~Copyable {
             if queue.waiters.first?.id == id {
                 queue.waiters.removeFirst()
             } else {
-                queue.waiters.remove(at: Self.position(of: waiter.turn, in: queue))
+                queue.waiters.remove(at: Self.position(of: waiter.priority, in: queue))
             }
             if !queue.waiters.isEmpty {
                 queues[name] = queue
@@ -193,14 +193,14 @@ struct Waiters: ~Copyable {
         if waiter.end != nil, let at = ending.lastIndex(of: id) { ending.remove(at: at) }
     }
 
-    private static func position(of turn: Turn, in queue: Queue) -> Int {
+    private static func position(of priority: Priority, in queue: Queue) -> Int {
         var (low, high) = (0, queue.waiters.count)
         while low < high {
             let middle = (low + high) / 2
-            if queue.waiters[middle].turn < turn { low = middle + 1 } else { high = middle }
+            if queue.waiters[middle].priority < priority { low = middle + 1 } else { high = middle }
         }
         invariant(
-            low < queue.waiters.count && queue.waiters[low].turn == turn,
+            low < queue.waiters.count && queue.waiters[low].priority == priority,
             "a waiter is missing in its queue")
         return low
     }
@@ -212,14 +212,14 @@ struct Waiters: ~Copyable {
 
     /// All waiters, those who have waited longest first.
     private func inOrder() -> [WaiterID] {
-        waiters.sorted { $0.value.turn < $1.value.turn }.map(\.key)
+        waiters.sorted { $0.value.priority < $1.value.priority }.map(\.key)
     }
 
     mutating func hasWaited(_ id: WaiterID) {
         waiters[id]?.command[LoggedCommand.flagsOffset] |= LoggedCommand.Flags.hasWaited.byte
     }
 
-    /// The waiter goes on with this command.
+    /// The waiter continues with this command.
     mutating func fix(_ id: WaiterID, _ command: [UInt8]) {
         waiters[id]?.command = command
         waiters[id]?.isFixed = true
@@ -287,7 +287,7 @@ struct Waiters: ~Copyable {
     mutating func takeLockedOut() -> [WaiterID] {
         defer { lockedOut = [] }
         let waiters = waiters
-        return lockedOut.compactMap { id in waiters[id].map { (id, $0.turn) } }.sorted {
+        return lockedOut.compactMap { id in waiters[id].map { (id, $0.priority) } }.sorted {
             $0.1 < $1.1
         }.map(\.0)
     }
@@ -369,7 +369,7 @@ struct Waiters: ~Copyable {
     mutating func choose(
         for index: LogIndex, applied: LogIndex, limit: Int, into output: inout ByteBuffer
     ) -> [WaiterID] {
-        var chosen: [(turn: Turn, id: WaiterID)] = []
+        var chosen: [(priority: Priority, id: WaiterID)] = []
         var bytes = 0
         var later: [WaiterID] = []
         for id in due {
@@ -396,17 +396,17 @@ struct Waiters: ~Copyable {
         // These got their reply from an entry that this leader has not applied yet.
         for (_, id) in chosen where hasReply(id) { remove(id) }
         chosen.removeAll { waiters[$0.id] == nil }
-        chosen.sort { $0.turn < $1.turn }
+        chosen.sort { $0.priority < $1.priority }
         for at in chosen.indices {
             let tells = at == Int(index % UInt64(chosen.count))
-            encode(chosen[at].id, tellsReplied: tells, into: &output)
+            encode(chosen[at].id, includesReplied: tells, into: &output)
         }
         return chosen.map(\.id)
     }
 
     private mutating func choose(
         from name: UInt64, _ count: Int, in index: LogIndex, applied: LogIndex, limit: Int,
-        _ chosen: inout [(turn: Turn, id: WaiterID)], _ bytes: inout Int
+        _ chosen: inout [(priority: Priority, id: WaiterID)], _ bytes: inout Int
     ) {
         guard var queue = queues[name] else { return }
         queue.added.removeAll { $0.index <= applied }
@@ -441,29 +441,29 @@ struct Waiters: ~Copyable {
 
     private mutating func name(
         _ id: WaiterID, for queue: UInt64, in index: LogIndex,
-        _ chosen: inout [(turn: Turn, id: WaiterID)], _ bytes: inout Int
+        _ chosen: inout [(priority: Priority, id: WaiterID)], _ bytes: inout Int
     ) {
         guard let waiter = waiters[id], waiter.named != index else { return }
         waiters[id]?.named = index
         waiters[id]?.namedFor = queue
         if waiter.end != nil { waiters[id]?.end?.index = index }
-        chosen.append((waiter.turn, id))
+        chosen.append((waiter.priority, id))
         bytes += waiter.command.count + ReplicationLimits.waiterRunBytes
         if waiter.target != 0, queues[waiter.target] != nil { wanted.append((waiter.target, 1)) }
     }
 
     /// Appends a run with one waiter.
     ///
-    /// - Parameter tellsAnswered: whether it names ranges of its node's waiters that need no reply. One run
+    /// - Parameter includesReplied: whether it lists ranges of its node's waiters that need no reply. One run
     ///   of each entry does that.
     private mutating func encode(
-        _ id: WaiterID, tellsReplied: Bool, into output: inout ByteBuffer
+        _ id: WaiterID, includesReplied: Bool, into output: inout ByteBuffer
     ) {
         guard let waiter = waiters[id],
             let at = replied.firstIndex(where: { $0.origin == id.origin })
         else { invariantFailed("a waiter of an unknown node") }
         var numbers = replied[at].numbers.part(from: 0, atMost: 0)
-        if tellsReplied {
+        if includesReplied {
             if replied[at].nextRange >= replied[at].numbers.ranges.count {
                 replied[at].nextRange = 0
             }
@@ -498,11 +498,12 @@ struct Waiters: ~Copyable {
             invariant(!queue.waiters.isEmpty, "a queue without waiters")
             places += queue.waiters.count
             for at in queue.waiters.indices {
-                let (turn, id) = queue.waiters[at]
-                invariant(waiters[id]?.turn == turn, "a queue has a waiter that is gone")
+                let (priority, id) = queue.waiters[at]
+                invariant(waiters[id]?.priority == priority, "a queue has a waiter that is gone")
                 invariant(
                     waiters[id]?.queues.contains(name) ?? false, "a waiter is in a wrong queue")
-                invariant(at == 0 || queue.waiters[at - 1].turn < turn, "waiters out of order")
+                invariant(
+                    at == 0 || queue.waiters[at - 1].priority < priority, "waiters out of order")
             }
         }
         for (stream, names) in groups {
