@@ -152,10 +152,15 @@ REQUIRED = {
         1 DEL <hllkey>
     """,
     "geo": """
-        6 GEOADD <geokey> (<lon> <lat> <place>){1,4}
-        3 GEOADD <geokey> (NX|XX|CH|nx|<option>)* (<lon> <lat> <place>){0,2}
+        6 GEOADD <geokey> (<inner_lon> <inner_lat> <place>){1,4}
+        3 GEOADD <geokey> (NX|XX|CH|nx|<option>)* (<inner_lon> <inner_lat> <place>){0,2}
         3 GEOADD <geokey> <many_places>
         1 GEOADD <k> <lon> <lat> <place>
+        3 GEOADD globe (<lon> <lat> <place>){1,4}
+        GEOPOS globe <place>{1,4}
+        GEOHASH globe <place>{1,4}
+        GEODIST globe <place> <place>
+        1 ZRANGE globe 0 -1 WITHSCORES
         4 GEODIST <geokey> <place> <place> (<unit>){0,1}
         3 GEOHASH <geokey> <place>{0,4}
         3 GEOPOS <geokey> <place>{0,4}

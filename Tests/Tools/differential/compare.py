@@ -193,6 +193,18 @@ def same_distances(argv, expected, got):
             and all(math.isclose(float(a[1:]), float(b[1:]), rel_tol=1e-14) for a, b in zip(one[1::2], other[1::2])))
 
 
+def geo_search(argv, expected, got):
+    """Without ASC, DESC or COUNT the order is open, and with ANY the choice of members. In keys that are not meant for
+    searches, Redis misses members (see `values.inner_lon`)."""
+    options = [word.upper() for word in argv[2:]]
+    if not argv[1].startswith(b"geo"):
+        return isinstance(got, tuple) and same_shape(argv, expected, got)
+    if b"ANY" in options and same_length(argv, expected, got) and b"%d" % len(got[1]) in options:
+        return True
+    is_sorted = b"ASC" in options or b"DESC" in options or b"COUNT" in options and b"ANY" not in options
+    return not is_sorted and unordered(argv, expected, got)
+
+
 def flat(reply):
     """Members and scores in a row, as in RESP2."""
     return [x for item in reply[1] for x in (item[1] if isinstance(item, tuple) else (item,))]
@@ -244,6 +256,8 @@ RULES = {
     b"KEYS": unordered, b"SMEMBERS": unordered, b"HKEYS": unordered, b"HVALS": unordered,
     b"SINTER": unordered, b"SUNION": unordered, b"SDIFF": unordered, b"HGETALL": unordered_pairs,
     b"SORT": sort_rule, b"SORT_RO": sort_rule,
+    b"GEOSEARCH": geo_search, b"GEORADIUS": geo_search, b"GEORADIUS_RO": geo_search,
+    b"GEORADIUSBYMEMBER": geo_search, b"GEORADIUSBYMEMBER_RO": geo_search,
     b"SCAN": some_scan, b"HSCAN": some_scan, b"SSCAN": some_scan, b"ZSCAN": some_scan,
     b"GET": same_hyperloglog, b"ZRANGE": same_distances,
     # time passes between the two replies

@@ -38,6 +38,9 @@ class Generator:
         return tame(argv)
 
     def may_mutate(self, argv):
+        # With another source key, a geo search could store members that Redis misses.
+        if argv[0].startswith(b"GEO") and any(b"STORE" in word for word in argv):
+            return False
         return not is_sort(argv) and (len(argv) < 2 or argv[1] not in values.LEX_KEYS)
 
     def mutate(self, argv):

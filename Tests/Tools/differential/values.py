@@ -534,6 +534,15 @@ def lat(rng):
     return coordinate(rng, 85.05112878, 38)
 
 
+def inner_lon(rng):
+    """For members that are searched: Redis misses some at the edges of the map and near the poles."""
+    return coordinate(rng, 179.999, 13)
+
+
+def inner_lat(rng):
+    return coordinate(rng, 55, 38)
+
+
 def coordinate(rng, most, dense):
     """Half of them are within three degrees, so that searches find something."""
     chance = rng.random()

@@ -116,7 +116,7 @@ private struct GeoQuery {
     var withDistance = false
     var withHash = false
     var withCoordinates = false
-    /// Nil if the results come in the order in which they are found.
+    /// Nil if the results come in the order of their scores.
     var isAscending: Bool?
     /// The maximum number of results; nil if there is none.
     var count: Int?
@@ -324,8 +324,7 @@ extension CommandContext {
         guard let set else { return hits }
         let enough = query.takesAny ? query.count ?? .max : .max
         var meter = ResultMeter(self)
-        for cell in query.shape.cells where hits.list.count < enough {
-            let scores = cell.scores
+        for scores in query.shape.scoreRanges where hits.list.count < enough {
             let first = set.count(below: scores.lowerBound, orEqual: false)
             let ranks = first..<max(first, set.count(below: scores.upperBound, orEqual: false))
             // A distance takes as long as looking at four elements.

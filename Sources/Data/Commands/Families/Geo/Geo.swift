@@ -26,7 +26,7 @@ enum Geo {
         var scores: [Double] = []
         for position in stride(from: start, to: request.count, by: 3) {
             guard let point = context.geoPoint(request, position) else { return .done }
-            scores.append(Double(GeoCell(point, step: GeoCell.stepMax).bits))
+            scores.append(Double(GeoCell(containing: point).code))
         }
         guard !scores.isEmpty else { return context.syntaxError() }
         guard
@@ -81,10 +81,10 @@ enum Geo {
         forEachScore(&context, request) { reply, score in
             guard let score else { return reply.null() }
             // The usual geohash divides the whole globe, and not only up to 85 degrees.
-            let cell = GeoCell(GeoPoint(score: score), step: GeoCell.stepMax, latitudeMax: 90)
+            let code = GeoCell(containing: GeoPoint(score: score), latitudeMax: 90).code
             var text = ByteBuffer()
             for i in 1...10 {
-                text.append(geohashAlphabet[Int(cell.bits >> UInt64(52 - 5 * i) & 31)])
+                text.append(geohashAlphabet[Int(code >> UInt64(52 - 5 * i) & 31)])
             }
             // 52 bits are ten characters and a half; Redis prints the eleventh as zero.
             text.append(UInt8(ascii: "0"))

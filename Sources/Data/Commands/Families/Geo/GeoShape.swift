@@ -1,7 +1,12 @@
-// Proximity search on a geohash grid: choose a cell size from the search radius, then scan the
-// center's cell and its eight neighbors. The source of the rules for the cell size and for the order
-// of the neighbors is Redis's GEOSEARCH. They must match, because they determine the order of an
-// unsorted reply and the members that COUNT ANY returns.
+// A search must turn a shape on the sphere into ranges of scores:
+//
+// 1. Bound the shape by two parallels and two meridians. That is a rectangle of `GeoCell`s, or two if it crosses longitude 180.
+// 2. Cover the rectangles with tiles: aligned squares of 2^level by 2^level cells, as small as `tilesMax` allows. The Morton
+//    codes within a tile share all but their last 2 * level bits, so a tile is one range of scores.
+// 3. Sort the ranges and join those that touch.
+//
+// The search then tests each member in these ranges. It meets them in the order of their scores, however the tiles were chosen.
+// A logged search is charged for the members that it tests, so the tiles must be the same on every replica: see `Trigonometry`.
 
 /// The circle or box in which GEORADIUS and GEOSEARCH look for members.
 struct GeoShape {
@@ -30,78 +35,95 @@ struct GeoShape {
         }
     }
 
-    /// The cells that cover the shape: the center's, and those around it that the shape reaches.
-    /// Results without an order come in the order of these cells, so it is that of Redis.
-    var cells: [GeoCell] {
-        var step = self.step
-        var cell = GeoCell(center, step: step)
-        var isReached = { (east: Int, north: Int) in true }
-        if step > 1 {
-            let bounds = bounds
-            if cell.moved(east: 0, north: 1).area.north < bounds.north
-                || cell.moved(east: 0, north: -1).area.south > bounds.south
-                || cell.moved(east: 1, north: 0).area.east < bounds.east
-                || cell.moved(east: -1, north: 0).area.west > bounds.west
-            {
-                step -= 1
-                cell = GeoCell(center, step: step)
-            }
-            let area = cell.area
-            if step > 1 {
-                isReached = { east, north in
-                    !(north < 0 && area.south < bounds.south)
-                        && !(north > 0 && area.north > bounds.north)
-                        && !(east < 0 && area.west < bounds.west)
-                        && !(east > 0 && area.east > bounds.east)
-                }
+    /// Each tile costs two searches in the sorted set. Fewer and larger ones hold more members that are outside the shape.
+    static let tilesMax = 16
+
+    /// Disjoint ranges in ascending order, at most `tilesMax`, that hold the score of every position in the shape.
+    var scoreRanges: [Range<Double>] {
+        let rectangles = bounds
+        var level = 0
+        while rectangles.reduce(0, { $0 + $1.tileCount(level) }) > Self.tilesMax { level += 1 }
+        var ranges: [Range<Double>] = []
+        for first in rectangles.flatMap({ $0.tileCodes(level) }).sorted() {
+            let end = Double(first + 1 << (2 * level))
+            if let last = ranges.last, Double(first) <= last.upperBound {
+                ranges[ranges.count - 1] = last.lowerBound..<end
+            } else {
+                ranges.append(Double(first)..<end)
             }
         }
-        var cells = [cell]
-        for (east, north) in [
-            (0, 1), (0, -1), (1, 0), (-1, 0), (1, 1), (-1, 1), (1, -1), (-1, -1),
-        ] where isReached(east, north) {
-            let neighbor = cell.moved(east: east, north: north)
-            // On a map of four cells, the neighbors on both sides are the same.
-            if cells.count == 1 || neighbor != cells.last { cells.append(neighbor) }
-        }
-        return cells
+        return ranges
     }
 
-    /// The number of halvings after which nine cells usually cover the shape.
-    private var step: Int {
-        var reach: Double
-        switch form {
-        case .circle(let radius): reach = radius * unit
-        case .box(let width, let height):
-            reach = (width / 2 * (width / 2) + height / 2 * (height / 2)).squareRoot() * unit
-        }
-        guard reach > 0 else { return GeoCell.stepMax }
-        var step = -1
-        // Half the width of the map, in meters at the equator.
-        while reach < 20037726.37 {
-            reach *= 2
-            step += 1
-        }
-        // Cells are narrower near the poles.
-        if abs(center.latitude) > 66 { step -= 1 }
-        if abs(center.latitude) > 80 { step -= 1 }
-        return min(max(step, 1), GeoCell.stepMax)
-    }
-
-    /// The borders of the shape in degrees.
-    private var bounds: (west: Double, south: Double, east: Double, north: Double) {
-        let (width, height) =
+    /// Rectangles that together contain the shape.
+    private var bounds: [Rectangle] {
+        // In degrees, about two cells. It absorbs all rounding, including that of codes above 2^53 to scores.
+        let margin = 1e-5
+        let (halfWidth, halfHeight) =
             switch form {
-            case .circle(let radius): (unit * radius, unit * radius)
-            case .box(let width, let height): (unit * (width / 2), unit * (height / 2))
+            case .circle(let radius): (angle(radius), angle(radius))
+            case .box(let width, let height): (angle(width / 2), angle(height / 2))
             }
-        let tall = GeoPoint.degrees(height / GeoPoint.earthRadius)
-        let widest = GeoPoint.radians(center.latitude + (center.latitude < 0 ? -tall : tall))
-        let wide = GeoPoint.degrees(
-            width / GeoPoint.earthRadius / Trigonometry.cos(widest))
-        return (
-            center.longitude - wide, center.latitude - tall,
-            center.longitude + wide, center.latitude + tall
-        )
+        let latitudeReach = GeoPoint.degrees(halfHeight) + margin
+        let south = max(center.latitude - latitudeReach, -GeoPoint.latitudeMax)
+        let north = min(center.latitude + latitudeReach, GeoPoint.latitudeMax)
+        let reach = longitudeReach(halfWidth, upTo: max(-south, north)) + margin
+        // What extends beyond one side of the map comes in on the other.
+        return [-360.0, 0, 360].compactMap { shift in
+            let west = max(center.longitude + shift - reach, -GeoPoint.longitudeMax)
+            let east = min(center.longitude + shift + reach, GeoPoint.longitudeMax)
+            guard west <= east else { return nil }
+            return Rectangle(
+                southWest: GeoCell(containing: GeoPoint(longitude: west, latitude: south)),
+                northEast: GeoCell(containing: GeoPoint(longitude: east, latitude: north)))
+        }
+    }
+
+    /// A length in `unit` as an angle at the earth's center, in radians. No two positions are further apart than pi.
+    private func angle(_ length: Double) -> Double {
+        min(length * unit / GeoPoint.earthRadius, .pi)
+    }
+
+    /// The most degrees of longitude between the center and a position in the shape.
+    ///
+    /// By the haversine formula, positions at the latitudes a and b whose distance is the angle d differ in longitude by an l with
+    /// sin(l / 2) <= sin(d / 2) / sqrt(cos a * cos b). A circle measures from its center, and a box along each position's own
+    /// parallel. The map ends before the poles, so no cosine is zero.
+    ///
+    /// - Parameters:
+    ///   - halfWidth: the greatest d, in radians.
+    ///   - latitude: the shape's greatest distance from the equator, in degrees.
+    private func longitudeReach(_ halfWidth: Double, upTo latitude: Double) -> Double {
+        var cosine = Trigonometry.cos(GeoPoint.radians(latitude))
+        if case .circle = form {
+            cosine = (cosine * Trigonometry.cos(GeoPoint.radians(center.latitude))).squareRoot()
+        }
+        // Near 1 the arcsine magnifies rounding errors, so round up first.
+        let sine = Trigonometry.sin(halfWidth / 2) / cosine * (1 + 1e-9)
+        return GeoPoint.degrees(2 * Trigonometry.asin(min(sine, 1)))
+    }
+}
+
+/// The cells between two corners, inclusive.
+private struct Rectangle {
+    let southWest: GeoCell
+    let northEast: GeoCell
+
+    /// The number of tiles that it touches.
+    func tileCount(_ level: Int) -> Int { columns(level).count * rows(level).count }
+
+    /// The lowest code in each tile that it touches.
+    func tileCodes(_ level: Int) -> [UInt64] {
+        columns(level).flatMap { column in
+            rows(level).map { GeoCell(column: column << level, row: $0 << level).code }
+        }
+    }
+
+    private func columns(_ level: Int) -> ClosedRange<UInt64> {
+        (southWest.column >> level)...(northEast.column >> level)
+    }
+
+    private func rows(_ level: Int) -> ClosedRange<UInt64> {
+        (southWest.row >> level)...(northEast.row >> level)
     }
 }
