@@ -108,7 +108,9 @@ let targets: [Target] = [
     system("CLibuv", "libuv", debian: "libuv1-dev"),
     system("CLZ4", "liblz4", debian: "liblz4-dev"),
     system("COpenSSL", "openssl", debian: "libssl-dev"),
-    .target(name: "CSkein", path: "Sources/C/CSkein", cSettings: cSettings),
+    .target(
+        name: "CSkein", path: "Sources/C/CSkein", cSettings: cSettings,
+        linkerSettings: [.linkedLibrary("crypto")]),
     // Optimized in debug builds, too: tests run many scripts. `strings.c` explains how Lua is linked.
     .target(
         name: "CScripting", dependencies: ["CSkein"], path: "Sources/C/CScripting",

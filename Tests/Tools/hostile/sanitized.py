@@ -21,5 +21,5 @@ def main():
         [clang, "-O1", "-g", "-fsanitize=address,undefined", "-fno-sanitize-recover=all", "-Wno-nullability-completeness",
          "-I%s/include" % glue, "-I%s/include" % shims, here + "/sanitized.c",
          *sorted(glob.glob(glue + "/*.c")), *sorted(glob.glob(glue + "/Libraries/*.c")), shims + "/sha1.c",
-         "-fuse-ld=lld", "-Wl,--wrap=realloc,--wrap=luaS_newlstr", "-l:liblua5.1.a", "-lm", "-o", PROGRAM], check=True)
+         "-fuse-ld=lld", "-Wl,--wrap=realloc,--wrap=luaS_newlstr", "-l:liblua5.1.a", "-lcrypto", "-lm", "-o", PROGRAM], check=True)
     execute(PROGRAM, here + "/corpus.txt")
