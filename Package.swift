@@ -108,6 +108,8 @@ let targets: [Target] = [
     system("CLibuv", "libuv", debian: "libuv1-dev"),
     system("CLZ4", "liblz4", debian: "liblz4-dev"),
     system("COpenSSL", "openssl", debian: "libssl-dev"),
+    // Only its header: the library is loaded at run time.
+    .systemLibrary(name: "CRocksDB", path: "Sources/C/CRocksDB"),
     .target(
         name: "CSkein", path: "Sources/C/CSkein", cSettings: cSettings,
         linkerSettings: [.linkedLibrary("crypto")]),
@@ -172,7 +174,7 @@ let targets: [Target] = [
         ]),
 
     library("Sources/Host/UV", ["CLibuv", "COpenSSL", "Bytes"]),
-    library("Sources/Host/StorageEngines", ["Tiering", "UV", "Cryptography", "Bytes"]),
+    library("Sources/Host/StorageEngines", ["Tiering", "UV", "Cryptography", "Bytes", "CRocksDB"]),
     pure(
         "Sources/Host/Recovery",
         data + ["NodeCore", "Replication", "PeerProtocol", "WAL", "Snapshot", "Raft", "Tiering"]),

@@ -23,12 +23,19 @@ struct SharedLibrary {
     }
 
     /// A function of the library. `Function` must be the `@convention(c)` type of its prototype.
-    func function<Function>(_ symbol: String, as _: Function.Type = Function.self)
-        throws(ValueStoreError) -> Function
-    {
-        guard let address = dlsym(handle, symbol) else {
-            throw .failed("the installed \(name) is too old: it lacks \(symbol)")
-        }
+    func function<Function>(_ symbol: String) throws(ValueStoreError) -> Function {
+        guard let address = dlsym(handle, symbol) else { throw missing(symbol) }
         return unsafeBitCast(address, to: Function.self)
+    }
+
+    /// Passes the library's handle to `lookUp`, which returns the first symbol that it cannot find.
+    func resolve(_ lookUp: (UnsafeMutableRawPointer) -> UnsafePointer<CChar>?)
+        throws(ValueStoreError)
+    {
+        if let symbol = lookUp(handle) { throw missing(String(cString: symbol)) }
+    }
+
+    private func missing(_ symbol: String) -> ValueStoreError {
+        .failed("the installed \(name) is too old: it lacks \(symbol)")
     }
 }
