@@ -12,8 +12,8 @@ public struct AccessError: Error, Equatable, Sendable, CustomStringConvertible {
 
     static func afterAll(_ what: String, _ plural: String) -> AccessError {
         AccessError(
-            "Adding a pattern after the * pattern (or the 'all\(what)' flag) is not valid and does not have any effect. "
-                + "Try 'reset\(what)' to start with an empty list of \(plural)")
+            "Adding a pattern after the * pattern or 'all\(what)' changes nothing. To allow only some \(plural), put 'reset\(what)' first"
+        )
     }
 }
 

@@ -59,8 +59,7 @@ public struct Denial: Equatable, Sendable {
             }
         return isLate
             ? error(for: user)
-            : "NOPERM ACLs rules changed between the moment the transaction was accumulated and the EXEC call. "
-                + "This command is no longer allowed for the following reason: \(reason)"
+            : "NOPERM ACLs rules changed between MULTI and EXEC, and now deny this command: \(reason)"
     }
 }
 

@@ -5,6 +5,7 @@ scripts/test differential --acl
 import random
 
 from ..resp import Connection, is_error
+from .compare import without_advice
 from .generator import Generator, is_sort
 
 CATEGORIES = ("keyspace read write set sortedset list hash string bitmap hyperloglog geo stream pubsub admin fast slow blocking "
@@ -40,7 +41,7 @@ class Comparison:
 
     def judge(self, argv, expected, got):
         self.count += 1
-        if expected != got:
+        if without_advice(expected) != without_advice(got):
             self.different += 1
             if self.different <= 8:
                 print("%s: %s\n  rules: %s\n  redis: %.3000r\n  skein: %.3000r" % (self.title, argv, self.rules, expected, got))

@@ -4,6 +4,7 @@
 import contextlib
 import decimal
 import math
+import re
 
 from ..resp import is_error
 
@@ -43,9 +44,27 @@ def is_help(argv):
     return len(argv) == 2 and argv[0].upper() in CONTAINERS and argv[1].upper() == b"HELP"
 
 
+# The errors that go on with advice, which each server gives in its own words.
+ADVICE = re.compile(b"(%s).*" % b"|".join(map(re.escape, [
+    b"Adding a pattern after the * pattern", b"ACLs rules changed between", b"An LFU maxmemory policy is not selected",
+    b"RANK can't be zero", b"subcommand requires the key to exist.", b"option is only supported by XREADGROUP",
+    b"can be specified only when calling XREADGROUP", b"is meaningless in the context of XREADGROUP",
+    b"Invalid bitfield type.", b"If you want both the length and indexes", b"argument must be the number of bits",
+    b"with the client already authenticated", b"Wrong protocol type name.", b"DEBUG command not allowed.",
+    b"You can't switch BCAST mode on/off", b"You can't switch OPTIN/OPTOUT mode", b"when the client is in tracking mode",
+    b"is not configured to use an ACL file."])))
+
+
+def without_advice(reply):
+    """The reply with only the opening words of such errors."""
+    if isinstance(reply, tuple):
+        return reply[0], [without_advice(item) for item in reply[1]]
+    return ADVICE.sub(rb"\1", reply) if isinstance(reply, bytes) and is_error(reply) else reply
+
+
 def mismatch(argv, expected, got):
     """None if the replies agree, otherwise the Mismatch."""
-    if expected == got:
+    if expected == got or without_advice(expected) == without_advice(got):
         return None
     if expected != (rounded := with_our_digits(expected, got)):
         return mismatch(argv, rounded, got)

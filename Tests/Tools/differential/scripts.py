@@ -5,6 +5,7 @@ import re
 import sys
 
 from ..resp import Connection
+from .compare import without_advice
 from .report import show
 
 TABLE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "scripts.txt")
@@ -45,7 +46,7 @@ def compare(title, reference, node, resp):
     for request in requests():
         count += 1
         expected, got = [connection.call(request) for connection in connections]
-        if expected != got:
+        if without_advice(expected) != without_advice(got):
             different += 1
             print("%s: %s\n  redis: %s\n  skein: %s" %
                   (title, request[1].decode("utf-8", "replace"), show(expected), show(got)))

@@ -70,7 +70,7 @@ import Testing
             object encoding a => $3 int
             object refcount a => :2147483647
             object idletime a => :0
-            object freq a => -ERR An LFU maxmemory policy is not selected, access frequency not tracked. Please note that when switching between policies at runtime LRU and LFU data will take some time to adjust.
+            object freq a => -ERR An LFU maxmemory policy is not selected, so keys have no access counts. Set maxmemory-policy to allkeys-lfu or volatile-lfu
             set a 123456 => +OK
             object refcount a => :1
             set a text => +OK

@@ -107,7 +107,7 @@ import Testing
             lpos none c => $-1
             lpos none c count 1 => *0
             3> lpos none c => _
-            lpos l c rank 0 => -ERR RANK can't be zero: use 1 to start from the first match, 2 from the second ... or use negative to start from the end of the list
+            lpos l c rank 0 => -ERR RANK can't be zero: matches count from 1 at the head, and from -1 at the tail
             lpos l c count -1 => -ERR COUNT can't be negative
             lpos l c maxlen -1 => -ERR MAXLEN can't be negative
             lpos l c rank x => -ERR value is not an integer or out of range

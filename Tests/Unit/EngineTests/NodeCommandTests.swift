@@ -67,7 +67,7 @@ import Testing
         ("RESET", "+RESET"), ("QUIT", "+OK"),
         (
             "DEBUG SLEEP 0",
-            "-ERR DEBUG command not allowed. If the enable-debug-command option is set to \"local\", you can run it from a local connection, otherwise you need to set this option in the configuration file, and then restart the server."
+            "-ERR DEBUG command not allowed. Start the node with enable-debug-command yes, or with local for local connections only"
         ),
         ("COMMAND DOCS nothing", "*0"),
         ("COMMAND GETKEYSANDFLAGS SET a 1", "*1\r\n*2\r\n$1\r\na\r\n*2\r\n+OW\r\n+update"),

@@ -87,7 +87,7 @@ import UV
         client.send("CONFIG SET maxclients 4000000000\r\n")
         let expected = """
             -ERR CONFIG SET failed (possibly related to argument 'maxclients') - The operating \
-            system is not able to handle the specified number of clients, try with \
+            system is not able to handle that many clients. Raise the limit on open files, or try with \
             \(DescriptorLimit.clientsMax(ioThreads: 1))\r\n
             """
         #expect(client.receives(expected))

@@ -118,7 +118,7 @@ extension Gatekeeper {
         guard 1...4096 ~= bits else {
             return reply.error(
                 text:
-                    "ERR ACL GENPASS argument must be the number of bits for the output password, a positive number up to 4096"
+                    "ERR ACL GENPASS argument must be the number of bits, from 1 to 4096"
             )
         }
         guard !context.access.secrets.seed.isEmpty else {

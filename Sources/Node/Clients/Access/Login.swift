@@ -86,7 +86,8 @@ struct Login {
     static let stale =
         "NOPERM This node cannot confirm that its users are current (acl-max-staleness)"
     static let helloRefused: StaticString =
-        "NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO AUTH <user> <pass> option can be used to authenticate the client and select the RESP protocol version at the same time"
+        "NOAUTH HELLO must be called with the client already authenticated. Send AUTH first, or log in with HELLO <version> AUTH <user> <password>"
+    /// Redis's in full, because redis-py compares the whole text.
     static let noPassword: StaticString =
         "ERR AUTH <password> called without any password configured for the default user. Are you sure your configuration is correct?"
 }

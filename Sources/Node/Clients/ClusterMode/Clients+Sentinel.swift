@@ -67,7 +67,7 @@ extension Clients {
             guard view.usable >= view.majority else {
                 return reply(
                     index,
-                    "NOQUORUM \(view.usable) usable Sentinels. Not enough available Sentinels to reach the specified quorum for this master. Not enough available Sentinels to reach the majority and authorize a failover",
+                    "NOQUORUM \(view.usable) usable Sentinels. Not enough available Sentinels: a failover needs a majority",
                     &context)
             }
             return reply(index, &context) {

@@ -71,7 +71,7 @@ public enum NodeReplies {
             ] as [String: (two: String, three: String?)]
         guard let sample = samples[type] else {
             return reply.error(
-                "ERR Wrong protocol type name. Please use one of the following: string|integer|double|bignum|null|array|set|map|attrib|push|verbatim|true|false"
+                "ERR Wrong protocol type name. The types are array, attrib, bignum, double, false, integer, map, null, push, set, string, true and verbatim"
             )
         }
         for line in (reply.version == .three ? sample.three ?? sample.two : sample.two).split(

@@ -617,11 +617,7 @@ struct Dispatcher: ~Copyable {
     }
 
     private static let debugRefusal: StaticString =
-        """
-        ERR DEBUG command not allowed. If the enable-debug-command option is set to "local", you can run it \
-        from a local connection, otherwise you need to set this option in the configuration file, and then \
-        restart the server.
-        """
+        "ERR DEBUG command not allowed. Start the node with enable-debug-command yes, or with local for local connections only"
 
     /// Executes PUBLISH or SPUBLISH. The message is sent at the end of the turn.
     mutating func publish(

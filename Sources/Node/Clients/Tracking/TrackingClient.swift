@@ -63,7 +63,7 @@ struct TrackingOptions {
         if hasPrefixes, !broadcasts { return "ERR PREFIX option requires BCAST mode to be enabled" }
         if let current, broadcasts != (current == .broadcast) {
             return
-                "ERR You can't switch BCAST mode on/off before disabling tracking for this client, and then re-enabling it with a different mode."
+                "ERR You can't switch BCAST mode on/off while tracking is on. Send CLIENT TRACKING OFF first"
         }
         if modes.count > 1 {
             return broadcasts
@@ -74,7 +74,7 @@ struct TrackingOptions {
             return nil
         }
         return
-            "ERR You can't switch OPTIN/OPTOUT mode before disabling tracking for this client, and then re-enabling it with a different mode."
+            "ERR You can't switch OPTIN/OPTOUT mode while tracking is on. Send CLIENT TRACKING OFF first"
     }
 
     private mutating func addPrefixes(to known: [[UInt8]]) throws(Refusal) {
@@ -185,7 +185,7 @@ final class TrackingClient {
     static func except(_ client: TrackingClient?, _ word: String) -> String? {
         guard let client else {
             return
-                "ERR CLIENT CACHING can be called only when the client is in tracking mode with OPTIN or OPTOUT mode enabled"
+                "ERR CLIENT CACHING can be called only when the client is in tracking mode. Send CLIENT TRACKING ON with OPTIN or OPTOUT first"
         }
         guard word == "yes" || word == "no" else { return "ERR syntax error" }
         guard client.options.mode == (word == "yes" ? .optIn : .optOut) else {

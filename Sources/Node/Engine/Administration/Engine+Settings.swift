@@ -339,7 +339,7 @@ extension Engine {
         throw .failed(
             directive: "maxclients",
             reason:
-                "The operating system is not able to handle the specified number of clients, try with \(headroom)"
+                "The operating system is not able to handle that many clients. Raise the limit on open files, or try with \(headroom)"
         )
     }
 }
@@ -484,9 +484,8 @@ extension Engine {
         case .load where directives.file.isEmpty, .save where directives.file.isEmpty:
             return reply(
                 index,
-                "ERR This Redis instance is not configured to use an ACL file. You may want to specify users via the ACL SETUSER "
-                    + "command and then issue a CONFIG REWRITE (assuming you have a Redis configuration file set) in order to store "
-                    + "users in the Redis configuration.")
+                "ERR This Redis instance is not configured to use an ACL file. Users are stored in the cluster without one; only ACL LOAD and ACL SAVE need the directive aclfile"
+            )
         case .load:
             switch clients.askHost(index, .readUsers) {
             case nil: return clients.retryLater(index, context)

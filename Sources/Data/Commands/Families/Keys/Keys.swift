@@ -123,7 +123,7 @@ enum Keys {
         guard context.mode == .read, let count = context.keyspace.frequency(handle, at: context.now)
         else {
             context.reply.error(
-                "ERR An LFU maxmemory policy is not selected, access frequency not tracked. Please note that when switching between policies at runtime LRU and LFU data will take some time to adjust."
+                "ERR An LFU maxmemory policy is not selected, so keys have no access counts. Set maxmemory-policy to allkeys-lfu or volatile-lfu"
             )
             return .done
         }

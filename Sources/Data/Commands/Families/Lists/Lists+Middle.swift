@@ -150,10 +150,8 @@ private struct LPosOptions {
                 guard let rank = context.negatable(request, position + 1) else { return nil }
                 guard rank != 0 else {
                     context.reply.error(
-                        """
-                        ERR RANK can't be zero: use 1 to start from the first match, 2 from the \
-                        second ... or use negative to start from the end of the list
-                        """)
+                        "ERR RANK can't be zero: matches count from 1 at the head, and from -1 at the tail"
+                    )
                     return nil
                 }
                 self.rank = Int(rank)

@@ -5,7 +5,7 @@ internal import Store
 // XGROUP and XACK.
 extension Streams {
     fileprivate static let needsKey: StaticString =
-        "ERR The XGROUP subcommand requires the key to exist. Note that for CREATE you may want to use the MKSTREAM option to create an empty stream automatically."
+        "ERR The XGROUP subcommand requires the key to exist. Add an entry first, or give MKSTREAM to XGROUP CREATE"
 
     /// The options of XGROUP CREATE and SETID.
     private struct Options {

@@ -85,7 +85,7 @@ struct StreamReadOptions {
             case .group:
                 guard isGroup else {
                     context.reply.error(
-                        "ERR The GROUP option is only supported by XREADGROUP. You called XREAD instead."
+                        "ERR The GROUP option is only supported by XREADGROUP, not by XREAD"
                     )
                     return nil
                 }
@@ -94,7 +94,7 @@ struct StreamReadOptions {
             case .noAck:
                 guard isGroup else {
                     context.reply.error(
-                        "ERR The NOACK option is only supported by XREADGROUP. You called XREAD instead."
+                        "ERR The NOACK option is only supported by XREADGROUP, not by XREAD"
                     )
                     return nil
                 }
@@ -270,7 +270,7 @@ extension CommandContext {
                 ids.append(known ?? beforeLast ?? stream?.head.lastID ?? .zero)
             } else if text.count == 1, text[0] == UInt8(ascii: ">") {
                 reply.error(
-                    "ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option."
+                    "ERR The > ID can be specified only when calling XREADGROUP. With XREAD, $ asks for new entries"
                 )
                 return nil
             } else if let id = streamID(text) {
@@ -307,7 +307,7 @@ extension CommandContext {
                 let id = text.text
                 reply.error(
                     text:
-                        "ERR The \(id) ID is meaningless in the context of XREADGROUP: you want to read the history of this consumer by specifying a proper ID, or use the > ID to get new messages. The \(id) ID would just return an empty result set."
+                        "ERR The \(id) ID is meaningless in the context of XREADGROUP. Give > for undelivered entries, or an ID for the consumer's pending entries after it"
                 )
                 return nil
             } else if isNew {

@@ -219,10 +219,7 @@ extension CommandContext {
             }
             guard var field = BitField(request[position + 1]) else {
                 reply.error(
-                    """
-                    ERR Invalid bitfield type. Use something like i16 u8. Note that u64 is not \
-                    supported but i64 is.
-                    """)
+                    "ERR Invalid bitfield type. The types are i1 to i64, and u1 to u63")
                 return nil
             }
             guard let offset = bitOffset(request, position + 2, width: field.width) else {

@@ -72,7 +72,7 @@ private struct LCSOptions {
             position += 1
         }
         guard wantsRanges, wantsLength else { return }
-        context.reply.error("ERR If you want both the length and indexes, please just use IDX.")
+        context.reply.error("ERR If you want both the length and indexes, IDX alone returns them")
         return nil
     }
 }
