@@ -63,11 +63,11 @@ public struct CommandContext: ~Copyable {
     /// What logged commands do to keys; nil while nobody wants to know.
     public var events: KeyspaceEvents?
     /// Which watched keys they change; nil unless this replica leads and WATCH is in use.
-    public var changes: ChangeFeed?
+    public var watched: WatchedKeyTable?
     /// Which keys they name; nil unless this replica leads and validates cross-group reads.
     public var history: WriteHistory?
     /// Which keys have changed lately; nil unless some node follows this replica's changes.
-    public var journal: ChangeJournal?
+    public var journal: DirtyKeyJournal?
     /// The recent changes that watchers read. Part of the replicated state.
     public var retained = RetainedChanges()
     /// The flushes that the node has not reported yet.

@@ -144,7 +144,7 @@ public struct Evictor {
             payload.append(lengthPrefixed: key)
             bytes += state.context.keyspace.bytes(of: victim.handle)
             // An EXEC behind this entry must not take its watched keys for unchanged.
-            state.context.changes?.notePossibleChange(of: key, in: core.lastIndex + 1)
+            state.context.watched?.notePossibleChange(of: key, in: core.lastIndex + 1)
         }
         wantedBytes = 0
         guard bytes > 0 else { return nil }

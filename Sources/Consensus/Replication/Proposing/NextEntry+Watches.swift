@@ -6,7 +6,7 @@ internal import Store
 
 /// The leader's part in WATCH.
 ///
-/// The leader judges a transaction's conditions by the `ChangeFeed` when it forms the entry, and marks those that
+/// The leader judges a transaction's conditions by the `WatchedKeyTable` when it forms the entry, and marks those that
 /// hold. So replicas need not know anything about watched keys, and a new leader, which knows nothing of earlier
 /// changes, lets no transaction run that began to watch before.
 ///
@@ -40,13 +40,13 @@ extension NextEntry {
     func verdict(
         on command: borrowing LoggedCommand, from origin: Origin, at time: LogTime,
         _ state: borrowing ReplicatedState
-    ) throws(DecodeError) -> ChangeFeed.Verdict? {
+    ) throws(DecodeError) -> WatchedKeyTable.Verdict? {
         let kind = command.kind
-        guard kind.isTransaction || kind == .step, let feed = state.context.changes else {
+        guard kind.isTransaction || kind == .step, let feed = state.context.watched else {
             return nil
         }
         let time = max(time.time, earlierTime)
-        var verdict: ChangeFeed.Verdict?
+        var verdict: WatchedKeyTable.Verdict?
         let isKnown = try state.withRequest(of: command, from: origin) { request in
             Self.forEachCondition(of: request, kind) { watch, mark in
                 var worst = verdict ?? .unchanged
@@ -65,7 +65,7 @@ extension NextEntry {
     func lastCondition(in runs: Span<UInt8>, at time: LogTime, _ state: borrowing ReplicatedState)
         -> Int
     {
-        guard state.context.changes != nil else { return 0 }
+        guard state.context.watched != nil else { return 0 }
         var last = 0
         LoggedCommand.forEach(inRuns: runs) { command, origin, start in
             if try verdict(on: command, from: origin, at: time, state) != nil { last = start }
@@ -94,7 +94,7 @@ extension NextEntry {
     func notePossibleChanges(
         by command: borrowing LoggedCommand, from origin: Origin, _ state: borrowing ReplicatedState
     ) throws(DecodeError) {
-        guard let feed = state.context.changes else { return }
+        guard let feed = state.context.watched else { return }
         let isKnown = try forEachWrite(of: command, from: origin, state) { write, spec, _ in
             if case .everyGroup(.scripts) = spec.scope { return }
             if case .everyGroup = spec.scope { feed.notePossibleChangeOfAll(in: index) }
@@ -111,9 +111,9 @@ extension ReplicatedState {
         var decoder = ArgumentDecoder()
         guard (try? decoder.decode(watch.arguments)) != nil else { return }
         let feed =
-            context.changes
-            ?? ChangeFeed(hash: sessionKey, entry: applied, now: now)
-        context.changes = feed
+            context.watched
+            ?? WatchedKeyTable(hash: sessionKey, entry: applied, now: now)
+        context.watched = feed
         feed.expire(now: now)
         // Commands that are being executed speculatively have no entry yet.
         let last = lastIndex + (isSpeculating ? 1 : 0)
@@ -125,8 +125,8 @@ extension ReplicatedState {
 
     /// Drops old watches, and the feed with the last of them.
     mutating func expireWatches(now: Instant) {
-        guard let feed = context.changes else { return }
+        guard let feed = context.watched else { return }
         feed.expire(now: now)
-        if feed.isEmpty { context.changes = nil }
+        if feed.isEmpty { context.watched = nil }
     }
 }

@@ -117,7 +117,7 @@ extension Replica {
             proposer.forgetLeadership()
             lockRetries = LockRetries()
             evictor = Evictor()
-            (state.context.changes, state.context.history) = (nil, nil)
+            (state.context.watched, state.context.history) = (nil, nil)
             if !isLeader || waiters.term != core.term { waiters = Waiters(term: core.term) }
             state.context.usesKnownSince = moment.clock
         }

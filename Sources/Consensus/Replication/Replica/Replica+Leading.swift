@@ -201,7 +201,7 @@ extension Replica {
         let named = waiters.prepend(to: &proposer.pending.runs, moment, entry, state, &delivery)
         guard proposer.pendingBytes > 0 else { return .proposed }
         state.expireWatches(now: moment.now)
-        if state.context.changes != nil,
+        if state.context.watched != nil,
             !entry.validateWatches(in: &proposer.pending.runs, at: time, state)
         {
             // Only a batch can decide the conditions, and a batch names no waiters.

@@ -25,7 +25,7 @@ extension Replica {
             proposer.proposeSplitStep(.split, into: group, at: slot, moment, &core, &effects, state)
         else { return false }
         // This leader will not see writes to the keys that leave.
-        state.context.changes?.invalidate(before: core.lastIndex)
+        state.context.watched?.invalidate(before: core.lastIndex)
         waiters.checkAll(after: core.lastIndex)
         return true
     }

@@ -237,7 +237,7 @@ public struct Replica: ~Copyable {
         invariant(!hasReplies, "a reply that nobody delivers")
         proposer.checkInvariants(isLeader: isLeader)
         invariant(isLeader || !isRunningScript, "a follower runs scripts")
-        invariant(isLeader || state.context.changes == nil, "a follower tracks watched keys")
+        invariant(isLeader || state.context.watched == nil, "a follower tracks watched keys")
         waiters.checkInvariants(isLeader: isLeader)
         reader.checkInvariants()
         inbound.checkInvariants()

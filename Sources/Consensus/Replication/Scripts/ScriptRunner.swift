@@ -88,7 +88,7 @@ public struct ScriptRunner: ~Copyable {
         state.context.keyspace.logTime = time.time
         state.context.keyspace.ahead = time.ahead
         let scripts = ScriptBatch.scriptCount(in: pending.runs.readable)
-        state.context.changes?.beginSpeculation()
+        state.context.watched?.beginSpeculation()
         let lastCondition = entry.lastCondition(in: pending.runs.readable, at: time, state)
         batch = ScriptBatch(
             time: time, queuedAt: pending.queuedAt, runs: pending.runs.take(), scriptsLeft: scripts,
@@ -136,7 +136,7 @@ public struct ScriptRunner: ~Copyable {
         _ batch: borrowing ScriptBatch, proposedUpTo index: LogIndex, _ state: inout ReplicatedState
     ) {
         state.context.keyspace.endSpeculation()
-        state.context.changes?.endSpeculation(proposedUpTo: index)
+        state.context.watched?.endSpeculation(proposedUpTo: index)
         state.context.events = events.take()
         state.context.scripts.restore(batch.scripts)
         state.context.allocation = batch.allocation

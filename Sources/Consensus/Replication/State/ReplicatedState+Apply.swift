@@ -18,14 +18,14 @@ extension ReplicatedState {
         CrashContext.note(entry: index, ofGroup: group.raw)
         defer { CrashContext.note(entry: 0, ofGroup: 0) }
         context.events?.entry = index
-        context.changes?.entry = index
+        context.watched?.entry = index
         if let history = context.history {
             history.entry = index
             let idle = context.keyspace.logTime - history.usedAt
             if idle > ReplicationLimits.historyIdleMilliseconds { context.history = nil }
         }
         if let journal = context.journal,
-            context.keyspace.logTime - journal.usedAt > ChangeJournal.idleMilliseconds
+            context.keyspace.logTime - journal.usedAt > DirtyKeyJournal.idleMilliseconds
         {
             context.journal = nil
         }

@@ -235,7 +235,7 @@ public struct ReplicatedState: ~Copyable {
             if context.keyspace.isImaging { context.keyspace.abandonImage() }
             context.keyspace.reset()
             context.allocation = AllocationBudget()
-            (context.changes, context.history, context.journal) = (nil, nil, nil)
+            (context.watched, context.history, context.journal) = (nil, nil, nil)
         }
     }
 }

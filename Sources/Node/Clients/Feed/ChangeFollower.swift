@@ -7,7 +7,7 @@ internal import Raft
 internal import Replication
 internal import Routing
 
-/// Follows the `ChangeJournal` of every group, while this node has tracking clients, watchers or a replica of Redis.
+/// Follows the `DirtyKeyJournal` of every group, while this node has tracking clients, watchers or a replica of Redis.
 ///
 /// The journal of a local replica is read after every turn. That of another group is polled from its leader. A poll is a
 /// linearizable read, so its reply proves that every write acknowledged before it was sent has been seen. Local replicas are
@@ -16,7 +16,7 @@ internal import Routing
 struct ChangeFollower {
     /// What has changed since the last turn.
     struct Changes {
-        /// Records of `ChangeJournal`.
+        /// Records of `DirtyKeyJournal`.
         var records: [[UInt8]] = []
         /// Any key may have changed.
         var hasGap = false

@@ -25,7 +25,7 @@ struct Feeds {
         if follower.isActive { changes = follower.advance(&requests, &router, replicas, context) }
         for records in changes.records {
             do throws(DecodeError) {
-                try ChangeJournal.forEach(in: records.span) { key, database, writer in
+                try DirtyKeyJournal.forEach(in: records.span) { key, database, writer in
                     if tracker.isActive { tracker.changed(key, by: writer) }
                     if !signals.isEmpty { signals.changed(key) }
                     for export in exports { export.changed(key, in: database) }

@@ -121,7 +121,7 @@ enum WholeKeyspace {
         context.keyspace.removeAll()
         context.noteChangeOfAll("flush", in: nil)
         for database in 0..<Keyspace.databaseCount {
-            context.changes?.noteFlush(of: database, isSpeculative: context.keyspace.isSpeculating)
+            context.watched?.noteFlush(of: database, isSpeculative: context.keyspace.isSpeculating)
         }
         context.reply.ok()
         return .done
@@ -133,7 +133,7 @@ enum WholeKeyspace {
         context.noteFlush(of: context.database)
         context.keyspace.removeAll(in: context.database)
         context.noteChangeOfAll("flush", in: context.database)
-        context.changes?.noteFlush(
+        context.watched?.noteFlush(
             of: context.database, isSpeculative: context.keyspace.isSpeculating)
         context.reply.ok()
         return .done
@@ -157,7 +157,7 @@ enum WholeKeyspace {
         context.keyspace.swapDatabases(Int(first), Int(second))
         for database in [first, second] where first != second {
             context.noteChangeOfAll(RetainedChanges.gap, in: Int(database))
-            context.changes?.noteSwap(
+            context.watched?.noteSwap(
                 of: Int(database), isSpeculative: context.keyspace.isSpeculating)
         }
         context.reply.ok()

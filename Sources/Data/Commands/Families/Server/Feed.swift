@@ -7,7 +7,7 @@ internal import Store
 /// cannot send it. As an ordinary read it is linearizable, and follows the group's leader. It uses no key.
 ///
 ///     POSITION                  -> last applied index
-///     CHANGES index             -> [last applied index, records of `ChangeJournal` or null if they are incomplete]
+///     CHANGES index             -> [last applied index, records of `DirtyKeyJournal` or null if they are incomplete]
 ///     SCAN cursor dialect       -> [next cursor, keys that need RECORD or UPDATE, RDB records]
 ///     RECORD dialect log key position
 ///                               -> null, or [position or empty at the end, piece, tail] of `RecordPieces`
@@ -42,7 +42,7 @@ public enum Feed {
     ]
 
     /// The longest key that a request may name, in bytes.
-    public static let keyBytesMax = ChangeJournal.keyBytesMax
+    public static let keyBytesMax = DirtyKeyJournal.keyBytesMax
     /// In place of a `DumpDialect`.
     public static let untimed = "untimed"
     /// A reply ends after the key with which it exceeds this.
@@ -202,8 +202,8 @@ public enum Feed {
         }
     }
 
-    private static func journal(_ context: inout CommandContext) -> ChangeJournal {
-        let journal = context.journal ?? ChangeJournal(after: context.entry)
+    private static func journal(_ context: inout CommandContext) -> DirtyKeyJournal {
+        let journal = context.journal ?? DirtyKeyJournal(after: context.entry)
         journal.usedAt = context.now
         context.journal = journal
         return journal

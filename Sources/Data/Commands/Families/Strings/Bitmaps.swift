@@ -202,7 +202,7 @@ extension CommandContext {
     /// For events and WATCH: whether a string is missing or has fewer than `count` bytes. False while nobody
     /// wants to know.
     func mustGrow(_ key: Span<UInt8>, to count: Int) -> Bool {
-        guard events != nil || changes != nil || journal != nil || retained.isOn else {
+        guard events != nil || watched != nil || journal != nil || retained.isOn else {
             return false
         }
         guard let handle = keyspace.locate(key, in: database), !keyspace.isDead(handle),

@@ -7,12 +7,12 @@ internal import Store
 /// that were registered are tracked, by 64-bit digests under the cluster's secret seed: traffic on other keys costs a
 /// lookup and can displace nothing.
 ///
-/// The feed shows what is applied. For writes that are still in flight the leader marks the keys that they name
+/// The table shows what is applied. For writes that are still in flight the leader marks the keys that they name
 /// (`notePossibleChange`), and a condition on such a key is `undecided` until they are applied.
 ///
 /// Leaders do not hear of UNWATCH. So keys live in two generations, and the older one is dropped when the newer one
 /// is `generationTime` old or has `generationKeys` keys. A key that is missing counts as changed.
-public final class ChangeFeed {
+public final class WatchedKeyTable {
     public enum Verdict: Comparable, Sendable {
         case unchanged
         /// It depends on commands that are not applied yet.
@@ -153,7 +153,7 @@ public final class ChangeFeed {
 
     // MARK: Changes
 
-    /// - Parameter isTrial: the change will be rolled back.
+    /// - Parameter isSpeculative: the change will be rolled back.
     @inline(never)
     func noteChange(of key: Span<UInt8>, in database: Int, isSpeculative: Bool) {
         let digest = Self.digest(hash.hash(key), in: database)

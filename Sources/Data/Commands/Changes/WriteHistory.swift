@@ -4,7 +4,7 @@ internal import RESP
 /// The last log entry that may have written each key. A leader keeps one while it validates cross-group reads.
 ///
 /// It errs only towards "written". Keys share a fixed number of buckets, and a write counts for all keys that it names,
-/// in any database, whether or not it changes them. Unlike the `ChangeFeed`, it therefore needs no registration before
+/// in any database, whether or not it changes them. Unlike the `WatchedKeyTable`, it therefore needs no registration before
 /// the read, and covers changes that have no keyspace event, such as those of a consumer group.
 public final class WriteHistory {
     /// 64 KiB. With 100 writes between a read and its validation, one key in 80 conflicts needlessly.

@@ -8,7 +8,7 @@ internal import Store
 /// key has changed. Flushes and splits truncate the journal for that reason.
 ///
 ///     record = u8 database | varint writer | varint length | key
-public final class ChangeJournal {
+public final class DirtyKeyJournal {
     /// The journal holds between one and two generations.
     private static let generationBytes = 2 << 20
     /// A change of a longer key truncates the journal, because consumers send names back in one frame.

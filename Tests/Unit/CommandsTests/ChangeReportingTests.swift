@@ -6,7 +6,7 @@ import Testing
 @testable import Commands
 
 /// WATCH misses a conflict if a command changes a key without reporting it.
-@Suite struct ChangeFeedTests {
+@Suite struct ChangeReportingTests {
     private static let start = Instant(nanoseconds: 0)
 
     /// A key of each kind; `none` is missing.
@@ -100,12 +100,12 @@ import Testing
                     for line in second.split(separator: ";") {
                         run(line, runner, ["K": Array("L".utf8)])
                     }
-                    let feed = ChangeFeed(
+                    let table = WatchedKeyTable(
                         hash: SipHash(key0: 1, key1: 2), entry: 1, now: Self.start)
-                    runner.context.changes = feed
+                    runner.context.watched = table
                     let before = places.map { contents(of: $0.0, in: $0.1, runner) }
-                    for (key, database) in places { register(key, in: database, feed) }
-                    feed.entry = 2
+                    for (key, database) in places { register(key, in: database, table) }
+                    table.entry = 2
                     for database in 0...1 {
                         runner.context.retained.retain(
                             Span(), in: database, milliseconds: 1000, bytes: 1 << 20, now: 0)
@@ -120,7 +120,7 @@ import Testing
                             String(words[0]), words.prefix(2).joined(separator: "|"),
                         ])
                         #expect(
-                            verdict(on: key, in: database, feed) == .changed,
+                            verdict(on: key, in: database, table) == .changed,
                             "\(write) on \(kind) and \(other) changed \(key) in silence")
                         checkLastRecord(
                             of: key, in: database, runner, "\(write) on \(kind) and \(other)")
@@ -138,28 +138,29 @@ import Testing
     }
 
     @Test func `a watch outlives one generation, and counts as changed after two`() {
-        let feed = ChangeFeed(hash: SipHash(key0: 1, key1: 2), entry: 1, now: Self.start)
-        register("k", in: 0, feed)
-        feed.expire(now: Self.start + .seconds(601))
-        #expect(verdict(on: "k", in: 0, feed) == .unchanged)
-        feed.expire(now: Self.start + .seconds(1202))
-        #expect(feed.isEmpty && verdict(on: "k", in: 0, feed) == .changed)
+        let table = WatchedKeyTable(hash: SipHash(key0: 1, key1: 2), entry: 1, now: Self.start)
+        register("k", in: 0, table)
+        table.expire(now: Self.start + .seconds(601))
+        #expect(verdict(on: "k", in: 0, table) == .unchanged)
+        table.expire(now: Self.start + .seconds(1202))
+        #expect(table.isEmpty && verdict(on: "k", in: 0, table) == .changed)
         // The changes in between are unknown, also when somebody watches the key again.
         let key = Array("k".utf8)
-        feed.register(key.span, in: 0, after: 5, now: Self.start + .seconds(1203))
-        #expect(verdict(on: "k", in: 0, feed) == .changed)
+        table.register(key.span, in: 0, after: 5, now: Self.start + .seconds(1203))
+        #expect(verdict(on: "k", in: 0, table) == .changed)
     }
 
-    private func register(_ key: String, in database: Int, _ feed: ChangeFeed) {
+    private func register(_ key: String, in database: Int, _ table: WatchedKeyTable) {
         let key = Array(key.utf8)
-        feed.register(key.span, in: database, after: 1, now: Self.start)
+        table.register(key.span, in: database, after: 1, now: Self.start)
     }
 
-    private func verdict(on key: String, in database: Int, _ feed: ChangeFeed) -> ChangeFeed.Verdict
+    private func verdict(on key: String, in database: Int, _ table: WatchedKeyTable)
+        -> WatchedKeyTable.Verdict
     {
         var mark = WatchMark(term: 1, index: 1)
         mark.database = database
         let key = Array(key.utf8)
-        return feed.verdict(on: key.span, since: mark)
+        return table.verdict(on: key.span, since: mark)
     }
 }

@@ -3,7 +3,7 @@ internal import Cluster
 
 /// A group's recent changes of watched keys, in order: what `SKEIN.CHANGES` reads.
 ///
-/// Unlike `ChangeJournal` this is replicated state. Only logged commands change it, snapshots contain it, and a split
+/// Unlike `DirtyKeyJournal` this is replicated state. Only logged commands change it, snapshots contain it, and a split
 /// copies it to the new group. So a watcher can resume at any later leader of its slots.
 ///
 /// 1. Each record has a revision. Revisions only grow, also across splits, and a watcher's position is a revision.
