@@ -7,7 +7,7 @@ import re
 import subprocess
 import sys
 
-from . import ROOT, package
+from . import ROOT, docstrings, package
 from .declarations import COMMENT_OR_STRING, declarations
 
 IMPORT = re.compile(r"^\s*(?:@\w+(?:\(\w+\))?\s+)*(?:(?:public|package|internal|fileprivate|private)\s+)?import\s+"
@@ -29,6 +29,10 @@ RETIRED_WORDS = {
     "chore": "pending cleanup", "surroundings": "context", "workbench": "scratch keyspace", "evacuation": "defragmentation",
 }
 RETIRED = re.compile(r"\b(%s)s?\b" % "|".join(RETIRED_WORDS))
+
+CODE_DOCUMENTS = ["docs/architecture.md", "docs/consistency.md", "docs/decisions.md", "docs/CONTRIBUTING.md"]
+# Names from other projects that comments mention.
+FOREIGN_NAMES = {"BorrowToDestructure", "ExportTraceServiceRequest", "UniqueArray", "WatchdogSec"}
 
 TOP_LEVEL = {"Package.swift", "Sources", "Tests", "conf", "scripts", "docs", "README.md", "LICENSE"}
 SWIFT_LINES_MAX = 800  # a file holds one idea; most need 250 lines
@@ -57,6 +61,10 @@ def problem(text):
 def read(path):
     with open(path, encoding="utf-8", errors="replace") as file:
         return file.read()
+
+
+def line_at(text, offset):
+    return text.count("\n", 0, offset) + 1
 
 
 def is_pure(target):
@@ -95,6 +103,23 @@ def check_identifiers(path, text):
     for name in sorted(set(re.findall(r"[A-Za-z_]\w*", code))):
         if found := RETIRED.search(" ".join(re.findall(r"[A-Z]?[a-z]+", name)).lower()):
             problem("%s: %s: instead of '%s' say: %s" % (path, name, found[1], RETIRED_WORDS[found[1]]))
+
+
+def check_docstrings(paths):
+    """Comments, and the documents about the code, must name only what exists. File names count, too."""
+    sources = {path: read(path) for path in paths if path.endswith((".swift", ".c", ".h")) and os.path.exists(path)}
+    known = set(re.findall(r"\w+", " ".join(paths))).union(FOREIGN_NAMES, *map(docstrings.words_of_code, sources.values()))
+    for path, text in sources.items():
+        if not path.endswith(".swift"):
+            continue
+        for offset, name in docstrings.unknown_parameters(text):
+            problem("%s:%d: there is no parameter '%s'" % (path, line_at(text, offset), name))
+        for offset, comment in docstrings.comments(text):
+            for name in docstrings.unknown_names(comment, known):
+                problem("%s:%d: nothing is named '%s'" % (path, line_at(text, offset), name))
+    for path in CODE_DOCUMENTS:
+        for name in docstrings.unknown_names(read(path), known):
+            problem("%s: nothing is named '%s'" % (path, name))
 
 
 def check_links(path, text):
@@ -161,6 +186,7 @@ def main():
             except SyntaxError as error:
                 problem("%s: %s" % (path, error))
     check_type_sizes(node_sources)
+    check_docstrings(listing.stdout.splitlines())
     for text in problems:
         print("check: " + text)
     sys.exit(1 if problems else 0)

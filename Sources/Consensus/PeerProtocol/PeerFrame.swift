@@ -76,7 +76,7 @@ public enum PeerFrameKind: UInt8, Sendable {
     /// The receiver shall begin that stream, from the start: varint number of the stream.
     case listening = 24
     /// A script has been running for long in a group that the sender leads, or has ended: see
-    /// `BusyGroups`.
+    /// `BusyNotices`.
     case busy = 25
     /// Who leads a group: varint term, u16 node.
     case leader = 26

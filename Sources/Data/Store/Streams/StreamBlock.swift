@@ -6,7 +6,7 @@ internal import Bytes
 ///     block = count | deleted | fields' count | field* | 0 | entry*
 ///     entry = flags | milliseconds | sequence | [fields' count | (field value)*] or value* | size
 ///
-/// The entry's id is relative to the block's. An entry with the flag `sameFields` has the block's fields,
+/// The entry's id is relative to the block's. An entry with `sameFieldsFlag` has the block's fields,
 /// and stores only its values. A deleted entry stays, with a flag. `size` is the number of elements
 /// before it, so that entries can be read backwards.
 struct StreamBlock: ~Escapable {

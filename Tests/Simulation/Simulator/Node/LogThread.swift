@@ -90,7 +90,7 @@ struct LogThread {
     /// segment to be synced first (W2 of the log's format), which is a separate piece of work.
     ///
     /// - Parameters:
-    ///   - hasRoom: whether a new segment can be created.
+    ///   - hasCapacity: whether a new segment can be created.
     ///   - mayWrite: whether allocated space can be written;
     ///     false on a full disk that copies on write.
     mutating func begin(

@@ -182,7 +182,7 @@ extension CommandContext {
     ///
     /// Removes no dead key, because a reply that is cut ends the search earlier on some replicas.
     ///
-    /// - Parameter space: bytes that may still be copied. When it is negative, the value was left out.
+    /// - Parameter headroom: bytes that may still be copied. When it is negative, the value was left out.
     fileprivate mutating func value(
         of pattern: SortPattern, _ element: Span<UInt8>, _ headroom: inout Int
     ) -> [UInt8]? {
