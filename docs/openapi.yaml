@@ -196,7 +196,7 @@ paths:
       tags: [bulk]
       summary: Reads all pairs as a stream
       description: >-
-        `/api/import` takes the answer. If it cannot be completed, the connection ends without the last chunk.
+        `/api/import` takes the response. If it cannot be completed, the connection ends without the last chunk.
       parameters:
         - { $ref: '#/components/parameters/Prefix' }
         - { $ref: '#/components/parameters/Encoding' }
@@ -386,10 +386,10 @@ paths:
     get:
       operationId: metrics
       tags: [state]
-      summary: The node's figures for Prometheus
+      summary: The node's metrics for Prometheus
       responses:
         '200':
-          description: Metrics in the text format; `redis_up 0` if the node does not answer
+          description: Metrics in the text format; `redis_up 0` if the node does not reply
           content:
             text/plain:
               schema: { type: string }
@@ -928,7 +928,7 @@ components:
     Encoding:
       name: encoding
       in: query
-      description: How keys and values are written in the request and in the answer
+      description: How keys and values are written in the request and in the response
       schema: { type: string, enum: [text, base64], default: text }
     Key:
       name: key
@@ -955,7 +955,7 @@ components:
     Cursor:
       name: cursor
       in: query
-      description: From the answer before
+      description: From the previous response
       schema: { type: string, pattern: '^[0-9]{1,19}$', default: '0' }
   responses:
     Malformed:
@@ -1042,7 +1042,7 @@ components:
           schema: { $ref: '#/components/schemas/Error' }
           example: { error: 'not executed: no node was reached in time' }
     Unknown:
-      description: Executed once or not at all; the answer is lost
+      description: Executed once or not at all; the reply is lost
       content:
         application/json:
           schema: { $ref: '#/components/schemas/Error' }

@@ -5,7 +5,7 @@ import signal
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 SERVER = os.environ.get("SKEIN_SERVER") or os.path.join(ROOT, ".build/release/skein-server")
-PATIENCE = float(os.environ.get("SKEIN_SLOWDOWN") or 1)  # multiplies the time limits, for a busy machine
+SLOWDOWN = float(os.environ.get("SKEIN_SLOWDOWN") or 1)  # multiplies the time limits, for a busy machine
 
 
 def execute(*command):

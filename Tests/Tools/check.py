@@ -29,6 +29,11 @@ RETIRED_WORDS = {
     "chore": "pending cleanup", "surroundings": "context", "workbench": "scratch keyspace", "evacuation": "defragmentation",
 }
 RETIRED = re.compile(r"\b(%s)s?\b" % "|".join(RETIRED_WORDS))
+# The same for comments in Sources, and for documents. Code and quotations are exempt.
+RETIRED_PHRASES = RETIRED_WORDS | {"answering": "replying", "moved together": "defragmented", "over several groups": "cross-group"}
+RETIRED_IN_PROSE = re.compile(r"```.*?```|`[^`\n]*`|\"[^\"\n]*\"|\b(%s)s?\b(?! \d)" % "|".join(RETIRED_PHRASES), re.I | re.S)
+# Here a trial is a test, not a speculative execution.
+PROSE_EXCEPTIONS = {("docs/testing.md", "trial")}
 
 CODE_DOCUMENTS = ["docs/architecture.md", "docs/consistency.md", "docs/decisions.md", "docs/CONTRIBUTING.md"]
 # Names from other projects that comments mention.
@@ -105,6 +110,18 @@ def check_identifiers(path, text):
             problem("%s: %s: instead of '%s' say: %s" % (path, name, found[1], RETIRED_WORDS[found[1]]))
 
 
+def check_prose(path, text):
+    if path.endswith(".swift"):
+        passages = docstrings.comments(text) if path.startswith("Sources/") else []
+    else:
+        passages = [(0, text)] if path.endswith((".md", ".conf")) else []
+    for offset, passage in passages:
+        for found in RETIRED_IN_PROSE.finditer(passage):
+            if found[1] and (path, word := found[1].lower()) not in PROSE_EXCEPTIONS:
+                line = line_at(text, offset + found.start())
+                problem("%s:%d: instead of '%s' say: %s" % (path, line, word, RETIRED_PHRASES[word]))
+
+
 def check_docstrings(paths):
     """Comments, and the documents about the code, must name only what exists. File names count, too."""
     sources = {path: read(path) for path in paths if path.endswith((".swift", ".c", ".h")) and os.path.exists(path)}
@@ -169,6 +186,7 @@ def main():
             problem("%s: %d lines; split it" % (path, text.count("\n")))
         if path.endswith(".swift"):
             check_identifiers(path, text)
+        check_prose(path, text)
         if path.startswith(targets["Skein"].folder + "/") and path.endswith(".swift"):
             check_throws(path, text)
         if path == "README.md" or path.startswith("docs/") and path.endswith(".md"):

@@ -10,7 +10,7 @@ import subprocess
 import time
 import traceback
 
-from . import PATIENCE, SERVER, nodes
+from . import SLOWDOWN, SERVER, nodes
 from .resp import ConnectionLost
 
 TOOL = os.path.join(os.path.dirname(SERVER), "skein")
@@ -30,7 +30,7 @@ def same(got, expected, about=""):
 
 def wait(condition, what, seconds=20):
     """Returns the condition's first true value. A connection that fails counts as false."""
-    deadline = time.monotonic() + seconds * PATIENCE
+    deadline = time.monotonic() + seconds * SLOWDOWN
     while True:
         try:
             if value := condition():
@@ -44,7 +44,7 @@ def wait(condition, what, seconds=20):
 def run(*command, code=0, env=None, stdin=""):
     """Returns the command's output, after checking its exit code."""
     done = subprocess.run([*map(str, command)], input=stdin, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
-                          errors="replace", timeout=600 * PATIENCE, env={**os.environ, **(env or {})})
+                          errors="replace", timeout=600 * SLOWDOWN, env={**os.environ, **(env or {})})
     assert code is None or done.returncode == code, "%s ended with %d:\n%s" % (command, done.returncode, done.stdout)
     return done.stdout
 

@@ -38,7 +38,7 @@ tests:
       - {expr: 'count(ALERTS{alertstate="firing"})', eval_time: 44m, exp_samples: []}
       - {expr: 'count(ALERTS{alertstate="firing"})', eval_time: 89m, exp_samples: []}
 
-  - name: a node is down, then a second one, whose gateway still answers
+  - name: a node is down, then a second one, whose gateway still replies
     interval: 1m
     input_series:
       - {series: 'up{job="skein",instance="n1"}', values: "1x40"}
@@ -89,7 +89,7 @@ tests:
         eval_time: 5m
         exp_samples: [{labels: '{alertname="SkeinWritesRefused",reason="import-mode"}', value: 1}]
 
-  - name: no gateway answers
+  - name: no gateway replies
     interval: 1m
     input_series:
       - {series: 'up{job="skein",instance="n1"}', values: "0x10"}

@@ -9,7 +9,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} is down"
-          description: "The node or its HTTP gateway has not answered for five minutes."
+          description: "The node or its HTTP gateway has not replied for five minutes."
 
       - alert: RedisOutOfMemory
         expr: |
@@ -69,7 +69,7 @@ groups:
 
   - name: skein-consensus
     rules:
-      # Nodes whose gateway does not answer count as members that are down.
+      # Nodes whose gateway does not reply count as members that are down.
       - alert: etcdInsufficientMembers
         expr: |
           (
@@ -133,7 +133,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value | humanize }} writes per second fail at {{ $labels.instance }}"
-          description: "They got no answer from the leader of group {{ $labels.group }} within request-timeout."
+          description: "They got no reply from the leader of group {{ $labels.group }} within request-timeout."
 
       - alert: etcdHighFsyncDurations
         expr: |
@@ -157,7 +157,7 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.To }} answers {{ $labels.instance }} slowly"
+          summary: "{{ $labels.To }} replies slowly to {{ $labels.instance }}"
           description: "One in a hundred heartbeats takes {{ $value | humanizeDuration }} or longer."
 
       - alert: SkeinFollowerLag

@@ -32,7 +32,7 @@ public struct ClusterSettings: Equatable, Sendable {
 
     /// The number of changes so far.
     public private(set) var version: UInt64 = 0
-    /// Those of the latest changes, oldest first.
+    /// The tokens of the latest changes, oldest first.
     public private(set) var tokens: [UInt64] = []
     public private(set) var values: [String: [UInt8]]
 

@@ -5,7 +5,7 @@ public struct GroupLoad: Equatable, Sendable {
     /// How often per second one of its keys is looked up or set.
     public var rate: Int
 
-    /// The highest value of each figure. Sums over all groups cannot overflow then.
+    /// The highest value of each metric. Sums over all groups cannot overflow then.
     public static let valueMax = 1 << 46
     /// What a group with keys takes besides `bytes`, whatever its size: a database has 16 bytes for each slot.
     static let tableBytes = 16 * HashSlot.count
@@ -23,7 +23,7 @@ public struct GroupLoad: Equatable, Sendable {
         rate = parts.reduce(0) { $0 + $1.rate }
     }
 
-    /// Whether the difference from an earlier figure is worth telling.
+    /// Whether the difference from an earlier metric is worth telling.
     public func differs(from told: GroupLoad, slight: GroupLoad) -> Bool {
         abs(bytes - told.bytes) > max(told.bytes, slight.bytes) / 64
             || abs(rate - told.rate) > max(told.rate, slight.rate) / 16
@@ -44,7 +44,7 @@ public struct Conditions: Sendable {
     public var memoryLimits: [UInt16: Int] = [:]
     /// Nodes that cannot receive a replica now.
     public var unavailable: Set<UInt16> = []
-    /// Those of them that will not be able to very soon, either. Replicas on their way to them go elsewhere.
+    /// The unavailable nodes that will not recover soon. Replicas on their way to them go elsewhere.
     public var stalled: Set<UInt16> = []
     /// Nodes whose disk a copy has filled a short time ago. They get a replica only if its group lacks one.
     public var filled: Set<UInt16> = []

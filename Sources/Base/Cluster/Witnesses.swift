@@ -5,7 +5,7 @@
 ///
 /// Invariant: the witnesses among a group's voters are fewer than half. So every committed entry is on a node with keys.
 extension ClusterMap {
-    /// The lowest bits of a witness's store id. Those of all other directories are odd.
+    /// The lowest bits of a witness's store id. The ids of all other directories are odd.
     private static let witnessMark: UInt64 = 0x5754
 
     /// The store id of a new directory.

@@ -145,7 +145,7 @@ public struct Configuration: Sendable, Equatable {
     public var leaderPriority = 100
     /// `clock-drift-limit`: the largest difference in speed between two nodes' clocks, in per cent.
     public var clockDriftLimit = 10
-    /// `read-lease`: whether a leader may answer reads under its lease.
+    /// `read-lease`: whether a leader may serve reads under its lease.
     public var readLease = true
     /// `cluster-version-hold`: whether this node, as leader, keeps the cluster's version although
     /// all members support a newer one.

@@ -100,7 +100,7 @@ extension Directive {
         .text(
             "requirepass", \.requirepass, .clusterWide,
             check: { (password) throws(ValueError) in
-                // What is no UTF-8 arrives here as this character, and nobody could log in.
+                // Invalid UTF-8 arrives here as this character, and nobody could log in.
                 guard !password.contains("\u{FFFD}") else {
                     throw ValueError("the password must be UTF-8")
                 }

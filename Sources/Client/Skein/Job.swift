@@ -27,7 +27,7 @@ struct Job {
     private var isUncertain = false
     /// The server does not know the session any more: the job needs another number.
     private(set) var needsSession = false
-    /// The node that answered last can execute nothing now.
+    /// The node that replied last can execute nothing now.
     private(set) var shouldChangeNode = false
     /// Why there is no reply yet.
     private var reason = "no node was reached in time"

@@ -86,7 +86,7 @@ extension SkeinClient {
         let limit = min(limit, 10_000)
         let reply = try await command("SKEIN.RANGE", start, end, "LIMIT", limit)
         guard let keys = reply.array?.compactMap(\.bytes) else {
-            throw SkeinError.unexpectedValue("SKEIN.RANGE answered \(reply)")
+            throw SkeinError.unexpectedValue("SKEIN.RANGE replied \(reply)")
         }
         return (keys, keys.count < limit ? nil : keys.last.map { .behind($0) })
     }
@@ -103,7 +103,7 @@ extension SkeinClient {
         let reply = try await command(
             "SCAN", cursor, "MATCH", pattern, "COUNT", limit, "TYPE", "string")
         guard let next = reply.array?.first?.string, let found = reply.array?.last?.array else {
-            throw SkeinError.unexpectedValue("SCAN answered \(reply)")
+            throw SkeinError.unexpectedValue("SCAN replied \(reply)")
         }
         return (found.compactMap(\.bytes), next == "0" ? nil : .scan(next))
     }

@@ -147,7 +147,7 @@ final class NodePool: Sendable {
         return nil
     }
 
-    /// The node answers, but executes nothing: others may.
+    /// The node replies, but executes nothing: others may.
     func avoid(_ address: NodeAddress) {
         update(address) { state, at in
             Self.rest(&state.nodes[at])

@@ -7,7 +7,7 @@ internal import NIOConcurrencyHelpers
 final class OnceSessions: Sendable {
     struct Session: Sendable {
         let id: String
-        /// How many unanswered requests it may have.
+        /// How many outstanding requests it may have.
         let window: Int
         /// The number of its next request.
         var next: UInt64 = 1

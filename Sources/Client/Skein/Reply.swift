@@ -10,7 +10,7 @@ public enum Reply: Sendable, Hashable {
     case array([Reply])
     /// A map, in the server's order.
     case map([Field])
-    /// An error within an array, such as that of one command in a transaction. An error that answers a whole command is
+    /// An error within an array, such as that of one command in a transaction. An error for a whole command is
     /// thrown.
     case error(ServerError)
 
@@ -58,7 +58,7 @@ public enum Reply: Sendable, Hashable {
     }
 }
 
-/// An error that a server answered.
+/// An error that a server replied with.
 public struct ServerError: Error, Sendable, Hashable, CustomStringConvertible {
     /// The whole text, for example `WRONGTYPE Operation against a key holding the wrong kind of value`.
     public var message: String

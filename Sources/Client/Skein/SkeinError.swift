@@ -1,6 +1,6 @@
 /// Why a command has no reply. It tells whether the command was executed.
 public enum SkeinError: Error, Sendable, Equatable, CustomStringConvertible {
-    /// The server answered with an error. The command changed nothing, and trying again gives the same error unless
+    /// The server replied with an error. The command changed nothing, and trying again gives the same error unless
     /// something else changes.
     case refused(ServerError)
     /// The command was certainly not executed: no node could take it in time. It can be sent again.

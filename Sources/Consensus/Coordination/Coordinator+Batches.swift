@@ -21,11 +21,11 @@ extension Coordinator {
     /// How long a batch, or an attempt with riders, may take to get its locks.
     static let batchTimeout = Interval.milliseconds(250)
 
-    /// Begins a job whose turn has come, alone or with others.
+    /// Begins a job that is first in its queues, alone or with others.
     func admit(_ job: Job) {
         let now = environment.now
         guard now >= nextBatch.closedUntil, now < job.startedAt + Self.batchTimeout,
-            !job.isTransaction, job.once == nil, job.importID == 0, job.turn.followers.isEmpty,
+            !job.isTransaction, job.once == nil, job.importID == 0, job.queue.followers.isEmpty,
             !isContended(job),
             [.assign(onlyIfAbsent: false), .collect, .count].contains(
                 job.commands[0].spec.crossGroup),

@@ -10,7 +10,7 @@ extension Coordinator {
         "CLUSTERDOWN No leader answered in time, the command was not executed"
     public static let uncertainError =
         "UNCERTAIN No leader answered in time, the command may have been executed"
-    /// For one that was answered all the time. Trying again would not help, so it is no CLUSTERDOWN.
+    /// For one that got all its replies in time. Trying again would not help, so it is no CLUSTERDOWN.
     private static let tooSlowError =
         "ERR The transaction or script has too many steps over several groups for request-timeout, and was not executed. Give its keys a common hash tag"
     private static let manyRounds = 100
@@ -34,7 +34,7 @@ extension Coordinator {
         guard job.once == nil, !attempt.calls.contains(where: { $0.operation.use.isKept }) else {
             return decide(job, attempt, reply: reply, withMessages: response)
         }
-        endTurn(of: job)
+        leaveQueues(of: job)
         // There is nothing to commit. The reply holds unless the attempt was taken for an orphan and lost locks.
         send(.abort, attempt.id, to: attempt.groups) { [unowned self] replies in
             guard isCurrent(attempt, of: job) else { return }
@@ -61,7 +61,7 @@ extension Coordinator {
             switch replies[0] {
             case .verdict(.done):
                 job.phase = .committing
-                endTurn(of: job)
+                leaveQueues(of: job)
                 commit(attempt.id, home: attempt.home, others: attempt.others) {
                     [unowned self] isApplied in
                     guard case .committing = job.phase else { return }
@@ -93,7 +93,7 @@ extension Coordinator {
     /// The job's time is over: tells the client what is known.
     func giveUp(_ job: Job) {
         switch job.phase {
-        case .staging(let attempt):
+        case .preparing(let attempt):
             abort(attempt, hasStepsInFlight: true)
             dropRiders(of: job, isSuspect: true)
             let error = attempt.rounds < Self.manyRounds ? Self.downError : Self.tooSlowError
@@ -114,12 +114,12 @@ extension Coordinator {
     }
 
     func finish(_ job: Job, _ reply: Reply) {
-        invariant(jobs[job.number] != nil, "a transaction is answered twice")
+        invariant(jobs[job.number] != nil, "a transaction gets two replies")
         jobs[job.number] = nil
         job.phase = .replied
         if job.isBatch { return respondWithMembers(of: job, reply) }
         outbox.append(.reply(reply, job: job.number))
-        endTurn(of: job)
+        leaveQueues(of: job)
         leaveLine(job)
         if !job.riders.isEmpty { counts.batched += 1 + job.riders.count }
         for rider in exchange(&job.riders, with: []) {

@@ -14,7 +14,7 @@ extension Coordinator {
         guard environment.now < limit else { return false }
         attempt.givesWayAt = limit
         watchDeadline(of: job)
-        stage(knownLocks(of: job), waits: true, job, attempt) { [unowned self] _ in
+        prepare(knownLocks(of: job), waits: true, job, attempt) { [unowned self] _ in
             attempt.givesWayAt = .distantFuture
             lock([], job, attempt)
         }

@@ -9,7 +9,7 @@ public import Scripting
 
 /// Runs the commands of this node's clients whose keys are in several groups, by two-phase locking and two-phase commit.
 ///
-///     stage     each group locks its keys, answers its commands, and keeps their writes      one or more rounds
+///     prepare   each group locks its keys, computes its commands' replies, and keeps their writes      one or more rounds
 ///     decide    the home group, that of the first key, commits its part: the commit point
 ///     commit    the other groups commit theirs; then the client gets its reply
 ///     forget    the home group drops the decision
@@ -25,7 +25,7 @@ public import Scripting
 ///
 /// Commands that only read, and blocking pops, need none of this (`Coordinator+Reads`).
 ///
-/// Like the engine, it does no I/O. The node takes `outbox`, reports answers, and calls `proceed`.
+/// Like the engine, it does no I/O. The node takes `outbox`, reports replies, and calls `proceed`.
 public final class Coordinator {
     /// What the coordinator needs to know of its node at one moment. A class, because every attempt and plan keeps one.
     public final class Environment {
@@ -74,7 +74,7 @@ public final class Coordinator {
         /// Wait until a blocking command would get something.
         case peek([[UInt8]], GroupID, round: UInt32, database: Int)
         case endPeeks(round: UInt32)
-        /// Answer the client. Messages of scripts may stand in front of the reply (`Announcement`).
+        /// Reply to the client. Messages of scripts may stand in front of the reply (`Announcement`).
         case reply([UInt8], job: UInt64)
         case log([ScriptLogLine], GroupID)
     }
@@ -82,7 +82,7 @@ public final class Coordinator {
     /// For INFO, since the start of the process.
     public struct Counts {
         public internal(set) var commands = 0
-        /// Those of them that shared an attempt with others.
+        /// The commands that shared an attempt with others.
         public internal(set) var batched = 0
         /// Those that were read without locks, and the attempts at that which met a write.
         public internal(set) var unlocked = 0
@@ -112,7 +112,7 @@ public final class Coordinator {
     public internal(set) var counts = Counts()
 
     var jobs: [UInt64: Job] = [:]
-    /// By the digest of a key, the last job in turn for it.
+    /// By the digest of a key, the last job in its queue.
     var newestJobs: [UInt64: Job] = [:]
     /// By the digest of a key, until when it counts as contended.
     var contendedUntil: [UInt64: Instant] = [:]
@@ -189,7 +189,7 @@ public final class Coordinator {
     public func receive(_ reply: StepReply, of group: GroupID, round number: UInt32) {
         guard let round = rounds[number] else { return peeked(round: number) }
         guard let at = round.groups.firstIndex(of: group), round.replies[at] == nil else {
-            invariantFailed("\(group) answered a step twice, or was not asked")
+            invariantFailed("\(group) replied to a step twice, or was not asked")
         }
         round.byteCount += reply.byteCount
         round.replies[at] =
@@ -244,17 +244,17 @@ public final class Coordinator {
                 _ = endWait(of: job.number)
             } else if case .gathering = job.phase {
                 beginBatch()
-            } else if case .staging = job.phase, job.isBatch {
+            } else if case .preparing = job.phase, job.isBatch {
                 giveUp(job)
             } else if job.startedAt <= limit {
                 giveUp(job)
-            } else if case .staging(let attempt) = job.phase, attempt.givesWayAt <= now {
+            } else if case .preparing(let attempt) = job.phase, attempt.givesWayAt <= now {
                 failed(job, attempt, [.unknown])
             } else if case .pausing(let until) = job.phase, until <= now {
                 job.phase = .new
                 due.append { [unowned self] in attempt(job) }
             } else if job.startedAt + timeout <= now {
-                // The process was suspended, and answers may be on their way.
+                // The process was suspended, and replies may be on their way.
                 job.startedAt = now
             }
         }
@@ -324,7 +324,7 @@ public final class Coordinator {
         }
         invariant(
             newestJobs.values.allSatisfy { jobs[$0.number] != nil },
-            "a job is answered, and keeps its turn")
+            "a finished job is still queued")
         lines.checkInvariants()
     }
 }

@@ -16,7 +16,7 @@ final class Job {
         /// It waits for others to share a transaction with.
         case gathering(until: Instant)
         /// Nothing is decided.
-        case staging(Attempt)
+        case preparing(Attempt)
         case deciding(Attempt)
         /// It is committed, and the other groups are told.
         case committing
@@ -46,8 +46,8 @@ final class Job {
 
     var phase = Phase.new
     /// The digests of its keys, how many jobs it waits for, and which wait for it: see `Coordinator.start`.
-    var turn: (keys: [UInt64], ahead: Int, followers: [Job]) = ([], 0, [])
-    /// The jobs that share its current attempt: see `Coordinator+Turns`.
+    var queue: (keys: [UInt64], ahead: Int, followers: [Job]) = ([], 0, [])
+    /// The jobs that share its current attempt: see `Coordinator+Queues`.
     var riders: [Job] = []
     /// For a rider, its reply if the attempt commits.
     var committedReply: Reply?
@@ -157,8 +157,8 @@ final class Job {
         case .waiting: waitsUntil ?? .distantFuture
         case .pausing(let until): min(until, startedAt + timeout)
         case .gathering(let until): until
-        case .staging where isBatch: startedAt + min(timeout, Coordinator.batchTimeout)
-        case .staging(let attempt): min(attempt.givesWayAt, startedAt + timeout)
+        case .preparing where isBatch: startedAt + min(timeout, Coordinator.batchTimeout)
+        case .preparing(let attempt): min(attempt.givesWayAt, startedAt + timeout)
         case .queued, .deciding, .committing: startedAt + timeout
         }
     }
@@ -171,7 +171,7 @@ final class Attempt {
     let isShared: Bool
     /// As of its beginning. A group that was split since refuses its steps.
     let environment: Coordinator.Environment
-    /// The groups that were sent a stage.
+    /// The groups that were asked to prepare.
     var groups: [GroupID] = []
     /// Everything that they were asked for.
     var calls: [Call] = []
@@ -180,7 +180,7 @@ final class Attempt {
     var scripts: ScriptRunner?
     /// Of all replies so far.
     var replyBytes = 0
-    /// The rounds that were answered.
+    /// The rounds that have their replies.
     var rounds = 0
     /// For an attempt without locks, the rounds that must be validated, and whether the leaders execute them.
     var reads: [ReadRound] = []

@@ -3,7 +3,7 @@ public import Bytes
 /// Identifies a forward frame: group, addressed term, and position in the stream.
 ///
 /// A stream is everything that an origin sends to one leader in one term. It begins with the oldest
-/// unanswered command. A new stream, with a higher number, replaces the previous one.
+/// outstanding command. A new stream, with a higher number, replaces the previous one.
 public struct ForwardHeader: Equatable, Sendable {
     public var group: UInt32
     public var term: UInt64

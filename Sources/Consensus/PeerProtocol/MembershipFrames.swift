@@ -33,12 +33,12 @@ public struct RemovalNotice: Equatable, Sendable {
     public init(decoding body: Span<UInt8>) throws(DecodeError) {
         var reader = ByteReader(body)
         guard let reason = Expulsion(rawValue: try reader.read()) else {
-            throw .invalid("farewell")
+            throw .invalid("removal notice")
         }
         self.reason = reason
         cluster0 = try reader.read()
         cluster1 = try reader.read()
-        guard reader.remaining == 0 else { throw .invalid("length of a farewell") }
+        guard reader.remaining == 0 else { throw .invalid("length of a removal notice") }
     }
 }
 

@@ -48,13 +48,13 @@ public enum PeerFrameKind: UInt8, Sendable {
     case snapshotPiece = 11
     /// How much of the snapshot the follower has received.
     case snapshotProgress = 12
-    /// Coordinates who may write a snapshot; see `SnapshotTurn`.
-    case snapshotTurn = 13
+    /// Coordinates who may write a snapshot; see `SnapshotPermit`.
+    case snapshotPermit = 13
     /// A replica's digest of its state at a consistency check entry, for its leader.
     case checkDigest = 14
     /// The receiver's state differs from the majority's, according to the consistency check at an index.
     case diverged = 15
-    /// A follower asks up to which index it must have applied the log before it may answer the
+    /// A follower asks up to which index it must have applied the log before it may serve the
     /// reads that have arrived.
     case readIndex = 16
     /// The leader's reply to `readIndex`.

@@ -111,7 +111,7 @@ public struct SnapshotProgressFrame: Equatable, Sendable {
 
 /// Coordinates which replica of a group may write a snapshot now: one at a time, chosen by the
 /// leader. Follows the group in its frame.
-public enum SnapshotTurn: UInt8, Sendable {
+public enum SnapshotPermit: UInt8, Sendable {
     /// A replica asks its leader for permission, and repeats that while it writes.
     case ask = 0
     /// The leader grants it.
@@ -122,9 +122,9 @@ public enum SnapshotTurn: UInt8, Sendable {
     public func encode(into bytes: inout ByteBuffer) { bytes.append(rawValue) }
 
     public init(from reader: inout ByteReader) throws(DecodeError) {
-        guard let turn = SnapshotTurn(rawValue: try reader.read()) else {
-            throw .invalid("snapshot turn")
+        guard let permit = SnapshotPermit(rawValue: try reader.read()) else {
+            throw .invalid("snapshot permit")
         }
-        self = turn
+        self = permit
     }
 }

@@ -34,23 +34,23 @@ public struct LivenessPing: Equatable, Sendable {
 
 /// "Heard, and promised": the reply to one ping. See `PairLiveness` for what is promised.
 public struct LivenessPong: Equatable, Sendable {
-    /// The answering node.
+    /// The replying node.
     public var sender: NodeID
-    /// The answering node's boot number.
+    /// The replying node's boot number.
     public var boot: UInt64
     /// Boot, time and sequence of the ping, echoed.
     public var pingBoot: UInt64
     public var pingTime: Instant
     public var pingSequence: UInt64
-    /// The answering node's follow epoch for the pinging node, at the moment of the promise.
+    /// The replying node's follow epoch for the pinging node, at the moment of the promise.
     public var followEpoch: UInt64
-    /// When the answering node promised, on its own clock. Compared only with other readings of
+    /// When the replying node promised, on its own clock. Compared only with other readings of
     /// that clock, to judge its rate.
     public var promisedAt: Instant
     /// The length of the promise, so that the receiver never counts on more than a differently
     /// configured node promised (S4 d).
     public var promise: Interval
-    /// The answering node's wall clock and cluster clock at that moment, in milliseconds since
+    /// The replying node's wall clock and cluster clock at that moment, in milliseconds since
     /// 1970; nil if it has none.
     public var wall: Int64?
     public var clusterTime: Int64?

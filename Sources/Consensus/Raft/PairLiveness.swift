@@ -17,13 +17,13 @@ internal import Synchronization
 // epoch* for N is a number that P quotes in its append replies to N and in its pongs to N. It only
 // increases and never repeats, even across restarts (its upper half is the boot number).
 //
-// THE PROMISE. When P answers a ping that it received at t (its own clock, read after the ping's
+// THE PROMISE. When P replies to a ping that it received at t (its own clock, read after the ping's
 // bytes), it promises until t + promise: in no group where P follows N will P vote for another
 // candidate or campaign itself, unless N asks for it (TimeoutNow, or a vote request marked
 // `transfer`).
 //
 // THE LEASE. For each P, N takes the send time s (its own clock, read before the bytes were handed
-// to the socket) of the newest ping that P answered with epoch e. This counts only if P has
+// to the socket) of the newest ping that P replied to with epoch e. This counts only if P has
 // acknowledged an append of G in T quoting the same e. P is then bound until s + promise - drift,
 // where promise is what P's pong says, but never more than N's own. N itself is bound without end.
 // N's lease for G in T ends at the quorum-th greatest of these times.
@@ -52,12 +52,12 @@ internal import Synchronization
 // that T' is the first such term. Some P is in both Q and Q'. P is not N: N leads at x, and it
 // would have left T to vote in T'.
 //
-// So P acknowledged an append of G in T quoting e, and answered the ping sent at s, which N counts,
+// So P acknowledged an append of G in T quoting e, and replied to the ping sent at s, which N counts,
 // with the same e. P acknowledged while its term was T, so its vote in T', at time v, came after
 // that reply. Until v, P could leave N only in these ways:
 //
 // - By `release` (L2). At that moment no promise under e was in force, and every later pong carries
-//   another epoch. So the ping of s was answered before, and its promise had ended: at least
+//   another epoch. So the ping of s got its reply before, and its promise had ended: at least
 //   `promise` had passed on P's clock since P received it, hence since s. By L6 more than promise -
 //   drift had passed on N's clock since s, so N's lease through P had ended before v.
 // - (a) An elected leader of a higher term spoke. It was elected before v, hence before x, either
@@ -73,8 +73,8 @@ internal import Synchronization
 //   is dead proves nothing if N was elected in T before it pinged P. But then e is older than N's
 //   first ping to P, which raised the epoch, unless P quoted e after that ping, which L1 excludes.
 // - P restarted between the reply and v. The epoch under the new boot is another one, so the old
-//   process answered N's ping of s. P was silent for one promise after its start (L5), so at v more
-//   than `promise` had passed since P answered. As in the first case, the lease had ended.
+//   process replied to N's ping of s. P was silent for one promise after its start (L5), so at v more
+//   than `promise` had passed since P replied. As in the first case, the lease had ended.
 //
 // So no other leader exists before the lease ends. Everything committed anywhere is in N's log, and
 // N knows that it is committed once an entry of its own term is. Hence a read under the lease needs
@@ -249,7 +249,7 @@ public final class PairLiveness: Sendable {
         }
     }
 
-    /// How long `peer` took to answer pings.
+    /// How long `peer` took to reply to pings.
     public func roundTrips(to peer: NodeID) -> LatencyHistogram {
         state.withLock { state in
             state.position(of: peer).map { state.peers[$0].roundTrips } ?? LatencyHistogram()
@@ -473,7 +473,7 @@ public final class PairLiveness: Sendable {
         }
     }
 
-    /// The send time of the newest ping that `peer` answered, whatever the epoch; for CheckQuorum.
+    /// The send time of the newest ping that `peer` replied to, whatever the epoch; for CheckQuorum.
     public func acknowledgedSend(by peer: NodeID) -> Instant? {
         state.withLock { state in
             state.position(of: peer).flatMap { state.peers[$0].acknowledgedSend }

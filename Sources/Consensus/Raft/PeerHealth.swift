@@ -1,12 +1,12 @@
 public import Bytes
 
-/// All that quiescent replicas rely on about a peer. It stays equal while the peer keeps pinging and answering, or
+/// All that quiescent replicas rely on about a peer. It stays equal while the peer keeps pinging and replying, or
 /// keeps silent.
 public struct PeerHealth: Equatable, Sendable {
     private let peer: NodeID
     private let boot: UInt64?
     private let promisedEpoch: UInt64
-    /// The last ping and the last answered one, if they are older than a promise. They are times and not flags, so that
+    /// The last ping and the last one with a reply, if they are older than a promise. They are times and not flags, so that
     /// a peer who came back and left again between two looks makes a difference.
     private let silentSince: Instant?
     private let deafSince: Instant?

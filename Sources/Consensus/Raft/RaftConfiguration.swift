@@ -14,7 +14,7 @@ public struct RaftConfiguration: Sendable {
     /// promise that an earlier process may have given (L5). Nil stands for the election timeout;
     /// set it only if that was lowered since the last run.
     public var restartSilence: Interval?
-    /// How long a message may stay unanswered on an open link before it counts as lost.
+    /// How long a message may stay outstanding on an open link before it counts as lost.
     public var retransmitTimeout: Interval = .milliseconds(300)
     /// How often a follower of a quiet leader asks whether it still leads.
     public var probeInterval: Interval = .seconds(3)

@@ -50,7 +50,7 @@ extension RaftCore {
         let last = store(entries, behind: append.previousIndex, now: now, effects: &effects)
         verified = max(verified, last)
         // New entries are acknowledged when they are durable. The first append of a term is
-        // answered at once, so that the leader learns the follow epoch.
+        // acknowledged at once, so that the leader learns the follow epoch.
         let isFirst = followed?.gone == false && followed?.quoted == nil
         if isFirst || append.wantsReply && log.lastIndex == before { replyOwed = true }
         // Never beyond what this append proved to match (S6 g, h).

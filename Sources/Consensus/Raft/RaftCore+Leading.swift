@@ -196,7 +196,7 @@ extension RaftCore {
             showContradiction(reply, at: position)
             return
         }
-        // This answers an old append; later ones already continue from there.
+        // This acknowledges an old append; later ones already continue from there.
         if progress[position].state == .replicate, reply.hintIndex < progress[position].next {
             return
         }

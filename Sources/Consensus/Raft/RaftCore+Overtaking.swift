@@ -66,7 +66,7 @@ extension RaftCore {
     /// that this leader has instead.
     mutating func showContradiction(_ reply: RaftMessage.AppendReply, at position: Int) {
         let shown = min(reply.hintIndex, log.lastIndex)
-        // If this reply already answers that entry, show it again later, when more is committed.
+        // If this reply already acknowledges that entry, show it again later, when more is committed.
         guard configuration.mayLoseEntries, progress[position].state == .probe,
             reply.index != shown, shown >= progress[position].match
         else { return }

@@ -127,7 +127,7 @@ public struct RaftCore: ~Copyable {
     var acknowledged: LogIndex = 0
     var roundSeen: UInt64 = 0
     var replyOwed = false
-    /// A probe is unanswered, or the link to the leader broke since its last message.
+    /// A probe is outstanding, or the link to the leader broke since its last message.
     var doubtsLeader = false
     /// When to ask a quiet leader whether it still leads.
     var probeAt = Instant.distantFuture

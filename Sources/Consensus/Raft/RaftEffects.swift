@@ -47,7 +47,7 @@ public struct RaftOutbound: Equatable, Sendable {
 }
 
 /// A request for entries that are no longer in memory. The host reads them from the log on disk and
-/// answers with `RaftCore.fetched`.
+/// replies with `RaftCore.fetched`.
 public struct LogFetch: Equatable, Sendable {
     public enum Purpose: Equatable, Sendable {
         /// For a follower that needs entries older than those in memory.

@@ -1,7 +1,7 @@
 public import Bytes
 
 /// The engine's commands about snapshot files. The host executes them in order, on a thread of its
-/// own, and answers with `SnapshotEvent`s.
+/// own, and replies with `SnapshotEvent`s.
 ///
 /// There are four kinds of work, each a sequence of commands and events about one id:
 ///
@@ -23,7 +23,7 @@ public enum SnapshotCommand: Sendable {
     /// Ends the stream and makes the file durable.
     case finish(SnapshotID)
     /// Stops writing, receiving or loading `id`, whichever is in progress, and removes unfinished
-    /// files. Always answered by `abandoned`; until that arrives, events of the abandoned work may
+    /// files. Always confirmed by `abandoned`; until that arrives, events of the abandoned work may
     /// still come.
     case abandon(SnapshotID)
     /// A piece of a peer's snapshot file. The first piece begins at offset 0. Bytes that are there
@@ -31,12 +31,12 @@ public enum SnapshotCommand: Sendable {
     case receive(SnapshotID, offset: Int, SharedBytes, isLast: Bool)
     /// Begins to load a durable snapshot: its first chunk follows.
     case load(SnapshotID)
-    /// Requests the next chunk. Each is answered by one `loaded`; several may be requested in
+    /// Requests the next chunk. Each is followed by one `loaded`; several may be requested in
     /// advance.
     case loadMore(SnapshotID)
     /// Reads a piece of a durable snapshot's file for a follower: at most `pieceBytesMax`, fewer at
     /// the end.
     case read(SnapshotID, offset: Int, count: Int)
-    /// Removes a durable snapshot. Answered by `removed`.
+    /// Removes a durable snapshot. Confirmed by `removed`.
     case remove(SnapshotID)
 }

@@ -39,7 +39,7 @@ public struct SnapshotExecutor<Files: SnapshotFiles & ~Copyable>: ~Copyable {
         }
     }
 
-    /// Answers a command that did not fit its queue.
+    /// Replies to a command that did not fit its queue.
     public mutating func refuse(_ command: SnapshotCommand, report: (SnapshotEvent) -> Void) {
         switch command {
         case .chunk(let id, _):

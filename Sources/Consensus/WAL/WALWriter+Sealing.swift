@@ -26,7 +26,7 @@ extension WALWriter {
     }
 
     /// Reports that all batches up to `batch` are on stable storage: a sync that began after they
-    /// were written has returned. In the relaxed appendfsync modes clients may have been answered
+    /// were written has returned. In the relaxed appendfsync modes clients may have been served
     /// before that.
     public mutating func durable(upTo batch: UInt64) {
         invariant(batch < nextBatch, "a batch became durable before it was sealed")

@@ -46,7 +46,7 @@ public struct CommandContext: ~Copyable {
     /// For WAIT, on a leader.
     public var positions: ReplicaPositions?
     /// Log time since which this replica has seen how keys are used, in milliseconds: a leader does
-    /// not know of reads that its predecessor answered. Nil until the time is known.
+    /// not know of reads that its predecessor served. Nil until the time is known.
     public var usesKnownSince: Int64?
     /// Set when a read finds a key that has expired by `clock` but not yet by log time.
     public var pastDue = false
@@ -56,7 +56,7 @@ public struct CommandContext: ~Copyable {
     public var isInScript = false
     /// For PUBLISH in scripts. Only set while a leader runs them.
     public var countReceivers: ReceiverCount?
-    /// A script was killed, and SCRIPT KILL has not answered yet.
+    /// A script was killed, and SCRIPT KILL has not replied yet.
     public var hasKilledScript = false
     /// The large buffer that holds the request, if any: long values keep a slice of it.
     public var argumentOwner: SharedBytes?

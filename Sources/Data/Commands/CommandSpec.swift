@@ -22,7 +22,7 @@ public struct CommandSpec: Sendable {
     public let keys: KeySpecs
     /// How it runs if its keys are in several groups. Nil for scripts, and for commands with one key at most.
     public let crossGroup: CrossGroupKind?
-    /// Nil for commands that the client's node answers itself, and for containers of subcommands.
+    /// Nil for commands that the client's node serves itself, and for containers of subcommands.
     public let handler: CommandHandler?
     /// Whether the command goes through the log.
     public let isWrite: Bool

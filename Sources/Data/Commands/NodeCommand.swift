@@ -1,4 +1,4 @@
-/// The commands that a client's node answers itself. `Engine.executeOnNode` switches over them
+/// The commands that a client's node serves itself. `Engine.executeOnNode` switches over them
 /// without a default, so the compiler tells when one has no reply.
 public enum NodeCommand: Sendable {
     case ping, echo, time, hello, auth, select, reset, quit
@@ -101,7 +101,7 @@ public enum NodeCommand: Sendable {
     public enum ClusterCommand: Sendable {
         case help, id, info, keySlot, links, nodes, replicas, shards, slots, failureReports
         case shardID, slotStatistics
-        /// COUNTKEYSINSLOT and GETKEYSINSLOT, which the slot's group answers.
+        /// COUNTKEYSINSLOT and GETKEYSINSLOT, which the slot's group serves.
         case slotKeys
         case failover, forget, meet, replicate, reset, saveConfiguration
         case changeEpoch, changeSlots, changeSlotRanges, setSlot
@@ -154,7 +154,7 @@ public enum EveryGroupCommand: Sendable {
         case kill
         /// SCRIPT SHOW: one group that has the script is enough.
         case show
-        /// All groups know the same libraries, so one answers.
+        /// All groups know the same libraries, so one replies.
         case list
     }
 }

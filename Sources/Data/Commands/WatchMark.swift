@@ -6,7 +6,7 @@ internal import Store
 ///
 /// It is logged in front of a transaction's commands as `WATCH mark key [key ...]`.
 public struct WatchMark: Equatable, Sendable {
-    /// The term of the leader that answered WATCH. Only that leader can tell.
+    /// The term of the leader that served WATCH. Only that leader can tell.
     public var term: UInt64
     /// The last entry that the client is sure to see in its later reads.
     public var index: UInt64

@@ -284,7 +284,7 @@ struct ScriptCommands: ~Copyable {
         return isOwned
     }
 
-    /// Answers a command that concerns the connection or the node. SELECT changes only the script's database.
+    /// Replies to a command that concerns the connection or the node. SELECT changes only the script's database.
     private mutating func serveHere(
         _ command: NodeCommand, _ request: Request, _ context: borrowing CommandContext
     ) -> Result {

@@ -69,7 +69,7 @@ extension Item {
         return stringBytes.count
     }
 
-    /// The bytes of a shared string that the current trial changes in place; nil for any other value.
+    /// The bytes of a shared string that the speculative execution changes in place; nil for any other value.
     var editableBytes: SharedBytes? {
         guard form == .shared, unsafe box(of: SharedSlice.self).pointee.isEditable else {
             return nil

@@ -200,7 +200,7 @@ public struct Keyspace: ~Copyable {
         if one != other { core.swapDatabases(one, other) }
     }
 
-    /// Sets what a command's effect depends on besides its keys, for one that was answered earlier. The caller must set
+    /// Sets what a command's effect depends on besides its keys, for one that was served earlier. The caller must set
     /// the true values again right after the command.
     public mutating func pretend(time: Int64, ahead: Int64, limits: EncodingLimits) {
         (self.time, self.ahead, self.limits) = (time, ahead, limits)

@@ -10,7 +10,7 @@ public import WAL
 /// Takes one logged command out of a stopped node's history, because it crashes every replica: for
 /// `skein recover --skip-command`.
 ///
-/// The log stays as it is. The directory gets a *skip list*, and replicas answer the commands on it with an error instead
+/// The log stays as it is. The directory gets a *skip list*, and replicas reply to the commands on it with an error instead
 /// of executing them. Replicas stay equal because:
 ///
 /// 1. Nodes whose lists differ refuse each other, and a node that joins takes over its cluster's list.

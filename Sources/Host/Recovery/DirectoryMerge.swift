@@ -175,10 +175,10 @@ public struct DirectoryMerge {
                 for split in try directories[part.source].splits(of: part.replica)
                 where split.slot.raw <= last {
                     last = split.slot.raw - 1
-                    let born = Replica(
+                    let child = Replica(
                         group: split.group, snapshot: nil, start: split.at, end: split.at,
                         term: split.at.term)
-                    births[split.group] = Part(source: part.source, replica: born)
+                    births[split.group] = Part(source: part.source, replica: child)
                 }
             }
             if let child = map.groups.first(where: { $0.parent == group.id }),

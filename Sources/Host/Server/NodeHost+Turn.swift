@@ -15,7 +15,7 @@ extension NodeHost {
         let now = SystemClock.reading()
         loop.resumeReads()
         liveness.stampLoop(now: now.boot)
-        // Do the rest of the last turn's work here, where reads may still be answered.
+        // Do the rest of the last turn's work here, where reads may still be served.
         if engine.hasMoreWork || now.boot >= engine.nextDeadline { engine.tick(now: now) }
         // Read the clock again: the leases that this turn's reads relied on must still hold after
         // the last of them.
@@ -53,7 +53,7 @@ extension NodeHost {
             }
         }
         if engine.outbox.releasesMemory { skein_release_memory() }
-        if engine.wantsToGrow { prepareGrowth() }
+        if engine.wantsToExpand { prepareExpansion() }
         if let reason = engine.outbox.exit { stop(reason) }
     }
 

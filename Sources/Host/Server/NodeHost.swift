@@ -185,7 +185,7 @@ public final class NodeHost {
     }
 
     /// Lets a node that has run alone take others in. This blocks the loop for one sync.
-    func prepareGrowth() {
+    func prepareExpansion() {
         var listeners: [TCPListener] = []
         do {
             if let reason = engine.configuration.objectionToClusterPort {
@@ -196,10 +196,10 @@ public final class NodeHost {
                 backlog: engine.configuration.tcpBacklog, on: loop)
             try TextFile.append(Self.joinDirective, to: configurationFile)
             cluster.add(listeners)
-            engine.growthPrepared(problem: nil)
+            engine.expansionPrepared(problem: nil)
         } catch {
             for listener in listeners { listener.close() }
-            engine.growthPrepared(problem: "\(error)")
+            engine.expansionPrepared(problem: "\(error)")
         }
     }
 

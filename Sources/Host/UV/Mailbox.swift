@@ -2,7 +2,7 @@ internal import Bytes
 
 /// A queue from any thread to a loop, which handles the messages in order.
 ///
-/// The queue has no limit: its users bound it, because each message answers one of a limited number
+/// The queue has no limit: its users bound it, because each message replies to one of a limited number
 /// of requests.
 public final class Mailbox<Message: Sendable>: Sendable {
     private struct State {

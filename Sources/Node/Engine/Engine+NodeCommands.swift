@@ -38,7 +38,7 @@ extension Engine {
         _ index: Int, _ command: NodeCommand, _ request: NodeRequest, _ spec: CommandSpec
     ) -> NodeCommandStep? {
         switch command {
-        case .ping: invariantFailed("PING is answered in place")
+        case .ping: invariantFailed("PING is served in place")
         case .echo:
             let message = request.arguments[1]
             return reply(index) { $0.bulk(message.span) }

@@ -336,7 +336,7 @@ extension Groups {
             // A group that just woke has a stale deadline, which would look as if the process had been suspended.
             deadline = min(deadline, max(context.now.boot, replicas[group].core.nextDeadline))
             if wal.isWriting, replicas[group].isLeader, replicas[group].proposer.pendingBytes > 0 {
-                deadline = min(deadline, wal.holdBackEnd)
+                deadline = min(deadline, wal.batchingDeadline)
             }
             if let wait = replicas[group].timeToExpiry(at: moment) {
                 deadline = min(deadline, context.now.boot + .milliseconds(min(wait, 60_000)))

@@ -179,7 +179,7 @@ public struct Groups: ~Copyable {
         return WriteBackpressure(
             throttledGroup: imaged.flatMap { outrunsSnapshot($0, context) ? $0 : nil },
             awaitsMemory: awaitsMemory(context),
-            batchUntil: wal.isWriting ? wal.holdBackEnd : nil,
+            batchUntil: wal.isWriting ? wal.batchingDeadline : nil,
             isBatching: wal.mayBatch(now: context.now.boot) && !context.isShuttingDown)
     }
 
@@ -283,7 +283,9 @@ public struct Groups: ~Copyable {
             if state.isWanted, replicas[group].state.applied > state.newestIndex {
                 work.append("\(group) wants a snapshot")
             }
-            if let holder = state.holder { work.append("\(holder.node) has the turn in \(group)") }
+            if let holder = state.holder {
+                work.append("\(holder.node) has the permit in \(group)")
+            }
             if splits.requests[group] != nil || replicas[group].isClosedForSplit {
                 work.append("\(group) is to be split")
             }

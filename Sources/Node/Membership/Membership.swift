@@ -7,7 +7,7 @@ public import Peers
 public import Raft
 
 /// The state of the host's work to prepare a single-node cluster for its first additional member.
-public enum FirstGrowth: Equatable {
+public enum FirstExpansion: Equatable {
     case notAsked, wanted
     case failed(String)
 }
@@ -50,7 +50,7 @@ public struct Membership: ~Copyable {
     public internal(set) var pendingJoins = PendingJoins()
     public internal(set) var settings: SettingsChanges
     var clusterClock = ClusterClock()
-    public var firstGrowth = FirstGrowth.notAsked
+    public var firstExpansion = FirstExpansion.notAsked
     /// Leadership may be unbalanced, so `spreadLeaders` must recompute its plan.
     var leadsTooMany = true
     /// The version of the system group's map that this node examined last.

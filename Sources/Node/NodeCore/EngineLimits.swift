@@ -11,10 +11,10 @@ public enum EngineLimits {
     public static let batchBytes = 16 * 1024
     /// Bytes of commands that may wait for the WAL write in progress; when there are more, they are
     /// proposed at once.
-    static let heldBackBytesMax = 24 * 1024
+    static let batchingBytesMax = 24 * 1024
     /// How long these commands wait at most: this node's disk may be full or stall while the other
     /// members' disks work.
-    public static let heldBackTime = Interval.milliseconds(50)
+    public static let batchingDelayMax = Interval.milliseconds(50)
     /// Bytes of the keys that a client watches; beyond it, WATCH is refused.
     public static let watchedBytesMax = 256 * 1024
     /// A command with more argument bytes is sent in fragments.

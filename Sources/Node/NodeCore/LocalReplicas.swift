@@ -84,5 +84,5 @@ public struct WriteBackpressure {
     public func throttles(_ group: GroupID) -> Bool { awaitsMemory || throttledGroup == group }
 
     /// Whether `bytes` of commands should wait for the WAL write in progress.
-    public func batches(bytes: Int) -> Bool { isBatching && bytes < EngineLimits.heldBackBytesMax }
+    public func batches(bytes: Int) -> Bool { isBatching && bytes < EngineLimits.batchingBytesMax }
 }

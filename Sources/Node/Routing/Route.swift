@@ -258,7 +258,7 @@ public struct Route: ~Copyable {
         switch queue {
         case .writes: return try writes.wantsReply(to: sequence, stream: nil)
         case .waiters:
-            guard blocked.isKnown(sequence) else { throw .invalid("answered waiter") }
+            guard blocked.isKnown(sequence) else { throw .invalid("waiter of a reply") }
             return blocked.awaits(sequence)
         default: return try reads.wantsReply(to: sequence, stream: stream)
         }

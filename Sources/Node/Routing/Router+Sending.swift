@@ -63,9 +63,9 @@ extension Router {
         let queuedAt = routes[group].writes.oldestUnsent?.queuedAt
         var isRefused = false
         let isTooFast = backpressure.throttles(group)
-        let holdsBack =
+        let mustWait =
             isTooFast || backpressure.batches(bytes: routes[group].writes.unsentBytes)
-        while routes[group].writes.unsent > 0, !isRefused, !holdsBack,
+        while routes[group].writes.unsent > 0, !isRefused, !mustWait,
             hasCapacityHere(group, intake.replicas)
         {
             var run = scratch.take()

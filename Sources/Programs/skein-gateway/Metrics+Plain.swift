@@ -1,5 +1,5 @@
 /// The metrics without labels, by their field in INFO. Fields that the node only has for old clients' sake, and always
-/// answers with the same number, are not here.
+/// replies with the same number, are not here.
 extension Metrics {
     struct Row {
         let field, name: String
@@ -155,7 +155,7 @@ extension Metrics {
             "Commands refused because too many were waiting", .counter),
         Row(
             "timed_out_commands", "skein_timed_out_commands_total",
-            "Commands that got no answer within request-timeout", .counter),
+            "Commands that got no reply within request-timeout", .counter),
         Row(
             "eventloop_duration_max", "skein_eventloop_duration_max_seconds",
             "The longest turn of the event loop", scale: 1e-6),

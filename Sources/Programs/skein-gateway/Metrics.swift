@@ -10,7 +10,7 @@ struct Metrics {
     private let node: NodeMetrics
     private var output = Exposition()
 
-    /// Scrapes the node. If it does not answer, the result says so with `redis_up 0`; the request itself succeeds.
+    /// Scrapes the node. If it does not reply, the result says so with `redis_up 0`; the request itself succeeds.
     ///
     /// - Throws: `SkeinError.refused` if the caller may not run INFO.
     static func response(from client: SkeinClient) async throws -> Response {
@@ -36,12 +36,12 @@ struct Metrics {
 
     private mutating func addScrape(_ problem: String, took time: Duration) {
         output.gauge(
-            "redis_up", "Whether the node answered this scrape", problem.isEmpty ? 1 : 0)
+            "redis_up", "Whether the node replied to this scrape", problem.isEmpty ? 1 : 0)
         output.gauge(
             "redis_exporter_last_scrape_error", "Whether this scrape failed, and why",
             problem.isEmpty ? 0 : 1, ["err": problem])
         output.gauge(
-            "redis_exporter_last_scrape_duration_seconds", "How long the node took to answer",
+            "redis_exporter_last_scrape_duration_seconds", "How long the node took to reply",
             time / .seconds(1))
     }
 
@@ -181,11 +181,11 @@ struct Metrics {
                 facts.number("applied"), labels)
             output.gauge(
                 "etcd_server_proposals_pending",
-                "Writes of this node's clients that the leader has not answered",
+                "Writes of this node's clients that the leader has not replied to",
                 facts.number("unacknowledged_writes"), labels)
             output.counter(
                 "etcd_server_proposals_failed_total",
-                "Writes of this node's clients that got no answer in time",
+                "Writes of this node's clients that got no reply in time",
                 facts.number("failed_writes"), labels)
             output.gauge(
                 "skein_term", "The group's term", facts.number("term"), labels)
@@ -242,7 +242,7 @@ struct Metrics {
         for (peer, times) in node.histograms("round_trip_usec_") {
             output.histogram(
                 "etcd_network_peer_round_trip_time_seconds",
-                "How long the peer took to answer a heartbeat", times, ["To": peer])
+                "How long the peer took to reply to a heartbeat", times, ["To": peer])
         }
         for kind in ["read", "write"] {
             for (_, times) in node.histograms("\(kind)_usec") {

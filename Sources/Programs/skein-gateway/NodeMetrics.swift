@@ -35,7 +35,7 @@ struct NodeMetrics {
         places[name[...]].map { String(lines[$0].value) } ?? ""
     }
 
-    /// A number, or 1 and 0 for `ok` and `err`; nil if the node has no such figure.
+    /// A number, or 1 and 0 for `ok` and `err`; nil if the node has no such metric.
     func number(_ name: String) -> Double? {
         switch self[name] {
         case "ok": 1

@@ -1,7 +1,7 @@
 import HTTPTypes
 import Hummingbird
 
-/// Answers 405 with the methods that a path has, where it would be 404.
+/// Responds with 405 and the methods that a path has, where it would be 404.
 ///
 /// Add it behind all routes: middleware there sees only requests that no route takes.
 struct OtherMethods: RouterMiddleware {

@@ -44,7 +44,7 @@ extension SkeinClient {
                 outcomes += next.map { _ in .failure(error) }
             }
             if outcomes.contains(where: \.isReplyless) {
-                let rest = SkeinError.notExecuted("an earlier operation got no answer")
+                let rest = SkeinError.notExecuted("an earlier operation got no reply")
                 outcomes += commands[outcomes.count...].map { _ in .failure(rest) }
             }
         }

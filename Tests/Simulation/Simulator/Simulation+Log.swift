@@ -106,7 +106,7 @@ extension Simulation {
             node.waitsForCapacity = true
             counts.add(.waitedForCapacity)
             node.note("\(now) log-disk-full")
-            trace.record(.wal, at: now, who: node.number, text: "no room for the log")
+            trace.record(.wal, at: now, who: node.number, text: "no space for the log")
         }
         process.syncFinished(now: node.clock.reading(at: now).boot)
         tellSpace(process, on: node)

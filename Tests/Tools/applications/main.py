@@ -16,7 +16,7 @@ import tempfile
 import threading
 import time
 
-from .. import PATIENCE, ROOT
+from .. import SLOWDOWN, ROOT
 from ..nodes import Redis, Skein, free_port, wait_until_answering
 
 TOGETHER = 3  # that many programs run at a time
@@ -103,7 +103,7 @@ def run(program, nodes, options, directory, failures):
     with contextlib.ExitStack() as cleanup:
         cleanup.callback(end_session, process)
         try:
-            output, _ = process.communicate(timeout=options.seconds + 120 * PATIENCE)
+            output, _ = process.communicate(timeout=options.seconds + 120 * SLOWDOWN)
         except subprocess.TimeoutExpired:
             end_session(process)
             output = "%s%s does not end\n" % (process.communicate()[0], program)

@@ -9,7 +9,7 @@ import sys
 import threading
 import time
 
-from .. import PATIENCE, ROOT
+from .. import SLOWDOWN, ROOT
 
 PORTS = [int(port) for port in os.environ["TRIAL_PORTS"].split(",")]
 DIRECTORY = os.environ["TRIAL_DIRECTORY"]
@@ -36,7 +36,7 @@ def expect(condition, text):
 
 
 def wait_until(condition, seconds, text):
-    end = time.monotonic() + seconds * PATIENCE
+    end = time.monotonic() + seconds * SLOWDOWN
     while not condition():
         expect(time.monotonic() < end, "%s within %g s" % (text, seconds))
         time.sleep(0.05)
@@ -105,7 +105,7 @@ def send_and_collect(name, send, collect, may_lose=False):
         sent.append(send(len(sent)))
         longest = max(longest, time.monotonic() - before)
         time.sleep(0.02)
-    end, lost = time.monotonic() + 60 * PATIENCE, []
+    end, lost = time.monotonic() + 60 * SLOWDOWN, []
     for number, task in enumerate(sent):
         result = collect(task, max(0.1, end - time.monotonic()))
         if result is None:

@@ -37,7 +37,7 @@ class Settings:
 
 
 async def result(job, seconds=20):
-    return await job.result(seconds * trial.PATIENCE, poll_delay=0.05)
+    return await job.result(seconds * trial.SLOWDOWN, poll_delay=0.05)
 
 
 async def features(pool, worker):

@@ -36,7 +36,7 @@ async def work():
 
 
 async def result(job, seconds=20):
-    end = time.monotonic() + seconds * trial.PATIENCE
+    end = time.monotonic() + seconds * trial.SLOWDOWN
     while time.monotonic() < end:
         if (found := await Job.fromId(queue, job.id)).finishedOn:
             return found.returnvalue
@@ -60,7 +60,7 @@ async def features(worker):
     trial.expect((await Job.fromId(queue, failed.id)).failedReason == "on purpose", "a job's error")
     expected = [("completed", job.id, job.data * job.data) for job in squares + [later]]
     expected += [("delayed", later.id, None), ("failed", failed.id, None)]
-    end = time.monotonic() + 20 * trial.PATIENCE
+    end = time.monotonic() + 20 * trial.SLOWDOWN
     while set(expected) - set(seen):
         trial.expect(time.monotonic() < end, "events: %r" % seen)
         await asyncio.sleep(0.05)

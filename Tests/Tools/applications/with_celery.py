@@ -44,7 +44,7 @@ def slow(self):
 
 
 def result(task, seconds=20):
-    return task.get(timeout=seconds * trial.PATIENCE)
+    return task.get(timeout=seconds * trial.SLOWDOWN)
 
 
 def collect(task, seconds):
@@ -70,7 +70,7 @@ def features(worker):
     revoked.revoke()
     trial.expect([result(task) for task in later] == list(range(5)) and time.time() - begun >= 1, "tasks for later")
 
-    ask = app.control.inspect(timeout=5 * trial.PATIENCE, limit=1)
+    ask = app.control.inspect(timeout=5 * trial.SLOWDOWN, limit=1)
     (name, answer), = ask.ping().items()
     trial.expect(answer == {"ok": "pong"}, "ping: %r" % answer)
     trial.expect("square" in ask.registered()[name] and ask.stats()[name]["total"]["add"] > 20, "inspect")

@@ -15,7 +15,7 @@ async def talk():
     waiting = [asyncio.create_task(here.receive(channel)) for channel in channels]
     for number, channel in enumerate(channels):
         await there.send(channel, {"type": "single", "number": number})
-    received = await asyncio.wait_for(asyncio.gather(*waiting), 10 * trial.PATIENCE)
+    received = await asyncio.wait_for(asyncio.gather(*waiting), 10 * trial.SLOWDOWN)
     trial.expect([message["number"] for message in received] == list(range(20)), "messages to single channels")
 
     for channel in channels:
@@ -24,7 +24,7 @@ async def talk():
     for number in range(20):
         await there.group_send("room", {"type": "group", "number": number})
     for channel in channels[1:]:
-        received = [await asyncio.wait_for(here.receive(channel), 10 * trial.PATIENCE) for _ in range(20)]
+        received = [await asyncio.wait_for(here.receive(channel), 10 * trial.SLOWDOWN) for _ in range(20)]
         trial.expect([message["number"] for message in received] == list(range(20)), "messages to a group, in order")
     try:
         await asyncio.wait_for(here.receive(channels[0]), 0.3)

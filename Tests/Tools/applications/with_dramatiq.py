@@ -43,7 +43,7 @@ def slow():
 
 def result(message, seconds=20):
     """Asks again and again, because the client waits for no reply longer than six seconds."""
-    end = time.monotonic() + seconds * trial.PATIENCE
+    end = time.monotonic() + seconds * trial.SLOWDOWN
     while True:
         try:
             return message.get_result(block=True, timeout=2000)

@@ -37,7 +37,7 @@ def every_minute():
 
 def result(task, seconds=20):
     try:
-        return task.get(blocking=True, timeout=seconds * trial.PATIENCE)
+        return task.get(blocking=True, timeout=seconds * trial.SLOWDOWN)
     except (HueyException, TaskException):
         return None
 

@@ -11,7 +11,7 @@ OPTIONS = {"socket_connect_timeout": 1, "socket_timeout": 6, "visibility_timeout
 
 
 def drain(connection, until, seconds=10):
-    for _ in range(int(seconds * trial.PATIENCE * 10)):
+    for _ in range(int(seconds * trial.SLOWDOWN * 10)):
         if until():
             return
         try:

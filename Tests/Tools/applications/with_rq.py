@@ -56,7 +56,7 @@ def enqueue(function, *arguments, **options):
 
 def outcome(job, seconds=20):
     """Asks again and again, because the client waits for no reply longer than six seconds."""
-    end = time.monotonic() + seconds * trial.PATIENCE
+    end = time.monotonic() + seconds * trial.SLOWDOWN
     while time.monotonic() < end:
         if found := job.latest_result(timeout=2):
             return found

@@ -13,7 +13,7 @@ class History:
 
     def __init__(self):
         self.operations = []
-        # Readers take this key, so that they meet writes under way.
+        # Readers take this key, so that they meet writes in progress.
         self.latest = b"none"
 
     def wrote(self, key, value, begun, ended):

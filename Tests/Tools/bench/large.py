@@ -71,13 +71,13 @@ def scanned(port, command, key):
 def write(port, kind):
     """Writes in batches, with two in flight."""
     client = Connection("127.0.0.1", port)
-    under_way = 0
+    in_flight = 0
     for batch in kind.batches():
         client.send(batch)
-        under_way += 1
-        if under_way > 1:
+        in_flight += 1
+        if in_flight > 1:
             check(client.reply())
-            under_way -= 1
+            in_flight -= 1
     check(client.reply())
     client.close()
 

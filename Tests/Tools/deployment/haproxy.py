@@ -13,7 +13,7 @@ import time
 import urllib.error
 import urllib.request
 
-from .. import PATIENCE, ROOT
+from .. import SLOWDOWN, ROOT
 from ..nodes import Skein, free_port, spawn, spawn_node, wait_until_answering
 from ..resp import Connection, ConnectionLost
 
@@ -30,7 +30,7 @@ def expect(condition, text):
 def wait_until(condition, seconds, text):
     begun = time.monotonic()
     while not condition():
-        if time.monotonic() - begun > seconds * PATIENCE:
+        if time.monotonic() - begun > seconds * SLOWDOWN:
             expect(False, "%s within %g s" % (text, seconds))
         time.sleep(0.05)
     print("ok: %s after %.1f s" % (text, time.monotonic() - begun), flush=True)
@@ -144,7 +144,7 @@ def while_clients_write(proxy, what, node, action, pause_max):
     expect(not errors, "%s: no client gets an error %s" % (what, errors[:3] or ""))
     # A client can get a second connection to a process that is just being killed, and lose that, too.
     expect(sum(count > 0 for count in lost) == affected > 0, "%s: only its %d clients notice" % (what, affected))
-    expect(pause < pause_max * PATIENCE, "%s: no client waits for %g s" % (what, pause_max))
+    expect(pause < pause_max * SLOWDOWN, "%s: no client waits for %g s" % (what, pause_max))
 
 
 class Requests(threading.Thread):

@@ -5,12 +5,12 @@ import json
 import random
 import time
 
-from .. import PATIENCE
+from .. import SLOWDOWN
 from ..trials import same, trial
 from .support import Error
 
 # Slow builds take fewer.
-ENTRIES, JOBS = int(200_000 / PATIENCE), int(50_000 / PATIENCE)
+ENTRIES, JOBS = int(200_000 / SLOWDOWN), int(50_000 / SLOWDOWN)
 
 
 def seconds(client, *words, before=()):
@@ -38,7 +38,7 @@ def pending_entries(site):
                  "XPENDING s g IDLE 1000000 - + 10"):
         notes.append((line, seconds(client, line, before=[["COPY", "full", "s", "REPLACE"]])[0]))
     report = "XRANGE: %.3f s, " % reading + ", ".join("%s: %.3f s" % note for note in notes)
-    assert all(taken < reading / 3 * PATIENCE for _, taken in notes), report
+    assert all(taken < reading / 3 * SLOWDOWN for _, taken in notes), report
     return report
 
 

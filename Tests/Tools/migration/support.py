@@ -9,7 +9,7 @@ import subprocess
 import threading
 import time
 
-from .. import PATIENCE, nodes
+from .. import SLOWDOWN, nodes
 from ..resp import Connection, ConnectionLost, Null, encoded
 from ..trials import TOOL, TRIALS, wait
 
@@ -210,7 +210,7 @@ def value_of(client, name, kind, fields_expire):
 
 def wait_until_equal(ours, theirs, seconds=20):
     """Waits until two functions return the same contents, which takes until the short expiries have passed."""
-    deadline = time.monotonic() + seconds * PATIENCE
+    deadline = time.monotonic() + seconds * SLOWDOWN
     while (one := ours()) != (other := theirs()):
         differing = [key for key in {*one, *other} if one.get(key) != other.get(key)]
         assert time.monotonic() < deadline, "%d keys differ, such as %r: %.300r and %.300r" % (

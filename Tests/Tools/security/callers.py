@@ -11,7 +11,7 @@ import signal
 import socket
 import time
 
-from .. import PATIENCE
+from .. import SLOWDOWN
 from .gateway import encode, start_with_tokens, token
 from .support import GONE, run, same, trial, wait
 
@@ -107,7 +107,7 @@ def addresses(site):
     client.ok("CONFIG", "SET", "slowlog-log-slower-than", 0, "commandlog-request-larger-than", 1)
     monitor.ok("MONITOR")
     same(node.request("GET", "/get/key1", login="secret", source="127.0.0.77")[0], 200)
-    shown = monitor.raw(b"", 0.3 * PATIENCE).decode() + repr([client("SLOWLOG", "GET", 100), client("COMMANDLOG", "GET", 100, "large-request")])
+    shown = monitor.raw(b"", 0.3 * SLOWDOWN).decode() + repr([client("SLOWLOG", "GET", 100), client("COMMANDLOG", "GET", 100, "large-request")])
     assert "127.0.0.77:0" in shown and secret not in shown + repr(audited(site)) + node.log(), shown
 
 
@@ -182,7 +182,7 @@ def certificates(site):
         same([resumed.recv(12), resumed.session_reused], [b"HTTP/1.1 200", True])
     assert not export.ends_by(time.time() + 0.5)
     client.ok("ACL", "SETUSER", "app", "off")
-    assert export.ends_by(time.time() + PATIENCE)
+    assert export.ends_by(time.time() + SLOWDOWN)
     same(user(foreign), 401)
 
 
@@ -193,7 +193,7 @@ def secrets_stay_hidden(site):
                      "audit-log-file " + site.path("audit.log"), "slowlog-log-slower-than 0")
         settings = node.request("GET", "/api/admin/settings", login="secret")[1].decode()
         node.request("POST", "/api/commands?encoding=base64", json.dumps({"commands": [[encode(b"AUTH") + "==", "hunter2"]]}), "secret")
-        collector.settimeout(10 * PATIENCE)
+        collector.settimeout(10 * SLOWDOWN)
         with collector.accept()[0] as connection:
             assert b"Basic dGVuYW50Omh1bnRlcjI=" in connection.recv(65536)
     node.logs("spans-dropped")
@@ -208,7 +208,7 @@ class Stream:
     def __init__(self, node, path, login, tls=None):
         self.socket = socket.socket()
         self.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
-        self.socket.settimeout(20 * PATIENCE)
+        self.socket.settimeout(20 * SLOWDOWN)
         self.socket.connect(("127.0.0.1", node.http))
         if tls:
             self.socket = tls.wrap_socket(self.socket, server_hostname="localhost")
@@ -247,13 +247,13 @@ def revocation_ends_streams(site):
         ("no reads", session, change("-@read"), 2), ("expired", lambda: signed(name="u", exp=expires), expiry, 3),
     ]:
         admin.ok("ACL", "SETUSER", "u", "reset", "on", ">p", "~app:*", "+@all")
-        expires = time.time() + 1.5 * PATIENCE
+        expires = time.time() + 1.5 * SLOWDOWN
         login = log_in()
         streams = [Stream(node, path, login) for path in paths[:ending]]
         same([stream.ends_by(time.time() + 0.1) for stream in streams], [False] * ending, name)
         revoke(login)
         begun = time.time()
-        same([stream.ends_by(begun + PATIENCE) for stream in streams], [True] * ending, name)
+        same([stream.ends_by(begun + SLOWDOWN) for stream in streams], [True] * ending, name)
         slowest = max(slowest, time.time() - begun)
         assert b"event: error" in streams[0].socket.recv(65536), name
         if log_in == session and ending == 3:
@@ -271,10 +271,10 @@ def streams_of_a_node_that_is_cut_off(site):
     admin = node.client("secret")
     admin.ok("SET", "large", b"x" * 12_000_000)
     streams = [Stream(node, path, "secret") for path in ("/api/watch", "/api/export", "/api/import")]
-    admin.ok("CONFIG", "SET", "acl-max-staleness", math.ceil(PATIENCE) + 1)
+    admin.ok("CONFIG", "SET", "acl-max-staleness", math.ceil(SLOWDOWN) + 1)
     same([stream.ends_by(time.time() + 0.2) for stream in streams], [False] * 3)
     other.process.send_signal(signal.SIGSTOP)
-    deadline = time.time() + 2 * PATIENCE + 2
+    deadline = time.time() + 2 * SLOWDOWN + 2
     ended = [stream.ends_by(deadline) for stream in streams]
     other.process.send_signal(signal.SIGCONT)
     same(ended, [True] * 3)

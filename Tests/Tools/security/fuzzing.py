@@ -15,7 +15,7 @@ import shutil
 import socket
 import time
 
-from .. import PATIENCE, ROOT, nodes
+from .. import SLOWDOWN, ROOT, nodes
 from .callers import SECRET, gateway_of, signed
 from .gateway import encode, rsa_key, start_with_tokens
 from .support import Site, run, same, trial
@@ -121,7 +121,7 @@ class Target:
         response = b""
         try:
             before = time.clock_gettime(self.clock)
-            with socket.create_connection(("127.0.0.1", self.node.http), 30 * PATIENCE) as connection, contextlib.suppress(ConnectionError):
+            with socket.create_connection(("127.0.0.1", self.node.http), 30 * SLOWDOWN) as connection, contextlib.suppress(ConnectionError):
                 with contextlib.suppress(ConnectionError):
                     connection.sendall(request)
                 with contextlib.suppress(OSError):
@@ -139,7 +139,7 @@ class Target:
         for _ in range(2):
             if cost > LIMIT / 2:
                 cost = min(cost, self.send(request)[1])
-        assert cost <= self.limit * PATIENCE, "%.0f ms for %d bytes: %.3000r" % (cost * 1000, len(request), request)
+        assert cost <= self.limit * SLOWDOWN, "%.0f ms for %d bytes: %.3000r" % (cost * 1000, len(request), request)
         assert b"the-stored-value" not in response and b'"token"' not in response and b'"user"' not in response, "let in: %.3000r" % request
         return response[9:12].decode() or "none", cost
 

@@ -4,7 +4,7 @@ import concurrent.futures
 import signal
 import time
 
-from .. import PATIENCE
+from .. import SLOWDOWN
 from ..resp import ConnectionLost, encoded, is_error
 from .support import fields, same, trial, wait
 
@@ -142,19 +142,19 @@ def every_stream_ends(site):
             rules = {"first rule": first, "second rule": second}.get(way, way).split()
             started = time.monotonic()
             assert not is_error(admin("ACL", "DELUSER", name) if way == "deleted" else admin("ACL", "SETUSER", name, *rules))
-            if end := ends_at(clients[name], started + PATIENCE):
+            if end := ends_at(clients[name], started + SLOWDOWN):
                 slowest = max(slowest, end - started)
             else:
                 missed.append((name, way))
     # The last node is cut off, so it cannot know what the others revoke.
-    staleness = 3 * PATIENCE
+    staleness = 3 * SLOWDOWN
     admin.ok("CONFIG", "SET", "acl-max-staleness", int(staleness))
     clients = open_all(admin, node)
     same(survivors(clients, 0.3), list(STREAMS), "streams on a node that reaches a majority")
     for other in members[:2]:
         other.process.send_signal(signal.SIGSTOP)
     started = time.monotonic()
-    ended = ends(clients, staleness + 0.5 * PATIENCE)
+    ended = ends(clients, staleness + 0.5 * SLOWDOWN)
     for other in members[:2]:
         other.process.send_signal(signal.SIGCONT)
     same(missed + [(name, "cut off") for name, end in ended.items() if end is None], [], "streams that went on")
@@ -189,7 +189,7 @@ def tracking_after_another_login(site):
 
 @trial
 def stale_reads_of_a_node_that_is_cut_off(site):
-    members = site.cluster(3, "request-timeout %d" % (1000 * PATIENCE))
+    members = site.cluster(3, "request-timeout %d" % (1000 * SLOWDOWN))
     admin, node = members[0].client(), members[2]
     wait(lambda: admin("ACL", "SETUSER", "app", *EVERYTHING) == b"+OK", "the user exists")
     wait(lambda: admin("SET", "key", "value") == b"+OK", "there is a leader")
@@ -202,7 +202,7 @@ def stale_reads_of_a_node_that_is_cut_off(site):
             wait(lambda: client("GET", "key") == b"$value", "the replica has the key")
         for other in members[:2]:
             other.process.send_signal(signal.SIGSTOP)
-        time.sleep(1.5 * PATIENCE)
+        time.sleep(1.5 * SLOWDOWN)
         for client in clients:
             client.send(encoded("GET", "key"))
         replies = [client.reply().split()[0] for client in clients]

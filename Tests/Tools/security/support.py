@@ -10,7 +10,7 @@ import subprocess
 import threading
 import time
 
-from .. import PATIENCE, SERVER, nodes
+from .. import SLOWDOWN, SERVER, nodes
 from ..resp import Connection, ConnectionLost, encoded, is_error
 from ..trials import GONE, TOOL, run, same, trial, wait  # the trials import these from here
 
@@ -53,7 +53,7 @@ class Client(Connection):
 
     def is_closed(self, seconds=1):
         """Whether the server ends the connection within this time. What it sends before is discarded."""
-        return self.raw(b"", seconds * PATIENCE).endswith(b"[closed]")
+        return self.raw(b"", seconds * SLOWDOWN).endswith(b"[closed]")
 
 
 class Authority:

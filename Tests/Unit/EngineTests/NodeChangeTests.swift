@@ -342,9 +342,9 @@ import WAL
         let client = try cluster.open(0)
         func meet(problem: String?) throws -> String {
             cluster.send(Self.meet(new), client)
-            try #require(cluster.run { cluster.nodes[0].process!.engine.wantsToGrow })
+            try #require(cluster.run { cluster.nodes[0].process!.engine.wantsToExpand })
             #expect(cluster.ask("", client) == "")
-            cluster.nodes[0].process?.engine.growthPrepared(problem: problem)
+            cluster.nodes[0].process?.engine.expansionPrepared(problem: problem)
             return cluster.ask("", client)
         }
         #expect(try meet(problem: "read-only").contains("cannot change that (read-only)"))

@@ -14,7 +14,7 @@ extension FragmentHeader: GroupFrame {}
 extension ReadIndexFrame: GroupFrame {}
 extension ReadIndexReplyFrame: GroupFrame {}
 extension DivergedFrame: GroupFrame {}
-extension SnapshotTurn: GroupFrame {}
+extension SnapshotPermit: GroupFrame {}
 extension OperatorRequest: GroupFrame {}
 
 /// Frames about a group, without the group's number.
@@ -53,9 +53,9 @@ extension OperatorRequest: GroupFrame {}
             ReadIndexReplyFrame(number: 5, index: 6, clock: -2),
             [5, 6, 0xFE] + [UInt8](repeating: 0xFF, count: 7))
         try check(DivergedFrame(index: 200), [0xC8, 1])
-        try check(SnapshotTurn.ask, [0])
-        try check(SnapshotTurn.grant, [1])
-        try check(SnapshotTurn.done, [2])
+        try check(SnapshotPermit.ask, [0])
+        try check(SnapshotPermit.grant, [1])
+        try check(SnapshotPermit.done, [2])
         try check(OperatorRequest.transfer(to: 0x0102), [2, 2, 1])
         try check(OperatorRequest.split(at: HashSlot(0x0102)), [3, 2, 1])
         try check(OperatorRequest.suggestSplit(group: 7, at: HashSlot(256)), [4, 7, 0, 0, 0, 0, 1])
@@ -68,7 +68,9 @@ extension OperatorRequest: GroupFrame {}
         #expect(throws: DecodeError.invalid("read index flags")) {
             try decode([3, 4, 5, 2]) as ReadIndexFrame
         }
-        #expect(throws: DecodeError.invalid("snapshot turn")) { try decode([3]) as SnapshotTurn }
+        #expect(throws: DecodeError.invalid("snapshot permit")) {
+            try decode([3]) as SnapshotPermit
+        }
         for kind in [0, 5, 255] as [UInt8] {
             #expect(throws: DecodeError.invalid("request")) {
                 try decode([kind, 2, 1]) as OperatorRequest

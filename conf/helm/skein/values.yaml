@@ -95,7 +95,7 @@ securityContext:
   capabilities:
     drop: [ALL]
 
-# A node reads its log before it answers, which may take long with a large wal-max-size: allow it an hour.
+# A node reads its log before it replies, which may take long with a large wal-max-size: allow it an hour.
 startupProbe:
   periodSeconds: 5
   timeoutSeconds: 5

@@ -61,7 +61,7 @@ struct Command {
         return body(packed.request)
     }
 
-    /// This command, or other words in its database, for a group. Without `use` it is answered and takes effect.
+    /// This command, or other words in its database, for a group. Without `use` it has a reply and takes effect.
     func call(_ use: Operation.Use? = nil, _ words: [Word]? = nil, in group: GroupID) -> Call {
         let use = use ?? (spec.isWrite ? .write : .ask)
         var operation = Operation(use, database: database, version: version, isInScript: isInScript)

@@ -4,7 +4,7 @@ internal import Replication
 /// How a command goes on, in terms of commands that each concern one group.
 enum Plan {
     case reply(Reply)
-    /// One round. `then` gets the replies of the calls that are answered, and makes no further calls if the round `isLast`.
+    /// One round. `then` gets the replies of the calls that need a reply, and makes no further calls if the round `isLast`.
     case ask([Call], isLast: Bool, then: ([Reply]) -> Plan)
     /// A script has used up its slice.
     case pause(then: () -> Plan)

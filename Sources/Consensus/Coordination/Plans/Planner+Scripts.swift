@@ -87,7 +87,7 @@ final class ScriptRunner {
 
 /// What the attempts at one job have learned about scripts in other groups.
 final class ScriptSearch {
-    /// After so many searches that some group did not answer, the reply is NOSCRIPT: the client can send the script itself,
+    /// After so many searches to which some group did not reply, the reply is NOSCRIPT: the client can send the script itself,
     /// and must not wait for a group that does not have its keys.
     fileprivate static let unfinishedMax = 2
 

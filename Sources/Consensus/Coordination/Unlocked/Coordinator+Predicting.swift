@@ -5,8 +5,8 @@ internal import Replication
 // A script or a MULTI whose calls depend on earlier replies would need a round through the log for each of them. Instead:
 //
 //     predict   the plan runs on replies that replicas give speculatively, without locks and without the log
-//     verify    all its calls are staged in one round, which locks the keys and gives the true replies
-//     replay    if those differ, the plan runs again on them. If it makes the same calls, they were staged rightly
+//     verify    all its calls are prepared in one round, which locks the keys and gives the true replies
+//     replay    if those differ, the plan runs again on them. If it makes the same calls, they were prepared correctly
 //
 // Plans are deterministic, so the transaction is then exactly what it would have been round by round. A wrong prediction
 // costs an attempt, and nothing else depends on it.
@@ -87,19 +87,19 @@ extension Coordinator {
         }
     }
 
-    /// Stages the predicted rounds, together with the next round of `rest`.
+    /// Prepares the predicted rounds, together with the next round of `rest`.
     private func verify(_ prediction: Prediction, before rest: Plan, _ job: Job, _ attempt: Attempt)
     {
         /// A call such as KEYS need not end the prediction.
         let proceed = { [unowned self] (round: Prediction.Round, then: ([Reply]) -> Plan) in
-            prediction.add(staged: round)
+            prediction.add(prepared: round)
             predict(then(round.replies), prediction, job, attempt)
         }
-        guard prediction.rounds.count > prediction.stagedCount else {
+        guard prediction.rounds.count > prediction.preparedCount else {
             guard case .ask(let calls, isLast: false, let then) = rest,
                 prediction.isOpen(now: environment.now), prediction.lockedSince == nil
             else { return follow(rest, job, attempt) }
-            return stage(calls, job, attempt) {
+            return prepare(calls, job, attempt) {
                 proceed(Prediction.Round(calls: calls, replies: $0), then)
             }
         }
@@ -107,19 +107,19 @@ extension Coordinator {
         if case .ask(let calls, _, _) = rest {
             rounds.append(Prediction.Round(calls: calls, replies: []))
         }
-        let calls = rounds[prediction.stagedCount...].flatMap(\.calls)
+        let calls = rounds[prediction.preparedCount...].flatMap(\.calls)
         if job.mayBeUnlocked, !job.wasUnlocked, job.riders.isEmpty, attempt.groups.isEmpty,
             case .reply = rest, !calls.contains(where: \.operation.use.isKept)
         {
             // A script that could have written, and has not.
             takeBackRunner(of: attempt)
-            endTurn(of: job)
+            leaveQueues(of: job)
             (job.wasUnlocked, job.unlockedAttemptsLeft) = (true, Self.unlockedAttemptsMax)
             return attemptUnlocked(job)
         }
-        stage(calls, job, attempt) { [unowned self] replies in
+        prepare(calls, job, attempt) { [unowned self] replies in
             var (left, isRight) = (replies[...], true)
-            for at in prediction.stagedCount..<rounds.count {
+            for at in prediction.preparedCount..<rounds.count {
                 let own = left.prefix(rounds[at].calls.count { $0.operation.use.hasReply })
                 left = left.dropFirst(own.count)
                 if at < prediction.rounds.count, own.elementsEqual(rounds[at].replies) { continue }

@@ -24,7 +24,7 @@ extension Coordinator {
         let attempt = Attempt(nextNumber(), at: job, environment)
         attempt.readsAtLeaders =
             job.waitsUntil != nil || job.unlockedAttemptsLeft < Self.unlockedAttemptsMax
-        job.phase = .staging(attempt)
+        job.phase = .preparing(attempt)
         if job.runsScripts {
             // Values of different moments may send a script into an endless loop.
             attempt.givesWayAt =
@@ -105,7 +105,7 @@ extension Coordinator {
         job.unlockedAttemptsLeft = verdict == .unavailable ? 0 : job.unlockedAttemptsLeft - 1
         guard job.unlockedAttemptsLeft == 0 else { return attemptUnlocked(job) }
         job.phase = .new
-        takeTurn(job)
+        enqueue(job)
     }
 
     /// Takes an element from one key. The client's timeout does not end this, or the element would be lost.
@@ -123,7 +123,7 @@ extension Coordinator {
                 if job.waitsUntil.map({ environment.now < $0 }) != true { job.lateMisses += 1 }
                 guard job.lateMisses >= Self.unlockedAttemptsMax else { return start(job) }
                 (job.phase, job.startedAt, job.unlockedAttemptsLeft) = (.new, environment.now, 0)
-                takeTurn(job)
+                enqueue(job)
             case .verdict:
                 job.failures += 1
                 pause(job)

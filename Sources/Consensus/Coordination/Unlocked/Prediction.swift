@@ -24,8 +24,8 @@ final class Prediction {
     private static let bytesMax = 16 << 20
 
     private(set) var rounds: [Round] = []
-    /// How many of them are staged, and so have their true replies.
-    private(set) var stagedCount = 0
+    /// How many of them are prepared, and so have their true replies.
+    private(set) var preparedCount = 0
     private var byteCount = 0
     private var writes: [Call] = []
     /// By key, the positions in `writes` that its value depends on, ascending. Replicas keep nothing between two
@@ -41,8 +41,8 @@ final class Prediction {
     /// Whether further rounds are worth predicting.
     func isOpen(now: Instant) -> Bool { now < endsAt && byteCount < Self.bytesMax }
 
-    /// All rounds so far are staged, and then this one, which could not be predicted.
-    func add(staged round: Round) {
+    /// All rounds so far are prepared, and then this one, which could not be predicted.
+    func add(prepared round: Round) {
         var question = Question()
         question.keys = round.calls.map { call in
             (Self.examine(call)?.keys ?? []).map { Key(group: call.group, name: $0) }
@@ -53,7 +53,7 @@ final class Prediction {
         }
         add(round, to: question)
         if !isRepeatable { byteCount = Self.bytesMax }
-        stagedCount = rounds.count
+        preparedCount = rounds.count
     }
 
     /// A round as it is asked of the groups.
@@ -67,7 +67,7 @@ final class Prediction {
     func question(for calls: [Call]) -> Question? {
         var (question, adds) = (Question(), [Bool]())
         for (position, call) in calls.enumerated() {
-            // Locks are taken when the calls are staged.
+            // Locks are taken when the calls are prepared.
             guard
                 let (names, isAdding) = call.operation.use == .lock
                     ? ([], false) : Self.examine(call)

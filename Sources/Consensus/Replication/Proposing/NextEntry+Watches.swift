@@ -42,7 +42,7 @@ extension NextEntry {
         _ state: borrowing ReplicatedState
     ) throws(DecodeError) -> WatchedKeyTable.Verdict? {
         let kind = command.kind
-        guard kind.isTransaction || kind == .step, let feed = state.context.watched else {
+        guard kind.isTransaction || kind == .step, let table = state.context.watched else {
             return nil
         }
         let time = max(time.time, earlierTime)
@@ -52,7 +52,7 @@ extension NextEntry {
                 var worst = verdict ?? .unchanged
                 if mark.term != term || time >= mark.dueAt { worst = .changed }
                 for position in WatchMark.firstKey..<watch.count where worst != .changed {
-                    worst = max(worst, feed.verdict(on: watch[position], since: mark))
+                    worst = max(worst, table.verdict(on: watch[position], since: mark))
                 }
                 verdict = worst
             }
@@ -90,17 +90,17 @@ extension NextEntry {
         }
     }
 
-    /// Tells the feed which keys a command names that is logged next.
+    /// Tells the table which keys a command names that is logged next.
     func notePossibleChanges(
         by command: borrowing LoggedCommand, from origin: Origin, _ state: borrowing ReplicatedState
     ) throws(DecodeError) {
-        guard let feed = state.context.watched else { return }
+        guard let table = state.context.watched else { return }
         let isKnown = try forEachWrite(of: command, from: origin, state) { write, spec, _ in
             if case .everyGroup(.scripts) = spec.scope { return }
-            if case .everyGroup = spec.scope { feed.notePossibleChangeOfAll(in: index) }
-            spec.keys.forEachKey(of: write) { feed.notePossibleChange(of: write[$0], in: index) }
+            if case .everyGroup = spec.scope { table.notePossibleChangeOfAll(in: index) }
+            spec.keys.forEachKey(of: write) { table.notePossibleChange(of: write[$0], in: index) }
         }
-        if !isKnown { feed.notePossibleChangeOfAll(in: index) }
+        if !isKnown { table.notePossibleChangeOfAll(in: index) }
     }
 
 }
@@ -110,23 +110,23 @@ extension ReplicatedState {
     mutating func track(_ watch: borrowing LoggedCommand, lastIndex: LogIndex, now: Instant) {
         var decoder = ArgumentDecoder()
         guard (try? decoder.decode(watch.arguments)) != nil else { return }
-        let feed =
+        let table =
             context.watched
             ?? WatchedKeyTable(hash: sessionKey, entry: applied, now: now)
-        context.watched = feed
-        feed.expire(now: now)
+        context.watched = table
+        table.expire(now: now)
         // Commands that are being executed speculatively have no entry yet.
         let last = lastIndex + (isSpeculating ? 1 : 0)
         let request = decoder.request(over: watch.arguments)
         for position in 1..<request.count {
-            feed.register(request[position], in: Int(watch.database), after: last, now: now)
+            table.register(request[position], in: Int(watch.database), after: last, now: now)
         }
     }
 
-    /// Drops old watches, and the feed with the last of them.
+    /// Drops old watches, and the table with the last of them.
     mutating func expireWatches(now: Instant) {
-        guard let feed = context.watched else { return }
-        feed.expire(now: now)
-        if feed.isEmpty { context.watched = nil }
+        guard let table = context.watched else { return }
+        table.expire(now: now)
+        if table.isEmpty { context.watched = nil }
     }
 }

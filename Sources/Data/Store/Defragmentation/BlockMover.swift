@@ -29,7 +29,7 @@ struct BlockMover: ~Copyable {
     /// - Parameters:
     ///   - holeBytes: what was freed.
     ///   - liveBytes: what is left.
-    ///   - salt: chooses the regions. Those of the last time have nothing to give.
+    ///   - salt: chooses the regions. The regions of the last pass have nothing to give.
     init(holeBytes: Int, liveBytes: Int, salt: UInt64) {
         invariant(holeBytes > 0 && liveBytes >= 0, "an defragmentation without holes")
         self.salt = UInt(truncatingIfNeeded: salt)

@@ -26,7 +26,7 @@ public final class BackupFolder {
         do throws(DataDirectoryError) { directory = try DataDirectory(path: path) } catch {
             if case .inUse(_, let process) = error {
                 let holder = process.map { " (process \($0))" } ?? ""
-                throw .failed("another backup to \(path) is under way\(holder)")
+                throw .failed("another backup to \(path) is in progress\(holder)")
             }
             throw .failed("\(path) cannot be used: \(error)")
         }

@@ -3,7 +3,7 @@ internal import CSkein
 internal import Glibc
 internal import UV
 
-/// Disk space held back for when the disk is full: a file of allocated blocks that nobody reads.
+/// Disk space reserved for when the disk is full: a file of allocated blocks that nobody reads.
 ///
 /// A node needs space to free space: a start writes to a new log segment, and a snapshot must be on
 /// disk before the log it covers can go. When either finds the disk full, the file is removed and
@@ -18,7 +18,7 @@ public final class DiskReserve: Sendable {
     private enum Holding {
         case released
         case held
-        /// The file system cannot allocate blocks in advance, so nothing can be held back.
+        /// The file system cannot allocate blocks in advance, so nothing can be reserved.
         case unsupported
     }
 
@@ -34,7 +34,7 @@ public final class DiskReserve: Sendable {
 
     /// Adopts the file of an earlier run. Creates nothing: `restore` does.
     ///
-    /// - Parameter bytes: how much to hold back; 0 turns the reserve off.
+    /// - Parameter bytes: how much to reserve; 0 turns the reserve off.
     public init(_ directory: DataDirectory, bytes: Int) {
         self.directory = directory
         self.bytes = bytes

@@ -174,7 +174,7 @@ final class LivenessExchange {
         return true
     }
 
-    /// Answers a ping or records a pong.
+    /// Replies to a ping or records a pong.
     func take(_ message: LivenessMessage, from peer: NodeID, on connection: LivenessConnection) {
         switch message {
         case .ping(let ping):

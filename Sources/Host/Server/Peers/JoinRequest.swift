@@ -165,7 +165,7 @@ final class JoinRequest: TCPStreamOwner {
         return nil
     }
 
-    /// Only a port for clients answers at all.
+    /// Only a port for clients replies at all.
     private func noteEnd() {
         guard !wasMember, count == 0 || !"*+-".utf8.contains(memory[0]) else { return }
         let place = places[(next - 1) % places.count]

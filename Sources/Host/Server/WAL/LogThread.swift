@@ -25,7 +25,7 @@ public final class LogThread: Sendable {
     }
 
     public enum Event: Sendable, Equatable {
-        /// Batches up to `written` may be answered; batches up to `synced` are on stable storage
+        /// Batches up to `written` may be acknowledged; batches up to `synced` are on stable storage
         /// (the argument of `WALWriter.durable(upTo:)`). Both are equal in the mode `always`.
         case progress(written: UInt64, synced: UInt64)
         /// The next segment cannot be prepared, or the reserve is not whole. The open segment can

@@ -125,7 +125,7 @@ struct Gather {
             guard let at = groups.firstIndex(of: group) else {
                 invariantFailed("\(group) answered and was not asked")
             }
-            invariant(parts[at].isEmpty && !part.isEmpty, "a group answered twice")
+            invariant(parts[at].isEmpty && !part.isEmpty, "a group replied twice")
             parts[at] = part
         }
         remaining -= 1

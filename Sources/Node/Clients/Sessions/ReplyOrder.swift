@@ -25,7 +25,7 @@ struct ReplyOrder {
     private(set) var next: UInt32 = 0
     /// The replies to the commands behind it that have already arrived; nil for the others.
     private var early = Deque<EarlyReply?>()
-    /// The bytes of the short ones, and how many those are. A pipeline over several groups would otherwise allocate for most
+    /// The bytes of the short ones, and how many those are. A cross-group pipeline would otherwise allocate for most
     /// of its replies.
     private var shortBytes: [UInt8] = []
     private var shortCount = 0
@@ -59,7 +59,7 @@ struct ReplyOrder {
         invariant(ticket != next, "the reply that is due is kept back")
         let position = Int(ticket &- next) - 1
         while early.count <= position { early.append(nil) }
-        invariant(early[position] == nil, "a command answered twice")
+        invariant(early[position] == nil, "a command gets two replies")
         earlyBytes += reply.count
         let fitting = EngineLimits.earlyReplyBytes / max(1, reply.count)
         window = max(EngineLimits.inFlightAcrossGroupsMin, min(window + 1, fitting))

@@ -164,7 +164,7 @@ public struct Session: ~Copyable {
         if let completing = pipeline.completing, reply.count > 1, reply[0] == UInt8(ascii: "*"),
             reply[1] != UInt8(ascii: "-")
         {
-            invariant(completing.groupReply == nil, "a transaction answered twice")
+            invariant(completing.groupReply == nil, "a transaction gets two replies")
             completing.groupReply = reply.copied
             return
         }

@@ -217,14 +217,14 @@ extension Engine {
             )
         }
         if context.configuration.foundsAlone {
-            if case .failed(let problem) = membership.firstGrowth {
-                membership.firstGrowth = .notAsked
+            if case .failed(let problem) = membership.firstExpansion {
+                membership.firstExpansion = .notAsked
                 return reply(index, Self.wouldFound(because: problem))
             }
             guard !context.diagnostics.host.configurationFile.isEmpty else {
                 return reply(index, Self.wouldFound(because: "it has no configuration file"))
             }
-            membership.firstGrowth = .wanted
+            membership.firstExpansion = .wanted
         } else if needsAddress, let map = membership.map {
             _ = groups.replicas.withControl {
                 membership.proposeOwnPlace(in: map, host: address, &$0, &peers, &context)
@@ -249,14 +249,14 @@ extension Engine {
     }
 
     /// Whether the host must open the cluster port, append `join yes` to the configuration file, and call
-    /// `growthPrepared`.
-    public var wantsToGrow: Bool { membership.firstGrowth == .wanted }
+    /// `expansionPrepared`.
+    public var wantsToExpand: Bool { membership.firstExpansion == .wanted }
 
-    /// Reports the outcome of the work that `wantsToGrow` requested.
+    /// Reports the outcome of the work that `wantsToExpand` requested.
     ///
     /// - Parameter problem: why it failed; nil if it succeeded and the change is durable.
-    public mutating func growthPrepared(problem: String?) {
-        membership.firstGrowth = problem.map { .failed($0) } ?? .notAsked
+    public mutating func expansionPrepared(problem: String?) {
+        membership.firstExpansion = problem.map { .failed($0) } ?? .notAsked
         guard problem == nil else { return }
         context.configuration.join = true
         context.log(

@@ -38,8 +38,8 @@ extension Groups {
         case .readIndexReply: try receiveIndex(&reader, group: group)
         case .snapshotPiece: try receiveSnapshotPiece(&whole, from: peer, &peers, &context)
         case .snapshotProgress: try receiveSnapshotProgress(&whole, from: peer, &peers, &context)
-        case .snapshotTurn:
-            try receiveSnapshotTurn(&reader, group: group, from: peer, &peers, context)
+        case .snapshotPermit:
+            try receiveSnapshotPermit(&reader, group: group, from: peer, &peers, context)
         case .checkDigest: try receiveCheckDigest(&whole, from: peer, &peers, &context)
         case .diverged:
             let frame = try DivergedFrame(from: &reader)

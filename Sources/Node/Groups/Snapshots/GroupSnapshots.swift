@@ -26,21 +26,21 @@ public struct GroupSnapshots {
     /// The index after which the log was truncated, until the truncation is written to the WAL. A durable snapshot
     /// covered the log up to here at the time, though it may have been discarded since.
     var cutIndex: LogIndex = 0
-    /// A snapshot is wanted as soon as it is this replica's turn.
+    /// A snapshot is wanted as soon as this replica has the permit.
     public internal(set) var isWanted = false
     /// See `SnapshotBoard.wantSoon`.
     var awaitedUntil = Instant(nanoseconds: .min)
-    /// The state at a backup's mark, while it waits for its turn to be written.
+    /// The state at a backup's mark, while it waits for its permit to be written.
     var frozen: SnapshotTaking?
     /// The snapshot at the backup's mark, and its file size once it is durable. Nil if there will be none.
     public internal(set) var marked: (id: SnapshotID, fileBytes: Int?)?
     /// After a failure, no attempt is made before this moment.
     public internal(set) var retryAt = Instant(nanoseconds: .min)
-    /// When this replica last asked the leader for its turn; nil if it has not asked.
+    /// When this replica last asked the leader for its permit; nil if it has not asked.
     var askedAt: Instant?
-    /// When the leader granted or last renewed this replica's turn; nil if it has none.
+    /// When the leader granted or last renewed this replica's permit; nil if it has none.
     var grantedAt: Instant?
-    /// On the leader: the replica whose turn it is, and when that was granted or last renewed.
+    /// On the leader: the replica that has the permit, and when that was granted or last renewed.
     var holder: (node: NodeID, since: Instant)?
     /// On a follower: the snapshot being received.
     var receiving: Receiving?
@@ -98,8 +98,9 @@ public struct GroupSnapshots {
             invariant(!unread.contains(id), "snapshot \(id) is readable and unreadable")
         }
         invariant(isWanted || frozen == nil, "\(group) keeps a state that is never written")
-        invariant(isWanted || grantedAt == nil, "\(group) has a turn to write an unwanted snapshot")
-        invariant(isWanted || askedAt == nil, "\(group) asks for a turn that it does not need")
+        invariant(
+            isWanted || grantedAt == nil, "\(group) has a permit to write an unwanted snapshot")
+        invariant(isWanted || askedAt == nil, "\(group) asks for a permit that it does not need")
         invariant(loading.map { $0.id.group == group } ?? true, "\(group) loads another's state")
         if let receiving {
             invariant(receiving.id.group == group, "\(group) receives another's state")

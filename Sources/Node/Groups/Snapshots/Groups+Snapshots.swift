@@ -15,9 +15,9 @@ internal import WAL
 ///
 /// A group's snapshot is due when its log has grown by a third of `wal-max-size` since the last
 /// one, or when the whole log is near its limit and the group holds its oldest part. A node writes
-/// one snapshot at a time, and so does each group: its leader decides which replica's turn it is.
+/// one snapshot at a time, and so does each group: its leader decides which replica has the permit.
 /// Otherwise two of three replicas might be busy at once, and commands would have to wait for one
-/// of them. The turn is a lease that its holder renews while it writes. So it also ends if the holder
+/// of them. The permit is a lease that its holder renews while it writes. So it also ends if the holder
 /// is removed, restarts or cannot begin, and if its message is lost.
 ///
 /// The log is truncated to the snapshot *before* the newest. If the newest turns out to be damaged, the older one and
@@ -51,13 +51,13 @@ extension Groups {
         }
     }
 
-    /// How often a replica asks its leader for its turn, or renews it.
+    /// How often a replica asks its leader for its permit, or renews it.
     private static let askInterval = Interval.seconds(1)
 
-    /// A turn that is not renewed for this long is over.
-    private static let turnLease = Interval.seconds(3)
+    /// A permit that is not renewed for this long is over.
+    private static let permitLease = Interval.seconds(3)
 
-    /// A replica that has been writing for this long is considered stuck, and stops renewing its turn.
+    /// A replica that has been writing for this long is considered stuck, and stops renewing its permit.
     private static let turnTimeMax = Interval.seconds(600)
 
     private static let retryTime = Interval.seconds(30)
@@ -69,8 +69,8 @@ extension Groups {
     mutating func proceedSnapshots(_ peers: inout Peers, _ context: inout NodeContext) {
         if snapshots.beginCheck(now: context.now.boot) {
             wal.findOldestHolder()
-            renewTurn(&peers, context)
-            snapshots.endTurns(renewedBefore: context.now.boot - Self.turnLease)
+            renewPermit(&peers, context)
+            snapshots.expirePermits(renewedBefore: context.now.boot - Self.permitLease)
             for group in isLogPressed(context) ? replicas.ids : replicas.active {
                 considerSnapshot(group, &peers, &context)
                 considerCompaction(group, peers, &context)
@@ -104,7 +104,7 @@ extension Groups {
             || older >= replicas[group].core.log.firstIndex
     }
 
-    /// Handles BGSAVE: requests a snapshot of every group, each as soon as it is its turn. Returns
+    /// Handles BGSAVE: requests a snapshot of every group, each as soon as it has its permit. Returns
     /// false if snapshots are already being written or wanted.
     public mutating func saveAll() -> Bool {
         guard !snapshots.isBusy else { return false }
@@ -146,38 +146,38 @@ extension Groups {
         guard replicas[group].state.applied > newest else {
             // Nothing was applied since the last snapshot. An inherited one stays wanted, so that
             // it is replaced as soon as something is.
-            if !snapshots.groups[group].isInherited { endTurn(of: group, &peers, context) }
+            if !snapshots.groups[group].isInherited { releasePermit(of: group, &peers, context) }
             return
         }
-        guard !replicas[group].isRunningScript, hasTurn(group, &peers, context) else { return }
+        guard !replicas[group].isRunningScript, hasPermit(group, &peers, context) else { return }
         beginSnapshot(group, &context)
     }
 
     /// Whether this replica may write a snapshot now. Asks the leader if necessary.
-    private mutating func hasTurn(
+    private mutating func hasPermit(
         _ group: GroupID, _ peers: inout Peers, _ context: borrowing NodeContext
     ) -> Bool {
         if peers.isEmpty || snapshots.groups[group].grantedAt != nil { return true }
-        // A witness writes only an outline, which is too cheap to need a turn.
+        // A witness writes only an outline, which is too cheap to need a permit.
         if replicas[group].isWitness { return true }
         guard let leader = replicas[group].core.leader else { return false }
         if leader == context.id { return snapshots.grant(group, to: leader, now: context.now.boot) }
-        if snapshots.mustAskForTurn(group, every: Self.askInterval, now: context.now.boot) {
-            sendSnapshotTurn(.ask, group: group, to: leader, &peers)
+        if snapshots.mustAskForPermit(group, every: Self.askInterval, now: context.now.boot) {
+            sendSnapshotPermit(.ask, group: group, to: leader, &peers)
         }
         return false
     }
 
-    /// Renews the turn for the snapshot that is being written. That also tells a new leader about it.
-    private mutating func renewTurn(_ peers: inout Peers, _ context: borrowing NodeContext) {
+    /// Renews the permit for the snapshot that is being written. That also tells a new leader about it.
+    private mutating func renewPermit(_ peers: inout Peers, _ context: borrowing NodeContext) {
         let now = context.now.boot
         guard let taking = snapshots.taking, now < taking.startedAt + Self.turnTimeMax,
             !replicas[taking.group].isWitness, let leader = replicas[taking.group].core.leader
         else { return }
         if leader == context.id {
             _ = snapshots.grant(taking.group, to: leader, now: now)
-        } else if snapshots.mustAskForTurn(taking.group, every: Self.askInterval, now: now) {
-            sendSnapshotTurn(.ask, group: taking.group, to: leader, &peers)
+        } else if snapshots.mustAskForPermit(taking.group, every: Self.askInterval, now: now) {
+            sendSnapshotPermit(.ask, group: taking.group, to: leader, &peers)
         }
     }
 
@@ -249,13 +249,13 @@ extension Groups {
 
     // MARK: Ending
 
-    /// Ends this replica's turn to write a snapshot, or cancels its request for one.
-    private mutating func endTurn(
+    /// Ends this replica's permit to write a snapshot, or cancels its request for one.
+    private mutating func releasePermit(
         of group: GroupID, _ peers: inout Peers, _ context: borrowing NodeContext
     ) {
-        guard snapshots.endTurn(of: group, at: context.id) else { return }
+        guard snapshots.releasePermit(of: group, at: context.id) else { return }
         if let leader = replicas[group].core.leader, leader != context.id {
-            sendSnapshotTurn(.done, group: group, to: leader, &peers)
+            sendSnapshotPermit(.done, group: group, to: leader, &peers)
         }
     }
 
@@ -270,7 +270,7 @@ extension Groups {
         replicas[group].abandonImage()
         snapshots.abandonTaking()
         context.log(.notice, "snapshot-abandoned id=\(taking.id) reason=\"\(reason)\"")
-        endTurn(of: group, &peers, context)
+        releasePermit(of: group, &peers, context)
     }
 
     /// Handles a snapshot that is now durable. It is this replica's own, or one from a leader, or one that was
@@ -304,7 +304,7 @@ extension Groups {
         )
         snapshots.keep(summary)
         splits.isSaved(taking.group)
-        endTurn(of: taking.group, &peers, context)
+        releasePermit(of: taking.group, &peers, context)
         considerCompaction(taking.group, peers, &context)
     }
 
@@ -320,7 +320,7 @@ extension Groups {
         let pause = splits.unsaved[group] == nil ? Self.retryTime : Self.unsavedRetryTime
         snapshots.takingFailed(retryAt: context.now.boot + pause)
         context.log(.warning, "snapshot-failed id=\(id) reason=\"\(reason)\"")
-        endTurn(of: group, &peers, context)
+        releasePermit(of: group, &peers, context)
     }
 
     // MARK: The log
@@ -406,27 +406,27 @@ extension Groups {
         return last.id
     }
 
-    // MARK: Whose turn it is
+    // MARK: Permits
 
-    private func sendSnapshotTurn(
-        _ turn: SnapshotTurn, group: GroupID, to peer: NodeID, _ peers: inout Peers
+    private func sendSnapshotPermit(
+        _ permit: SnapshotPermit, group: GroupID, to peer: NodeID, _ peers: inout Peers
     ) {
-        peers.send(.snapshotTurn, of: group, to: peer) { turn.encode(into: &$0) }
+        peers.send(.snapshotPermit, of: group, to: peer) { permit.encode(into: &$0) }
     }
 
-    mutating func receiveSnapshotTurn(
+    mutating func receiveSnapshotPermit(
         _ reader: inout ByteReader, group: GroupID, from peer: NodeID, _ peers: inout Peers,
         _ context: borrowing NodeContext
     ) throws(DecodeError) {
-        switch try SnapshotTurn(from: &reader) {
+        switch try SnapshotPermit(from: &reader) {
         case .ask:
             guard replicas[group].isLeader, snapshots.grant(group, to: peer, now: context.now.boot)
             else { return }
-            sendSnapshotTurn(.grant, group: group, to: peer, &peers)
+            sendSnapshotPermit(.grant, group: group, to: peer, &peers)
         case .grant:
             // The grant is late: the snapshot is no longer wanted, or there is another leader.
             guard snapshots.groups[group].isWanted, replicas[group].core.leader == peer else {
-                sendSnapshotTurn(.done, group: group, to: peer, &peers)
+                sendSnapshotPermit(.done, group: group, to: peer, &peers)
                 return
             }
             snapshots.granted(group, now: context.now.boot)

@@ -101,7 +101,7 @@ public struct SnapshotBoard: ~Copyable {
         commands.removeAll(keepingCapacity: true)
     }
 
-    // MARK: Whose turn it is
+    // MARK: Permits
 
     /// Whether the groups are to be checked now.
     mutating func beginCheck(now: Instant) -> Bool {
@@ -137,35 +137,36 @@ public struct SnapshotBoard: ~Copyable {
         checkSoon()
     }
 
-    /// Whether it is time to ask the leader for the turn. The request is repeated every `interval`.
-    mutating func mustAskForTurn(_ group: GroupID, every interval: Interval, now: Instant) -> Bool {
+    /// Whether it is time to ask the leader for the permit. The request is repeated every `interval`.
+    mutating func mustAskForPermit(_ group: GroupID, every interval: Interval, now: Instant) -> Bool
+    {
         if let askedAt = groups[group].askedAt, askedAt + interval > now { return false }
         groups[group].askedAt = now
         return true
     }
 
-    /// The leader says that it is this replica's turn.
+    /// The leader grants this replica the permit.
     mutating func granted(_ group: GroupID, now: Instant) {
-        invariant(groups[group].isWanted, "a turn for an unwanted snapshot")
+        invariant(groups[group].isWanted, "a permit for an unwanted snapshot")
         groups[group].grantedAt = now
         checkSoon()
     }
 
-    /// As leader, gives a replica the turn, or renews it. Returns false if another replica has it.
+    /// As leader, gives a replica the permit, or renews it. Returns false if another replica has it.
     mutating func grant(_ group: GroupID, to node: NodeID, now: Instant) -> Bool {
         guard groups[group].holder?.node ?? node == node else { return false }
         groups[group].holder = (node, now)
         return true
     }
 
-    /// As leader, takes the turn back: from one replica, or from whichever has it.
+    /// As leader, takes the permit back: from one replica, or from whichever has it.
     mutating func endGrant(_ group: GroupID, of node: NodeID? = nil) {
         guard let holder = groups[group].holder, node == nil || holder.node == node else { return }
         groups[group].holder = nil
     }
 
-    /// Ends the turns that have expired: those that this node has granted, and those that it has got.
-    mutating func endTurns(renewedBefore limit: Instant) {
+    /// Ends the permits that have expired: those that this node has granted, and those that it has got.
+    mutating func expirePermits(renewedBefore limit: Instant) {
         for group in groups.active {
             if let holder = groups[group].holder, holder.since < limit {
                 groups[group].holder = nil
@@ -175,9 +176,9 @@ public struct SnapshotBoard: ~Copyable {
     }
 
     /// A snapshot was written, or is not wanted any more. Returns whether the leader had granted the
-    /// turn for it.
-    mutating func endTurn(of group: GroupID, at node: NodeID) -> Bool {
-        invariant(taking?.group != group, "the turn ends before the snapshot")
+    /// permit for it.
+    mutating func releasePermit(of group: GroupID, at node: NodeID) -> Bool {
+        invariant(taking?.group != group, "the permit ends before the snapshot")
         groups[group].isWanted = false
         groups[group].askedAt = nil
         endGrant(group, of: node)
@@ -245,7 +246,7 @@ public struct SnapshotBoard: ~Copyable {
         lastSaved = now.wall / 1000
         lastDuration = now.boot - taking.startedAt
         writtenCount += 1
-        // Another group may wait for its turn.
+        // Another group may wait for the writer.
         checkSoon()
         guard groups[taking.group].marked?.id == summary.id else { return }
         groups[taking.group].marked?.fileBytes = summary.fileBytes

@@ -115,10 +115,10 @@ public struct NodeLog: ~Copyable {
     var isWriting: Bool { lastBatch > writtenBatch }
 
     /// Whether queued commands may wait for the write in progress: see `WriteBackpressure`.
-    func mayBatch(now: Instant) -> Bool { isWriting && !hasMoved && now < holdBackEnd }
+    func mayBatch(now: Instant) -> Bool { isWriting && !hasMoved && now < batchingDeadline }
 
     /// Commands wait for the write in progress no longer than this.
-    var holdBackEnd: Instant { sealedAt + EngineLimits.heldBackTime }
+    var batchingDeadline: Instant { sealedAt + EngineLimits.batchingDelayMax }
 
     /// When `seal` must be called even if nothing is written.
     var idleMarkAt: Instant? { writer.needsIdleMark ? sealedAt + Self.idleMarkAfter : nil }

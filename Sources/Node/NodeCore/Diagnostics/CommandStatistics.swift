@@ -261,9 +261,9 @@ public struct CommandStatistics: ~Copyable {
             invariant(row.failed <= row.calls, "more calls of a command failed than were made")
             invariant(
                 row.replied + row.provisional <= row.steps,
-                "a command was answered more often than it took steps")
+                "a command got more replies than it took steps")
             invariant(
-                row.provisionalFailures <= row.provisional, "more reads failed than were answered")
+                row.provisionalFailures <= row.provisional, "more reads failed than were served")
             known += Int(row.steps)
         }
         invariant(known <= steps, "commands took more steps than their slice has")

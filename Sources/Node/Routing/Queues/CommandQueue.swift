@@ -225,7 +225,7 @@ public struct CommandQueue: ~Copyable {
     private mutating func appendHeader(
         _ origin: Origin, first: UInt64, count: Int, to output: inout ByteBuffer
     ) {
-        invariant(first >= replied.floor, "a run begins before the oldest unanswered command")
+        invariant(first >= replied.floor, "a run begins before the oldest outstanding command")
         if nextRange >= replied.ranges.count { nextRange = 0 }
         let named = replied.part(from: nextRange, atMost: RunHeader.rangesMax)
         nextRange += RunHeader.rangesMax
@@ -246,10 +246,10 @@ public struct CommandQueue: ~Copyable {
     ///
     /// - Parameter stream: nil for logged commands, whose replies never change.
     mutating func wantsReply(to sequence: UInt64, stream: UInt64?) throws(DecodeError) -> Bool {
-        guard sequence < head + UInt64(everSent) else { throw .invalid("answered number") }
+        guard sequence < head + UInt64(everSent) else { throw .invalid("number of a reply") }
         guard awaits(sequence) else { return false }
         guard let stream else { return true }
-        guard stream <= self.stream else { throw .invalid("answered stream") }
+        guard stream <= self.stream else { throw .invalid("stream of a reply") }
         let behind = sequence < head ? held.behind(sequence) : items[Int(sequence - head)].behind
         if behind > 0 {
             guard stream >= newestReplied, !isOwed(sequence - UInt64(behind)) else { return false }
@@ -460,7 +460,7 @@ public struct CommandQueue: ~Copyable {
             invariant(!item.hasReply || position < everSent, "a reply to an unsent command")
             invariant(
                 item.hasReply == replied.contains(head + UInt64(position)),
-                "command \(head + UInt64(position)) is answered, or not")
+                "command \(head + UInt64(position)) has the wrong reply state")
             let isAwaited = !item.hasReply && item.session != .none
             invariant(position >= settled || !isAwaited, "a settled command that is awaited")
             invariant(position != settled || isAwaited, "a command that nobody awaits")
@@ -468,14 +468,15 @@ public struct CommandQueue: ~Copyable {
         invariant(total == bytes.count, "the queue miscounts its bytes")
         invariant(sentTotal == sentBytes, "the queue miscounts the bytes sent")
         invariant(settledTotal == settledBytes, "the queue miscounts the bytes settled")
-        invariant(completedTotal == overtakenBytes, "the queue miscounts the bytes answered")
-        invariant(replied.floor == held.first ?? head, "the oldest command is answered")
+        invariant(
+            completedTotal == overtakenBytes, "the queue miscounts the bytes of completed commands")
+        invariant(replied.floor == held.first ?? head, "the oldest command has its reply")
         invariant(newestReplied <= stream, "a reply to a future stream")
         invariant(replied.last < next, "a reply to a future command")
         invariant(
             givenUp.isEmpty
                 || (givenUp.values.max() == lastGivenUp && lastGivenUp >= replied.floor),
-            "commands given up that are answered")
+            "abandoned commands that have their replies")
         rate.checkInvariants()
         held.checkInvariants(before: head)
     }

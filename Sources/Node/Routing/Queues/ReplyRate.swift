@@ -65,8 +65,8 @@ struct ReplyRate: Equatable {
     }
 
     func checkInvariants() {
-        invariant(work >= 0, "answers cost less than nothing")
-        invariant(perSecond.map { $0 > 0 } ?? true, "commands are answered at no rate")
+        invariant(work >= 0, "replies cost less than nothing")
+        invariant(perSecond.map { $0 > 0 } ?? true, "commands are served at no rate")
     }
 }
 

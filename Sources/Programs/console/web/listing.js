@@ -10,7 +10,7 @@ import {Glob} from "./glob.js";
 export const PAGE = 100;
 const SEPARATOR = ":";
 const RANGE_COUNT = 500, SCAN_COUNT_MAX = 10000;
-// How many names one click may load. Those of SCAN cost a TYPE each, and a line in the audit log if the user may not read them.
+// How many names one click may load. Names from SCAN cost a TYPE each, and a line in the audit log if the user may not read them.
 const QUOTA = 1000, QUOTA_OF_PREFIX = 50000;
 // The gateway takes 1000 commands and 8 MB in a request.
 const BATCH_KEYS = 300, BATCH_BYTES = 1e6;

@@ -423,7 +423,7 @@ final class LiveImport {
             commands.append(next)
             database = next.database
         }
-        // A transaction over several groups has a time limit, so a smaller one may succeed.
+        // A cross-group transaction has a time limit, so a smaller one may succeed.
         let size = exchange(&batchCommands, with: max(1, batch.commands.count / 2))
         let replies = try node.call(all: [words("MULTI")] + commands.map(\.words) + [words("EXEC")])
         for (reply, command) in zip(replies.dropFirst(), commands) {

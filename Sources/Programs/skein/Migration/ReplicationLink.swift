@@ -10,7 +10,7 @@ import UV
 final class ReplicationLink: @unchecked Sendable {
     /// What the thread has achieved.
     struct Progress {
-        /// Where the stream begins, once the source has answered PSYNC.
+        /// Where the stream begins, once the source has replied to PSYNC.
         var start: ImportState.Position?
         var isFullSync = false
         var fileBytes = 0

@@ -22,7 +22,7 @@ struct StreamBatch {
     /// Only in a batch without commands.
     private(set) var largeValue: LargeValue?
     var commands: [(database: Int, words: Words)] = []
-    /// FUNCTION and SCRIPT, which may be repeated, and cannot be in a transaction over several groups.
+    /// FUNCTION and SCRIPT, which may be repeated, and cannot be in a cross-group transaction.
     private(set) var scriptCommands: [Words] = []
     /// The position behind them.
     private(set) var end: ImportState.Position

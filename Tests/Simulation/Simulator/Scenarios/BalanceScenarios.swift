@@ -172,7 +172,7 @@ extension Scenario {
             try stage.expect(leaving <= 2, "\(leaving) replicas leave one node at once")
             try stage.expect(
                 moving == 0 || listed != .array([]) || !stage.placements.joined().contains(" to "),
-                "SKEIN.BALANCE hides moves under way")
+                "SKEIN.BALANCE hides moves in progress")
             stage.met("moments with two moves", times: leaving / 2)
         }
         try stage.awaitBalance()

@@ -42,7 +42,7 @@ extension Scenario {
             try stage.expect(
                 element(reply) == Int64(round), "round \(round): \(reply?.summary ?? "-")")
             _ = try stage.awaitReplies(1)
-            if isInProgress { stage.met("waits that began while a push was under way") }
+            if isInProgress { stage.met("waits that began while a push was in progress") }
         }
     }
 

@@ -35,7 +35,7 @@ extension Scenario {
             play: { stage throws(ScenarioError) in try fullDisks(stage, copiesOnWrite: true) }),
         Scenario(
             "full-disk-segments",
-            "no disk has room for a new segment: writes go on until the open one is full",
+            "no disk has space for a new segment: writes go on until the open one is full",
             play: { stage throws(ScenarioError) in try fullDisks(stage, copiesOnWrite: false) }),
         Scenario(
             "full-disk-leader", "the leader's disk is full: the other two acknowledge writes",
@@ -225,23 +225,23 @@ extension Scenario {
             simulation.fillDisk(of: node, for: .seconds(3600), copiesOnWrite: copiesOnWrite)
         }
         let written = try setOneByOne(stage, 200, at: leader)
-        try stage.expect(written < 200, "200 writes went to disks without room")
-        if !copiesOnWrite { try stage.expect(written > 5, "the open segment had room") }
+        try stage.expect(written < 200, "200 writes went to disks without space")
+        if !copiesOnWrite { try stage.expect(written > 5, "the open segment had space") }
         // The write is still waiting or was refused. Reads must not wait for it.
         for _ in 0..<20 {
             let asked = simulation.now
             let reply = try stage.call(2, ClientCommand("GET", "before"))
             try stage.expect(reply == .bulk([UInt8(ascii: "1")]), "GET: \(reply.summary)")
             try stage.expect(
-                simulation.now - asked < .seconds(1), "a read waited for a disk without room")
+                simulation.now - asked < .seconds(1), "a read waited for a disk without space")
             stage.pass(.milliseconds(400))
         }
         if copiesOnWrite {
             // All disks are full at once, so there is no better node to transfer leadership to.
-            try stage.expect(stage.leader() == leader, "a disk without room cost an election")
+            try stage.expect(stage.leader() == leader, "a disk without space cost an election")
         }
         if copiesOnWrite {
-            try stage.require(simulation.counts[.waitedForCapacity] > 0, "no log waited for room")
+            try stage.require(simulation.counts[.waitedForCapacity] > 0, "no log waited for space")
         } else {
             // New writes are refused before the log has to
             // wait, but commands that free memory still work.
@@ -250,7 +250,7 @@ extension Scenario {
             let removed = try stage.call(2, ClientCommand("DEL", "f0"))
             try stage.expect(removed == .integer(1), "DEL on full disks: \(removed.summary)")
         }
-        stage.met("disks without room", times: simulation.counts[.diskFull])
+        stage.met("disks without space", times: simulation.counts[.diskFull])
         for node in stage.nodes { simulation.nodes[node].diskFullUntil = simulation.now }
         try stage.wait("writes to go on", within: .seconds(10)) {
             stage.nodes.allSatisfy { simulation.nodes[$0].toldSpace == .ample }
@@ -278,7 +278,7 @@ extension Scenario {
             guard case .unknown = Outcome(of: reply) else { continue }
             throw .broken("write \(number): \(reply.summary)")
         }
-        stage.met("logs that waited for room", times: stage.simulation.counts[.waitedForCapacity])
+        stage.met("logs that waited for space", times: stage.simulation.counts[.waitedForCapacity])
         stage.pass(.seconds(10))
         try stage.wait("the leader's log to go on", within: .seconds(5)) {
             !stage.simulation.nodes[leader].waitsForCapacity

@@ -36,12 +36,12 @@ extension Scenario {
             options: smallLogs, play: snapshotAmidCampaign),
         Scenario(
             "snapshot-turn-not-returned",
-            "a replica is moved away while it writes a snapshot, and the others still get their turns",
+            "a replica is moved away while it writes a snapshot, and the others still get their permits",
             options: { weighing(nodes: 4, groups: 1) }, play: removeTurnHolder),
         Scenario(
             "snapshot-turn-renewed",
-            "a slow snapshot keeps the turn, and a node whose WAL outgrows its limit meanwhile says so",
-            options: smallLogs, play: renewTurn),
+            "a slow snapshot keeps the permit, and a node whose WAL outgrows its limit meanwhile says so",
+            options: smallLogs, play: renewPermit),
     ]
 
     private static func smallLogs() -> SwarmOptions {
@@ -58,20 +58,22 @@ extension Scenario {
         return options
     }
 
-    /// Has a follower take the turn for a snapshot that its host does not finish. Returns the leader and the follower.
+    /// Has a follower take the permit for a snapshot that its host does not finish. Returns the leader and the follower.
     private static func stallSnapshot(_ stage: Stage) throws(ScenarioError) -> (Int, Int) {
         let leader = try stage.waitForLeader()
         let follower = leader == 3 ? 1 : 3
         try write(stage, 5, "k", at: leader)
         stage.simulation.nodes[follower].snapshotsStalledUntil = stage.simulation.now + .seconds(25)
         try stage.call(2, to: follower, ClientCommand("SKEIN.SNAPSHOT", "TAKE", "1"))
-        try stage.wait("node \(follower) to get the turn") { holdsTurn(follower, leader, stage) }
+        try stage.wait("node \(follower) to get the permit") {
+            holdsPermit(follower, leader, stage)
+        }
         return (leader, follower)
     }
 
-    private static func holdsTurn(_ node: Int, _ leader: Int, _ stage: Stage) -> Bool {
+    private static func holdsPermit(_ node: Int, _ leader: Int, _ stage: Stage) -> Bool {
         let work = stage.simulation.nodes[leader].process?.unfinishedWork ?? []
-        return work.contains("\(NodeID(UInt16(node))) has the turn in g1")
+        return work.contains("\(NodeID(UInt16(node))) has the permit in g1")
     }
 
     private static func removeTurnHolder(_ stage: Stage) throws(ScenarioError) {
@@ -88,7 +90,7 @@ extension Scenario {
         try stage.wait("the split") { stage.leader(of: 2) != nil }
     }
 
-    private static func renewTurn(_ stage: Stage) throws(ScenarioError) {
+    private static func renewPermit(_ stage: Stage) throws(ScenarioError) {
         func isOverdue(_ node: Int) throws(ScenarioError) -> Bool {
             guard
                 case .array(let lines) = try stage.call(2, to: node, ClientCommand("SKEIN.STATUS")),
@@ -100,10 +102,10 @@ extension Scenario {
         try stage.expect(try !isOverdue(leader), "a short WAL is reported")
         try write(stage, 900, "k", at: leader)
         stage.pass(.seconds(10))
-        try stage.expect(holdsTurn(follower, leader, stage), "the turn was not renewed")
+        try stage.expect(holdsPermit(follower, leader, stage), "the permit was not renewed")
         stage.met("overdue snapshots", times: try isOverdue(leader) ? 1 : 0)
         stage.pass(.seconds(25))
-        try stage.expect(try !isOverdue(leader), "the leader has got no turn")
+        try stage.expect(try !isOverdue(leader), "the leader has got no permit")
     }
 
     private static let value = String(repeating: "s", count: 1500)

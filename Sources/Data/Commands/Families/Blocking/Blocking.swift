@@ -21,7 +21,7 @@ public struct BlockingAttempt: Sendable {
 
 /// The commands that wait until a list or a sorted set has elements.
 ///
-/// The handlers never wait themselves. They answer at once, or say in `CommandContext.attempt` that
+/// The handlers never wait themselves. They reply at once, or say in `CommandContext.attempt` that
 /// the client must wait. Replicas then try again when one of the keys was written. In mode `.read`, a
 /// leader only learns whether there would be a reply.
 enum Blocking {
@@ -157,7 +157,7 @@ extension CommandSpec {
     }
 
     /// How long a client of this blocking command waits, in milliseconds. Nil if it waits without end,
-    /// or if the timeout is invalid: the handler then answers with an error.
+    /// or if the timeout is invalid: the handler then replies with an error.
     public func timeout(of request: Request) -> Int64? {
         if awaits == .stream {
             let timeout = StreamReadOptions.block(in: request).flatMap { request.integer(at: $0) }

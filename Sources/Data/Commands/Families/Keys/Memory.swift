@@ -1,7 +1,7 @@
 internal import RESP
 internal import Store
 
-/// MEMORY USAGE. The other subcommands concern the node, and the engine answers them.
+/// MEMORY USAGE. The other subcommands concern the node, and the engine serves them.
 enum Memory {
     static let commands: [CommandSpec] = [
         CommandSpec(

@@ -23,7 +23,7 @@ extension WholeKeyspace {
         CommandSpec(
             "flushdb", arity: -1, [.write], [.keyspace, .write, .slow, .dangerous],
             scope: .everyGroup(.flush), tips: [.requestAllShards, .responseAllSucceeded], flushdb),
-        // In a transaction, replicas with and without an index would have to answer alike.
+        // In a transaction, replicas with and without an index would have to reply alike.
         CommandSpec(
             "skein.range", arity: -3, [.readonly, .noMulti], [.keyspace, .read, .slow],
             scope: .everyGroup(.range), tips: [.requestAllShards, .responseSpecial],

@@ -2,7 +2,7 @@ internal import Bytes
 internal import RESP
 internal import Store
 
-/// Commands for all keys of a database. Each group answers for its own slots, and the engine merges
+/// Commands for all keys of a database. Each group replies for its own slots, and the engine merges
 /// the replies: it joins the arrays of KEYS, adds the numbers of DBSIZE, continues a SCAN from
 /// group to group by its cursor, and for RANDOMKEY asks a group picked with a probability
 /// proportional to its number of keys.
@@ -85,7 +85,7 @@ enum WholeKeyspace {
 
     /// Scans only keys that begin as the pattern does, if there are not too many; see
     /// `Keyspace.scan(from:in:prefix:atLeast:steps:)`. Not in a logged command, because replicas
-    /// without an index must answer alike.
+    /// without an index must reply alike.
     private static func scanNames(
         _ context: borrowing CommandContext, from cursor: ScanCursor, _ options: ScanOptions,
         atLeast count: Int, steps: Int, _ body: (KeyHandle) -> Void

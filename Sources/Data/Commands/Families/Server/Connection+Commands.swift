@@ -1,4 +1,4 @@
-/// Commands about the session, the node and the command table. The engine's session answers them
+/// Commands about the session, the node and the command table. The engine's session serves them
 /// without a group, so this file has only their facts.
 enum Connection {
     /// The facts are those of Redis 7.4.

@@ -1,4 +1,4 @@
-/// SUBSCRIBE, PUBLISH and the like. The client's node answers them, so this file has only their
+/// SUBSCRIBE, PUBLISH and the like. The client's node serves them, so this file has only their
 /// facts, which are those of redis-server 7.0.
 enum PubSub {
     private static let own: CommandFlags = [.pubsub, .noscript, .loading, .stale]

@@ -1,4 +1,4 @@
-/// ROLE and SENTINEL, by which applications find the node to use. Each node answers for the cluster as Redis's
+/// ROLE and SENTINEL, by which applications find the node to use. Each node represents the cluster as Redis's
 /// Sentinels do, also without a password: they have none as a rule, and the replies are only addresses.
 enum Sentinel {
     static let commands: [CommandSpec] =

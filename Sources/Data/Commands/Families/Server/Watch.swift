@@ -15,7 +15,7 @@ enum Watch {
     ]
 
     /// The leader's part: replies with the condition for EXEC, encoded as it will be logged. The
-    /// client's node keeps it and answers the client.
+    /// client's node keeps it and replies to the client.
     static func watch(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
         guard var mark = context.watchMark, context.mode == .read else {
             context.reply.error("TRYAGAIN The keys cannot be watched here")

@@ -53,7 +53,7 @@ enum NameRanges {
     /// A group stops behind the name with which its reply reaches this size.
     private static let replyBytesMax = 256 << 10
 
-    /// Looks at the next LIMIT names of the group. Answers with the last of them and those of living
+    /// Looks at the next LIMIT names of the group. Replies with the last of them and those of living
     /// keys, or with null and these if the group has no more: `[last, name ...]`. The client's node
     /// merges the groups' replies and asks on (`NameListing`).
     @Sendable

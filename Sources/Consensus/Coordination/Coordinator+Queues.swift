@@ -1,10 +1,10 @@
 internal import Bytes
 internal import Cluster
 
-// Jobs of one node that name the same keys take turns here, which costs nothing. In the groups they would take locks
+// Jobs of one node that name the same keys queue here, which costs nothing. In the groups they would take locks
 // away from each other, and then need a round for each group. Correctness does not depend on this.
 //
-// The job whose turn it is takes those that wait behind it along as *riders*: their commands follow its own in one
+// The first job takes those that wait behind it along as *riders*: their commands follow its own in one
 // transaction, and all are replied to after its commit (group commit). They are concurrent, so that is one of their
 // possible orders. If the attempt fails, the riders wait again. If it was for an error or a delay, each then runs alone.
 extension Coordinator {
@@ -17,56 +17,57 @@ extension Coordinator {
     func start(_ job: Job) {
         (job.startedAt, job.failures) = (environment.now, 0)
         guard job.mayBeUnlocked, job.isReadOnly || job.waitsUntil != nil else {
-            return takeTurn(job)
+            return enqueue(job)
         }
         (job.wasUnlocked, job.unlockedAttemptsLeft) = (true, Self.unlockedAttemptsMax)
         attemptUnlocked(job)
     }
 
     /// Admits a job that needs locks, or queues it behind the newest one for each of its keys.
-    func takeTurn(_ job: Job) {
+    func enqueue(_ job: Job) {
         guard !job.isReadOnly else { return admit(job) }
         for command in job.commands {
             for position in command.keys {
                 let name = command.words[position]
                 let key = environment.map.hashSeed.hash(name.span)
-                job.turn.keys.append(key)
+                job.queue.keys.append(key)
                 guard let ahead = newestJobs.updateValue(job, forKey: key), ahead !== job else {
                     continue
                 }
-                ahead.turn.followers.append(job)
-                job.turn.ahead += 1
+                ahead.queue.followers.append(job)
+                job.queue.ahead += 1
             }
         }
-        guard job.turn.ahead > 0 else { return admit(job) }
+        guard job.queue.ahead > 0 else { return admit(job) }
         job.phase = .queued
         watchDeadline(of: job)
     }
 
     /// The job's locks are released, or will be before a step that is sent from now on.
-    func endTurn(of job: Job) {
-        job.members.forEach(endTurn)
-        for key in job.turn.keys where newestJobs[key] === job { newestJobs[key] = nil }
-        for follower in job.turn.followers {
-            follower.turn.ahead -= 1
-            guard follower.turn.ahead == 0, case .queued = follower.phase else { continue }
+    func leaveQueues(of job: Job) {
+        job.members.forEach(leaveQueues)
+        for key in job.queue.keys where newestJobs[key] === job { newestJobs[key] = nil }
+        for follower in job.queue.followers {
+            follower.queue.ahead -= 1
+            guard follower.queue.ahead == 0, case .queued = follower.phase else { continue }
             follower.phase = .new
             due.append { [unowned self] in admit(follower) }
         }
-        (job.turn.keys, job.turn.followers) = ([], [])
-        job.riders.forEach(endTurn)
+        (job.queue.keys, job.queue.followers) = ([], [])
+        job.riders.forEach(leaveQueues)
     }
 
     // MARK: Riders
 
     /// Takes the jobs along that wait only for this one, or for each other.
     func takeRiders(_ job: Job, _ attempt: Attempt) {
-        guard !job.turn.followers.isEmpty, job.mayShare else { return }
+        guard !job.queue.followers.isEmpty, job.mayShare else { return }
         var (next, passed) = (0, [UInt64: Int]())
         while next <= job.riders.count {
-            for follower in (next == 0 ? job : job.riders[next - 1]).turn.followers {
+            for follower in (next == 0 ? job : job.riders[next - 1]).queue.followers {
                 passed[follower.number, default: 0] += 1
-                guard passed[follower.number] == follower.turn.ahead, case .queued = follower.phase,
+                guard passed[follower.number] == follower.queue.ahead,
+                    case .queued = follower.phase,
                     job.riders.count < Self.ridersMax, follower.mayShare,
                     attempt.scripts != nil || !follower.runsScripts
                 else { continue }
@@ -88,7 +89,7 @@ extension Coordinator {
         if isSuspect { job.runsAlone = true }
         for rider in exchange(&job.riders, with: []) {
             (rider.runsAlone, rider.committedReply) = (isSuspect, nil)
-            if rider.turn.ahead > 0 {
+            if rider.queue.ahead > 0 {
                 rider.phase = .queued
                 watchDeadline(of: rider)
             } else {
@@ -101,7 +102,7 @@ extension Coordinator {
 
     func noteConflict(of job: Job) {
         if contendedUntil.count > Self.contendedKeysMax { contendedUntil = [:] }
-        for key in job.turn.keys.prefix(Self.contendedKeysMax) {
+        for key in job.queue.keys.prefix(Self.contendedKeysMax) {
             contendedUntil[key] = environment.now + Self.contentionTime
         }
     }
@@ -110,7 +111,7 @@ extension Coordinator {
     func isContended(_ job: Job) -> Bool {
         guard !contendedUntil.isEmpty else { return false }
         let now = environment.now
-        let count = job.turn.keys.count { contendedUntil[$0].map { now < $0 } ?? false }
-        return 2 * count > job.turn.keys.count
+        let count = job.queue.keys.count { contendedUntil[$0].map { now < $0 } ?? false }
+        return 2 * count > job.queue.keys.count
     }
 }

@@ -4,7 +4,7 @@ internal import RESP
 internal import Raft
 internal import Replication
 
-// The first phase: locks are taken, and commands answered.
+// The first phase: locks are taken, and replies computed.
 //
 // The first attempt asks all groups at once and waits for no lock. If it meets one, it releases everything, and later
 // attempts wait for the locks of one group after the other.
@@ -21,7 +21,7 @@ extension Coordinator {
         // The decision releases the home's locks, a round before the others.
         let home = job.once == nil ? gate.first?.group : nil
         let attempt = Attempt(nextNumber(), at: job, home: home, environment)
-        job.phase = .staging(attempt)
+        job.phase = .preparing(attempt)
         watchDeadline(of: job)
         for watch in job.conditions {
             let groups = Set(watch.words[WatchMark.firstKey...].map(environment.group))
@@ -76,12 +76,12 @@ extension Coordinator {
             return isRow && job.mispredictions < Self.mispredictionsMax
                 ? beginPrediction(job, attempt) : follow(plan(job, attempt), job, attempt)
         }
-        stage([next], waits: true, job, attempt) { [unowned self] _ in
+        prepare([next], waits: true, job, attempt) { [unowned self] _ in
             lock(locks.dropFirst(), job, attempt)
         }
     }
 
-    /// Goes on with a plan, staging one round after the other.
+    /// Goes on with a plan, preparing one round after the other.
     func follow(_ plan: Plan, _ job: Job, _ attempt: Attempt) {
         let plan = plan.skippingEmptyRounds()
         if let lines = attempt.scripts?.takeLines(), !lines.isEmpty {
@@ -89,7 +89,7 @@ extension Coordinator {
         }
         switch plan {
         case .ask(let calls, _, let then):
-            stage(calls, job, attempt) { [unowned self] in follow(then($0), job, attempt) }
+            prepare(calls, job, attempt) { [unowned self] in follow(then($0), job, attempt) }
         case .fail(let error): failed(job, attempt, [.error(error)])
         case .pause(let then):
             pausedScripts.append { [unowned self] in
@@ -102,19 +102,19 @@ extension Coordinator {
             else {
                 return conclude(job, attempt, reply)
             }
-            stage([], job, attempt) { [unowned self] _ in conclude(job, attempt, reply) }
+            prepare([], job, attempt) { [unowned self] _ in conclude(job, attempt, reply) }
         }
     }
 
     func isCurrent(_ attempt: Attempt, of job: Job) -> Bool {
         switch job.phase {
-        case .staging(let current), .deciding(let current): current === attempt
+        case .preparing(let current), .deciding(let current): current === attempt
         default: false
         }
     }
 
-    /// Sends one round of calls. If all groups take them, `then` gets the replies of those that are answered.
-    func stage(
+    /// Sends one round of calls. If all groups take them, `then` gets the replies of those that need a reply.
+    func prepare(
         _ asked: [Call], waits: Bool = false, _ job: Job, _ attempt: Attempt,
         then: @escaping ([Reply]) -> Void
     ) {
@@ -207,7 +207,7 @@ extension Coordinator {
     }
 
     func pause(_ job: Job) {
-        endTurn(of: job)
+        leaveQueues(of: job)
         let longest = min(Self.pauseMax, 2 << UInt64(min(job.failures, 8)))
         job.phase = .pausing(
             until: environment.now + .milliseconds(Int64(1 + random.below(longest))))
