@@ -32,7 +32,8 @@ public struct LatencyHistogram: Sendable {
     /// For each power of two, from 16 on, how many durations took fewer nanoseconds than that.
     public func counts(below powers: ClosedRange<Int>) -> [UInt64] {
         invariant((4...37).contains(powers.lowerBound), "these durations share no bucket's end")
-        var (seen, next): (UInt64, Int) = (0, 0)
+        var seen: UInt64 = 0
+        var next = 0
         return powers.map { power in
             let end = min(buckets.count, Self.index(of: 1 << UInt64(power)))
             while next < end {

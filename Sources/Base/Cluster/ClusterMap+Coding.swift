@@ -129,9 +129,11 @@ extension ClusterMap {
             }
             ranges.append((id, SlotRange(HashSlot(first), HashSlot(last))))
         }
-        let (epoch, lastNode): (UInt64, UInt16) = (try reader.read(), try reader.read())
+        let epoch: UInt64 = try reader.read()
+        let lastNode: UInt16 = try reader.read()
         let (founders, leaving) = (try Self.readIDs(&reader), try Self.readIDs(&reader))
-        let (revision, factor): (UInt64, UInt8) = (try reader.read(), try reader.read())
+        let revision: UInt64 = try reader.read()
+        let factor: UInt8 = try reader.read()
         for at in members.indices {
             let flags: UInt8 = try reader.read()
             guard flags <= 7 else { throw .invalid("flags of a member") }

@@ -10,7 +10,9 @@ public struct ClusterSettings: Equatable, Sendable {
         public let values: [String: [UInt8]]
 
         public init(base: UInt64, token: UInt64, values: [String: [UInt8]]) {
-            (self.base, self.token, self.values) = (base, token, values)
+            self.base = base
+            self.token = token
+            self.values = values
         }
 
         func encode(into buffer: inout ByteBuffer) {
@@ -20,7 +22,8 @@ public struct ClusterSettings: Equatable, Sendable {
         }
 
         init(from reader: inout ByteReader) throws(DecodeError) {
-            (base, token) = (try reader.readVarint(), try reader.read())
+            base = try reader.readVarint()
+            token = try reader.read()
             values = try ClusterSettings.values(from: &reader)
         }
     }
@@ -78,11 +81,13 @@ public struct ClusterSettings: Equatable, Sendable {
     private static func values(from reader: inout ByteReader) throws(DecodeError) -> [String:
         [UInt8]]
     {
-        var (values, previous) = ([String: [UInt8]](), "")
+        var values: [String: [UInt8]] = [:]
+        var previous = ""
         for _ in 0..<(try reader.readCount()) {
             let name = try ClusterMap.readText(&reader)
             guard name > previous else { throw .invalid("order of the settings") }
-            (values[name], previous) = (try reader.readLengthPrefixed().copied, name)
+            values[name] = try reader.readLengthPrefixed().copied
+            previous = name
         }
         return values
     }

@@ -112,7 +112,8 @@ extension ClusterMap {
             next = epoch
         case .configure(let change):
             guard let changed = settings.applying(change) else { return nil }
-            (settings, next) = (changed, epoch)
+            settings = changed
+            next = epoch
         case .place, .settled, .replicate, .describe, .away, .split, .drain:
             next = epoch
             revision += 1

@@ -94,7 +94,9 @@ extension ClusterMap {
         guard Self.areVoters(voters, atMost: Self.membersMax) else { return nil }
         return groups(placing: id) {
             guard (term, since) > ($0.term, $0.since) else { return }
-            ($0.voters, $0.since, $0.term) = (voters, since, term)
+            $0.voters = voters
+            $0.since = since
+            $0.term = term
         }?.map {
             // Whoever leads a group has its keys.
             var group = $0

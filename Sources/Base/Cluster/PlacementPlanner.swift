@@ -486,7 +486,8 @@ public struct PlacementPlanner {
     private func move(
         _ at: Int, from source: UInt16, to receivers: [UInt16]
     ) -> Decision? {
-        let (group, own) = (groups[at], cost(of: source))
+        let group = groups[at]
+        let own = cost(of: source)
         let placement = group.placement
         guard !placement.isMoving, !splitting.contains(group.id),
             placement.target.count >= min(replicationFactor, machineCount),

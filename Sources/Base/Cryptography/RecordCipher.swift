@@ -79,7 +79,8 @@ public final class RecordCipher: @unchecked Sendable {
         invariant(
             rootKey.count == Digest.byteCount && seed.count == Digest.byteCount,
             "a key of the wrong length")
-        (self.rootKey, self.seed) = (rootKey, seed)
+        self.rootKey = rootKey
+        self.seed = seed
     }
 
     /// Seals the following records with a new key.

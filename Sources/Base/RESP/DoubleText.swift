@@ -67,7 +67,9 @@ private struct ShortestDigits {
 
     /// Swift's `description` has the shortest digits, and of those the closest: `0.001`, `12.5` or `1.25e-07`.
     init(_ magnitude: Double) {
-        var (isFraction, exponentSign, exponent) = (false, 0, 0)
+        var isFraction = false
+        var exponentSign = 0
+        var exponent = 0
         for byte in magnitude.description.utf8 {
             switch byte {
             case UInt8(ascii: "."): isFraction = true

@@ -9,10 +9,17 @@ public struct ClusterChange: Sendable {
 
         public init(_ done: Int, of total: Int, _ text: String) {
             self.total = max(1, total)
-            (self.done, self.text, isComplete) = (min(max(0, done), self.total), text, false)
+            self.done = min(max(0, done), self.total)
+            self.text = text
+            isComplete = false
         }
 
-        public init(result: String) { (done, total, text, isComplete) = (1, 1, result, true) }
+        public init(result: String) {
+            done = 1
+            total = 1
+            text = result
+            isComplete = true
+        }
     }
 
     /// Such as `drain n2`.
@@ -96,7 +103,8 @@ extension ClusterAdmin {
 
     /// Removes a node from every group and from the cluster, dead or alive.
     public func removeNode(_ name: String) async throws -> ClusterChange {
-        let (found, own) = (try await node(name), try await memberStatus())
+        let found = try await node(name)
+        let own = try await memberStatus()
         // A node closes its clients' connections when it is removed, so another one must tell.
         let observer =
             found.link == "myself"

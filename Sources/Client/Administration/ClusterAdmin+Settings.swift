@@ -18,7 +18,8 @@ extension ClusterAdmin {
     /// The directives that match any of the patterns, with each node's value. Passwords are hidden.
     public func settings(matching patterns: [String]) async throws -> JSON {
         let (replies, missing) = try await askAll(["CONFIG", "GET"] + patterns)
-        let (scopes, values) = (try await scopes(), replies.map { ReplyFields($0.reply).fields })
+        let scopes = try await scopes()
+        let values = replies.map { ReplyFields($0.reply).fields }
         let rows: [JSON] = Set(values.flatMap(\.keys)).sorted().map { name in
             func shown(_ value: String?) -> JSON {
                 if name == "otlp-endpoint" { return JSON(value.map(Self.withoutCredentials)) }
@@ -45,7 +46,8 @@ extension ClusterAdmin {
         async throws -> JSON
     {
         guard !pairs.isEmpty else { throw AdminError(.invalid, "no directive is named") }
-        let (own, scopes) = (try await memberStatus(), try await scopes())
+        let own = try await memberStatus()
+        let scopes = try await scopes()
         let local = pairs.filter { scopes[$0.name.lowercased()] != "cluster" }
         func command(_ pairs: [(name: String, value: String)]) -> [String] {
             ["CONFIG", "SET"] + pairs.flatMap { [$0.name, $0.value] }

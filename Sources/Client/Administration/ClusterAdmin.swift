@@ -34,7 +34,8 @@ public struct ClusterAdmin: Sendable {
     func askAll(_ words: [String], _ members: [NodeStatus.Member]) async throws -> (
         replies: [(node: String, reply: NodeReply)], missing: [String]
     ) {
-        var (replies, missing): ([(String, NodeReply)], [String]) = ([], [])
+        var replies: [(String, NodeReply)] = []
+        var missing: [String] = []
         for (member, outcome) in zip(members, try await link.ask(members, words)) {
             switch outcome {
             case .success(let reply): replies.append((member.name, reply))
@@ -48,7 +49,9 @@ public struct ClusterAdmin: Sendable {
     /// Asks every node that any reply names. It needs no majority.
     public func status() async throws -> ClusterStatus {
         let first = try await memberStatus()
-        var (replies, asked, pending) = ([NodeStatus](), Set<Int>(), first.members)
+        var replies: [NodeStatus] = []
+        var asked: Set<Int> = []
+        var pending = first.members
         while !pending.isEmpty {
             asked.formUnion(pending.map(\.number))
             for (member, outcome) in zip(pending, try await link.ask(pending, ["SKEIN.STATUS"])) {

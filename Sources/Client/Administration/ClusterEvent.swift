@@ -27,10 +27,12 @@ public struct ClusterEvent: Sendable {
         let parts = reply.elements
         guard parts.count == 3 else { return nil }
         let line = Array(parts[2].string.utf8)
-        (time, isWarning) = (max(0, parts[0].integer), parts[1].string == "warning")
+        time = max(0, parts[0].integer)
+        isWarning = parts[1].string == "warning"
         kind = String(decoding: line.prefix { $0 != 0x20 }, as: UTF8.self)
         details = Array(line.drop { $0 != 0x20 }.dropFirst())
-        (nodes, ids) = ([node], ["\(node)@\(time)"])
+        nodes = [node]
+        ids = ["\(node)@\(time)"]
         fields =
             Self.fields(in: details[...]) ?? [("reason", String(decoding: details, as: UTF8.self))]
         // A routine part of every move, which `replica-removed` reports.
@@ -120,7 +122,8 @@ public struct ClusterEvent: Sendable {
             }
             part.fields.removeAll { $0.name == "index" }
             recent.removeAll { part.time - events[$0.at].time > mergeWindow }
-            let (group, database) = (part["group"], part["db"])
+            let group = part["group"]
+            let database = part["db"]
             guard
                 let found = recent.firstIndex(where: {
                     !$0.groups.contains(group) && events[$0.at]["db"] == database
@@ -144,7 +147,8 @@ public struct ClusterEvent: Sendable {
 
     /// A sentence for people, without a full stop.
     public var message: String {
-        let (node, name) = (nodes[0], self["group"])
+        let node = nodes[0]
+        let name = self["group"]
         let group = name == "g0" ? "the system group" : "group \(name.dropFirst())"
         let address = self["addr"].isEmpty ? "" : " at \(self["addr"])"
         let user =

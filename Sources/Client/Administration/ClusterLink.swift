@@ -32,7 +32,8 @@ public struct AdminError: Error, CustomStringConvertible {
     public let description: String
 
     public init(_ kind: Kind, _ description: String) {
-        (self.kind, self.description) = (kind, description)
+        self.kind = kind
+        self.description = description
     }
 
     /// Interprets an error reply.

@@ -154,7 +154,8 @@ public struct ClusterStatus: Sendable {
         let voters = known?.voters ?? group.voters
         // During a membership change, the old voters need a majority too.
         let quorums = [voters, known?.outgoing ?? []].filter { !$0.isEmpty }
-        var (inSync, problems): ([Int], [String]) = ([], [])
+        var inSync: [Int] = []
+        var problems: [String] = []
         for voter in Set(quorums.joined()).sorted() {
             if let problem = problem(of: voter, replicas, leader: leader) {
                 problems.append("\(name(of: voter)) \(problem)")

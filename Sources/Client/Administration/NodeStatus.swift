@@ -86,8 +86,11 @@ public struct NodeStatus: Sendable {
     /// Parses the lines of the reply, with numbers given as text; nil if they are not a SKEIN.STATUS reply.
     public init?(_ lines: [[String: String]]) {
         guard let own = lines.first, own["kind"] == "self" else { return nil }
-        (number, mapVersion) = (own.integer("number"), own.integer("map-version"))
-        (cluster, state, reason) = (own.text("cluster"), own.text("state"), own.text("reason"))
+        number = own.integer("number")
+        mapVersion = own.integer("map-version")
+        cluster = own.text("cluster")
+        state = own.text("state")
+        reason = own.text("reason")
         httpPort = own.integer("http-port") > 0 ? own.integer("http-port") : nil
         storage = own["storage-engine"].map {
             Storage(
@@ -96,13 +99,13 @@ public struct NodeStatus: Sendable {
                 misses: own.integer("misses"), loadP99: own.integer("load-p99"))
         }
         relayed = own.words("relayed")
-        (fileDiffers, settingsVersion) = (
-            own.words("file-differs"), own.integer("settings-version")
-        )
+        fileDiffers = own.words("file-differs")
+        settingsVersion = own.integer("settings-version")
         replicationFactor = own.integer("replication-factor")
         replicasPossible = own.integer("replicas-possible")
         replicasWanted = own.integer("replicas-wanted")
-        (refusals, hasImporter) = (own.words("refusals"), own.integer("importer") == 1)
+        refusals = own.words("refusals")
+        hasImporter = own.integer("importer") == 1
         scarceMachines = own.integer("scarce-hosts")
         for line in lines { add(line) }
     }

@@ -86,7 +86,8 @@ public struct ChangeStream: AsyncSequence, Sendable {
                 do {
                     let page = try await stream.client.changes(
                         prefix: stream.prefix, after: cursor, waitingUpTo: .seconds(2))
-                    (fetched, cursor) = (page.changes[...], page.cursor)
+                    fetched = page.changes[...]
+                    cursor = page.cursor
                 } catch  where Task.isCancelled { return nil }
             }
             return fetched.removeFirst()

@@ -52,14 +52,14 @@ struct CommandTrace: Sendable {
         guard let span else { return nil }
         span.attributes["server.address"] = node.host
         span.attributes["server.port"] = node.port
-        let (sent, parent) = (DefaultTracerClock.now.nanosecondsSinceEpoch, span.context)
+        let sent = DefaultTracerClock.now.nanosecondsSinceEpoch
+        let parent = span.context
         return (
             .random(in: 0 ... .max),
             { [name] report in
                 let phases = report.map { UInt64(clamping: $0.integer ?? 0) * 1000 }
-                let (total, now) = (
-                    phases.reduce(0, +), DefaultTracerClock.now.nanosecondsSinceEpoch
-                )
+                let total = phases.reduce(0, +)
+                let now = DefaultTracerClock.now.nanosecondsSinceEpoch
                 // Only durations come from the node, so its clock does not matter. The network gets equal time each way.
                 var time = sent + (max(now, sent + total) - sent - total) / 2
                 let tracer = InstrumentationSystem.tracer

@@ -58,7 +58,8 @@ final class Connection: Sendable {
     /// Sends a request, and waits until all replies are there or the connection ends.
     func send(_ request: Request) async -> Delivery {
         let promise = channel.eventLoop.makePromise(of: Delivery.self)
-        let (handler, loop) = (handler, channel.eventLoop)
+        let handler = handler
+        let loop = channel.eventLoop
         loop.execute { handler.value.send(request, promise) }
         do {
             return try await withTaskCancellationHandler {

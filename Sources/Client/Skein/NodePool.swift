@@ -83,7 +83,8 @@ final class NodePool: Sendable {
         Task { await self.askForLeaders(over: next) }
         return state.withLockedValue { state in
             if let pinned = state.pinned, pinned.isOpen { return pinned }
-            (state.pinned, state.hasConnected) = (next, true)
+            state.pinned = next
+            state.hasConnected = true
             return next
         }
     }

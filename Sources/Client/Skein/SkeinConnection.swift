@@ -148,7 +148,8 @@ extension SkeinClient {
         let attempts = Attempts(pool: pool, sessions: nil, deadline: .now + configuration.timeout)
         var attempt = 0
         while true {
-            var (reason, isSent) = ("the watched keys kept changing", false)
+            var reason = "the watched keys kept changing"
+            var isSent = false
             do {
                 let replies = try await withConnection { connection -> [Reply]? in
                     if case .error(let error) = try await connection.pipeline([

@@ -96,7 +96,8 @@ extension SkeinClient {
 
     /// Renews a lock three times per `expiry`. Returns when it is lost, or a renewal is overdue.
     private static func keep(_ lock: SkeinLock, expiry: Duration) async throws {
-        var (validUntil, pause) = (ContinuousClock.now + expiry * 0.9, expiry / 3)
+        var validUntil = ContinuousClock.now + expiry * 0.9
+        var pause = expiry / 3
         while true {
             try await Task.sleep(for: pause)
             let sent = ContinuousClock.now

@@ -49,7 +49,8 @@ extension Coordinator {
     private func decide(_ job: Job, _ attempt: Attempt, reply: Reply, withMessages response: Reply)
     {
         var step = TransactionStep(.decide, attempt.id)
-        (step.others, step.once) = (attempt.others, job.once)
+        step.others = attempt.others
+        step.once = job.once
         var bytes = ByteBuffer()
         step.encode(into: &bytes)
         if job.once != nil, reply.count <= ReplicationLimits.keptReplyBytesMax {

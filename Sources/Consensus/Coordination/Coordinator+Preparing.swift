@@ -164,7 +164,8 @@ extension Coordinator {
         -> TransactionStep
     {
         var step = TransactionStep(.prepare, attempt.id)
-        (step.home, step.slotsEnd) = (attempt.home, attempt.environment.slotsEnds[group] ?? 0)
+        step.home = attempt.home
+        step.slotsEnd = attempt.environment.slotsEnds[group] ?? 0
         step.importID = job.importID
         if waits { step.options.insert(.waits) }
         if attempt.isShared { step.options.insert(.shares) }

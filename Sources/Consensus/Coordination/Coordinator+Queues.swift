@@ -15,11 +15,13 @@ extension Coordinator {
 
     /// Begins a job, or begins it again after a wait.
     func start(_ job: Job) {
-        (job.startedAt, job.failures) = (environment.now, 0)
+        job.startedAt = environment.now
+        job.failures = 0
         guard job.mayBeUnlocked, job.isReadOnly || job.waitsUntil != nil else {
             return enqueue(job)
         }
-        (job.wasUnlocked, job.unlockedAttemptsLeft) = (true, Self.unlockedAttemptsMax)
+        job.wasUnlocked = true
+        job.unlockedAttemptsLeft = Self.unlockedAttemptsMax
         attemptUnlocked(job)
     }
 
@@ -53,7 +55,8 @@ extension Coordinator {
             follower.phase = .new
             due.append { [unowned self] in admit(follower) }
         }
-        (job.queue.keys, job.queue.followers) = ([], [])
+        job.queue.keys = []
+        job.queue.followers = []
         job.riders.forEach(leaveQueues)
     }
 
@@ -62,7 +65,8 @@ extension Coordinator {
     /// Takes the jobs along that wait only for this one, or for each other.
     func takeRiders(_ job: Job, _ attempt: Attempt) {
         guard !job.queue.followers.isEmpty, job.mayShare else { return }
-        var (next, passed) = (0, [UInt64: Int]())
+        var next = 0
+        var passed: [UInt64: Int] = [:]
         while next <= job.riders.count {
             for follower in (next == 0 ? job : job.riders[next - 1]).queue.followers {
                 passed[follower.number, default: 0] += 1
@@ -88,7 +92,8 @@ extension Coordinator {
         guard !job.riders.isEmpty else { return }
         if isSuspect { job.runsAlone = true }
         for rider in exchange(&job.riders, with: []) {
-            (rider.runsAlone, rider.committedReply) = (isSuspect, nil)
+            rider.runsAlone = isSuspect
+            rider.committedReply = nil
             if rider.queue.ahead > 0 {
                 rider.phase = .queued
                 watchDeadline(of: rider)

@@ -48,9 +48,14 @@ public final class Coordinator {
             origin: Origin, map: ClusterMap, slotsEnds: [GroupID: UInt16], now: Instant,
             date: Int64, timeout: Interval, unavailableGroups: [GroupID], replyBytesMax: Int
         ) {
-            (self.unavailableGroups, self.replyBytesMax) = (unavailableGroups, replyBytesMax)
-            (self.origin, self.map, self.slotsEnds) = (origin, map, slotsEnds)
-            (self.now, self.date, self.timeout) = (now, date, timeout)
+            self.unavailableGroups = unavailableGroups
+            self.replyBytesMax = replyBytesMax
+            self.origin = origin
+            self.map = map
+            self.slotsEnds = slotsEnds
+            self.now = now
+            self.date = date
+            self.timeout = timeout
         }
 
         func group(of key: Word) -> GroupID { GroupID(map.group(for: HashSlot.of(key: key.span))) }
@@ -102,7 +107,9 @@ public final class Coordinator {
         let then: ([StepReply]) -> Void
 
         init(_ groups: [GroupID], then: @escaping ([StepReply]) -> Void) {
-            (self.groups, self.then, missing) = (groups, then, groups.count)
+            self.groups = groups
+            self.then = then
+            missing = groups.count
             replies = Array(repeating: nil, count: groups.count)
         }
     }
@@ -166,7 +173,9 @@ public final class Coordinator {
     ) -> UInt64 {
         let job = Job(
             nextNumber(), request, kind, flags: flags, database: database, scriptSlots: scriptSlots)
-        (job.waitsUntil, job.isMonitored, job.user) = (waitsUntil, isMonitored, user)
+        job.waitsUntil = waitsUntil
+        job.isMonitored = isMonitored
+        job.user = user
         jobs[job.number] = job
         counts.commands += 1
         due.append { [unowned self] in start(job) }
@@ -234,7 +243,8 @@ public final class Coordinator {
 
     /// Ends pauses and waits, and the commands that have been running since `limit` or longer.
     public func tick(givingUpSince limit: Instant) {
-        let (now, timeout) = (environment.now, environment.timeout)
+        let now = environment.now
+        let timeout = environment.timeout
         let late = jobs.values.filter { $0.deadline(timeout) <= now }.sorted {
             $0.number < $1.number
         }
@@ -291,7 +301,8 @@ public final class Coordinator {
 
     /// Has a group execute a call as an ordinary write.
     func send(pop call: Call, then: @escaping (StepReply) -> Void) {
-        let (number, round) = (nextRound(), Round([call.group]) { then($0[0]) })
+        let number = nextRound()
+        let round = Round([call.group]) { then($0[0]) }
         round.isPop = true
         rounds[number] = round
         outbox.append(

@@ -88,7 +88,9 @@ final class Job {
         database: Int,
         scriptSlots: SlotRange
     ) {
-        (self.number, self.database, self.scriptSlots) = (number, database, scriptSlots)
+        self.number = number
+        self.database = database
+        self.scriptSlots = scriptSlots
         isTransaction = kind.isTransaction
         version = flags.contains(.resp3) ? .three : .two
         hasWaited = flags.contains(.hasWaited)
@@ -122,9 +124,13 @@ final class Job {
         self.members = members
         commands = members.map { $0.commands[0] }
         startedAt = now
-        (isTransaction, hasWaited, once) = (true, false, nil)
+        isTransaction = true
+        hasWaited = false
+        once = nil
         // Each command has its own.
-        (version, database, scriptSlots) = (.two, 0, .all)
+        version = .two
+        database = 0
+        scriptSlots = .all
     }
 
     var isReadOnly: Bool {

@@ -22,7 +22,8 @@ final class ScratchKeyspace {
     private let hash: SipHash
 
     init(hash: SipHash, scriptMemory: ScriptMemory) {
-        (self.hash, self.scriptMemory) = (hash, scriptMemory)
+        self.hash = hash
+        self.scriptMemory = scriptMemory
         context = CommandContext(
             keyspace: Keyspace(ranges: [.all], hash: hash, limits: EncodingLimits()))
         context.mode = .apply
@@ -74,7 +75,8 @@ final class ScratchKeyspace {
     }
 
     func beginReply(to command: Command, limit: Int) {
-        (context.database, context.lookedAt) = (command.database, 0)
+        context.database = command.database
+        context.lookedAt = 0
         context.reply.version = command.version
         context.isInScript = command.isInScript
         context.reply.limitReply(to: limit)

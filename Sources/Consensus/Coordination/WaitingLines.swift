@@ -20,7 +20,10 @@ struct WaitingLines {
         /// The round of its peeks; nil while its first job tries.
         var round: UInt32?
 
-        init(_ subject: Subject, keys: [Word]) { (self.subject, self.keys) = (subject, keys) }
+        init(_ subject: Subject, keys: [Word]) {
+            self.subject = subject
+            self.keys = keys
+        }
     }
 
     fileprivate var bySubject: [Subject: Line] = [:]
@@ -42,7 +45,8 @@ extension Coordinator {
     /// - Parameter reply: instead of nil.
     public func endWait(of number: UInt64, with reply: [UInt8]? = nil) -> Bool {
         guard let job = jobs[number], job.waitsUntil != nil else { return false }
-        (job.waitsUntil, job.unserved) = (Instant(nanoseconds: .min), reply)
+        job.waitsUntil = Instant(nanoseconds: .min)
+        job.unserved = reply
         if case .waiting = job.phase { wait(job) }
         return true
     }
@@ -57,7 +61,8 @@ extension Coordinator {
         guard let until = job.waitsUntil, environment.now < until else {
             return finish(job, job.unserved ?? .nullArray(job.version))
         }
-        (job.phase, job.hasWaited) = (.waiting, true)
+        job.phase = .waiting
+        job.hasWaited = true
         watchDeadline(of: job)
         if let line = job.line { return peek(line) }
         let peeks = job.commands[0].peeks

@@ -297,7 +297,8 @@ public struct Hello: Equatable, Sendable {
         processBytes = Int(clamping: try reader.readVarint())
         hotBytes = Int(clamping: try reader.readVarint())
         skipList = try CommandPosition.readList(from: &reader)
-        (tlsPort, redirects.tlsPort) = (try reader.read(), try reader.read())
+        tlsPort = try reader.read()
+        redirects.tlsPort = try reader.read()
         settingsVersion = try reader.readVarint()
         machine = try Hello.text(reader.readLengthPrefixed())
     }

@@ -20,7 +20,10 @@ public struct LoadReport: Equatable, Sendable {
         /// The printable names of two of them.
         public let keys: String
 
-        public init(_ kind: Kind, keys: String) { (self.kind, self.keys) = (kind, keys) }
+        public init(_ kind: Kind, keys: String) {
+            self.kind = kind
+            self.keys = keys
+        }
     }
 
     /// So many reports fit one frame.

@@ -63,7 +63,8 @@ struct GroupIndex {
                 bound || bytesSincePoint >= WALLimits.pointBytes
                 || place.offset - Int(point.offset) >= WALLimits.pointDistance
         } else {
-            (needed, bound) = (true, true)
+            needed = true
+            bound = true
         }
         truncatedSinceAppend = false
         if needed {

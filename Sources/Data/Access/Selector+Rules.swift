@@ -70,15 +70,16 @@ extension Selector {
 
     private mutating func setAllCommands(_ isAllowed: Bool) {
         commands = commands.map { _ in isAllowed }
-        (firstArguments, deniedByName) = ([:], [])
+        firstArguments = [:]
+        deniedByName = []
         commandRules = [Word((isAllowed ? "+@all" : "-@all").utf8)]
     }
 
     /// - Parameter rule: `+` or `-`, then `@category`, `command` or `command|word`, in lower case.
     private mutating func setCommands(_ rule: Word) throws(AccessError) {
-        let (isAllowed, name, bar) = (
-            rule[0] == UInt8(ascii: "+"), rule.dropFirst(), UInt8(ascii: "|")
-        )
+        let isAllowed = rule[0] == UInt8(ascii: "+")
+        let name = rule.dropFirst()
+        let bar = UInt8(ascii: "|")
         let parts = name.split(separator: bar, omittingEmptySubsequences: false)
         func text(_ bytes: some Collection<UInt8>) -> String {
             String(decoding: bytes, as: UTF8.self)

@@ -21,7 +21,9 @@ public struct Denial: Equatable, Sendable {
     let position: Int
 
     public init(_ kind: Kind, _ object: Word, at position: Int = 0) {
-        (self.kind, self.object, self.position) = (kind, object, position)
+        self.kind = kind
+        self.object = object
+        self.position = position
     }
 
     /// The error for a client that is logged in as `user`.

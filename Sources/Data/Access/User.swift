@@ -95,7 +95,8 @@ public final class User: Sendable {
     public let isUnrestricted: Bool
 
     init(_ name: Word, _ rules: Rules) {
-        (self.name, self.rules) = (name, rules)
+        self.name = name
+        self.rules = rules
         number = max(1, Digest.sha256(name).prefix(7).reduce(0) { $0 << 8 | UInt64($1) })
         isUnrestricted = rules.selectors.contains(where: \.permitsEverything)
     }

@@ -25,7 +25,9 @@ public struct AllocationBudget: Sendable {
         public var hard: Int
 
         public init(term: UInt64, soft: Int, hard: Int) {
-            (self.term, self.soft, self.hard) = (term, soft, hard)
+            self.term = term
+            self.soft = soft
+            self.hard = hard
         }
 
         public func encode(into bytes: inout ByteBuffer) {
@@ -66,7 +68,10 @@ public struct AllocationBudget: Sendable {
     public var hasRefused = false
     public var speculation = SpeculationMeter()
 
-    public init(term: UInt64 = 0, count: Int = 0) { (self.term, self.count) = (term, count) }
+    public init(term: UInt64 = 0, count: Int = 0) {
+        self.term = term
+        self.count = count
+    }
 
     /// The ceilings that let the count grow by so many bytes from now on.
     public func ceilings(inTerm term: UInt64, soft: Int, hard: Int) -> Ceilings {
@@ -77,7 +82,10 @@ public struct AllocationBudget: Sendable {
 
     public mutating func beginEntry(with ceilings: Ceilings?) {
         self.ceilings = ceilings
-        if let ceilings, ceilings.term != term { (term, count) = (ceilings.term, 0) }
+        if let ceilings, ceilings.term != term {
+            term = ceilings.term
+            count = 0
+        }
     }
 
     /// Whether commands that are still in flight have used up what `maxmemory` left.

@@ -20,5 +20,8 @@ public final class RemoteCalls {
     public init(_ isRemote: @escaping (Request, CommandSpec) -> Bool) { self.isRemote = isRemote }
 
     /// The script goes on with this reply when it is resumed.
-    public func respond(_ reply: [UInt8]) { (question, self.reply) = (nil, reply) }
+    public func respond(_ reply: [UInt8]) {
+        question = nil
+        self.reply = reply
+    }
 }

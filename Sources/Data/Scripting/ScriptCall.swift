@@ -37,7 +37,8 @@ public struct ScriptCall {
     func allowing(_ flags: ScriptFlags) -> ScriptCall {
         guard flags.contains(.allowOOM) else { return self }
         var copy = self
-        (copy.growthError, copy.allowsOOM) = (nil, true)
+        copy.growthError = nil
+        copy.allowsOOM = true
         return copy
     }
 }

@@ -213,7 +213,8 @@ struct ScriptCommands: ~Copyable {
 
     /// Whether the script's user may run the command; nil if there is no such command.
     func permits(_ arguments: UnsafeBufferPointer<skein_text>) -> Bool? {
-        var (words, bytesLeft) = ([[UInt8]](), 1 << 20)
+        var words: [[UInt8]] = []
+        var bytesLeft = 1 << 20
         // The arguments may be one long string, thousands of times.
         for i in 0..<(call.user == nil ? min(arguments.count, 2) : arguments.count) {
             words.append(unsafe arguments[i].span.extracting(first: max(128, bytesLeft)).copied)

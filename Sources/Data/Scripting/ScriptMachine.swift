@@ -128,7 +128,10 @@ public struct ScriptMachine: ~Copyable {
             let keyCount = try Self.keyCount(
                 of: request, misspelt: "ERR Bad number of keys provided")
             let mayWrite = try Self.mayWrite(call, flags)
-            if generation != self.generation { (functions, self.generation) = (nil, generation) }
+            if generation != self.generation {
+                functions = nil
+                self.generation = generation
+            }
             let interpreter = try use(functions, SKEIN_FUNCTIONS)
             functions = interpreter
             interpreter.prepareCall(

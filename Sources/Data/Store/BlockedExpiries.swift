@@ -54,7 +54,8 @@ struct BlockedExpiries: ~Copyable {
     /// One of the `count` items, in no particular order. O(blocks).
     func item(at position: Int) -> Item {
         invariant(position >= 0 && position < count, "no such expiry")
-        var (block, rest) = (0, position)
+        var block = 0
+        var rest = position
         while unsafe rest >= blocks![block].count {
             rest -= unsafe blocks![block].count
             block += 1
@@ -192,7 +193,8 @@ struct BlockedExpiries: ~Copyable {
             invariant(count == 0 && bytes == 0, "expiries without blocks")
             return
         }
-        var (items, total) = (0, Self.tablesBytes)
+        var items = 0
+        var total = Self.tablesBytes
         var first: Int?
         for block in 0..<Self.blockCount {
             unsafe blocks[block].checkInvariants()

@@ -203,7 +203,9 @@ public struct Keyspace: ~Copyable {
     /// Sets what a command's effect depends on besides its keys, for one that was served earlier. The caller must set
     /// the true values again right after the command.
     public mutating func pretend(time: Int64, ahead: Int64, limits: EncodingLimits) {
-        (self.time, self.ahead, self.limits) = (time, ahead, limits)
+        self.time = time
+        self.ahead = ahead
+        self.limits = limits
     }
 
     /// Returns to the initial state: no keys, and log time 0. Used before replaying a log from its

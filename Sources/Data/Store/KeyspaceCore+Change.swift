@@ -61,7 +61,8 @@ extension KeyspaceCore {
     /// any later overwrite, and a rollback releases the stub.
     @discardableResult
     func spill(_ item: Item, at site: Keyspace.Site, to tier: ColdTier) -> Item {
-        let (open, isRaw) = (OpenItem(item, ChangePermit()), item.isRaw)
+        let open = OpenItem(item, ChangePermit())
+        let isRaw = item.isRaw
         let stub = ColdValue(item, in: tier)
         discardValue(open, site)
         let before = item.heapBytes

@@ -31,7 +31,8 @@ public final class ColdTier {
         /// For tests: also the smallest values, so that all commands meet cold ones.
         public static var spillingEverything: Limits {
             var limits = Limits()
-            (limits.valueBytes, limits.spillsEverything) = (1...limits.valueBytes.upperBound, true)
+            limits.valueBytes = 1...limits.valueBytes.upperBound
+            limits.spillsEverything = true
             limits.returningBytesMax = limits.valueBytes.upperBound
             return limits
         }
@@ -95,7 +96,9 @@ public final class ColdTier {
     public init(
         _ store: any ValueStore, limits: Limits = Limits(), abort: @escaping (String) -> Never
     ) {
-        (self.store, self.limits, self.abort) = (store, limits, abort)
+        self.store = store
+        self.limits = limits
+        self.abort = abort
     }
 
     /// Bytes of the values that wait for the store or for a command.
@@ -142,7 +145,8 @@ public final class ColdTier {
         releasedBytes += value.length
         // Stores reuse space by themselves, but only as they are written to.
         guard releasedBytes > max(Self.reclaimedBytesMin, 2 * storedBytes) else { return }
-        (writes.wantsReclaim, releasedBytes) = (true, 0)
+        writes.wantsReclaim = true
+        releasedBytes = 0
     }
 
     /// Whether the write buffer has more than twice its limit, which only commands that change cold values can cause.
@@ -211,7 +215,8 @@ public final class ColdTier {
         case .written(let error):
             writes.written(isFull: error != nil, now: now)
             if error == .full, releasedBytes > 0 {
-                (writes.wantsReclaim, releasedBytes) = (true, 0)
+                writes.wantsReclaim = true
+                releasedBytes = 0
             }
             if let error, error != .full { throw error }
         case .deleted(let error):

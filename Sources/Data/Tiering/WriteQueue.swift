@@ -58,7 +58,8 @@ struct WriteQueue {
 
     mutating func takeCommands(into commands: inout [StoreCommand], now: Instant) {
         if !isPutting, !batches.isEmpty, now >= putAt {
-            (isPutting, sealedCount) = (true, max(1, sealedCount))
+            isPutting = true
+            sealedCount = max(1, sealedCount)
             commands.append(.put(batches[0]))
         }
         let reclaims =
@@ -67,7 +68,10 @@ struct WriteQueue {
         let ids = Array(deletions.suffix(Self.deletionsPerCommand))
         deletions.removeLast(ids.count)
         if deletions.isEmpty { deletions = [] }
-        if reclaims { (wantsReclaim, reclaimAt) = (false, now + Self.reclaimInterval) }
+        if reclaims {
+            wantsReclaim = false
+            reclaimAt = now + Self.reclaimInterval
+        }
         deleting = (ids, reclaims)
         commands.append(.delete(ids, reclaimsSpace: reclaims))
     }

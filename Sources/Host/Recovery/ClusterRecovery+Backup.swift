@@ -81,7 +81,8 @@ extension ClusterRecovery.Plan {
         }
         let founding = try ClusterRecovery.Founding(
             after: old, by: node, boots: 0, epoch: 1, seed: seed)
-        (map, records) = (founding.map, founding.records)
+        map = founding.map
+        records = founding.records
         let groupIDs = [GroupID.system] + old.groups.map { GroupID($0.id) }
         groups = groupIDs.map { id in
             RecoveryGroup(id, nil, newest: snapshots.filter { $0.group == id }.max())

@@ -186,7 +186,10 @@ extension ClusterRecovery.Plan {
         _ seed: UInt64
     ) throws(ClusterRecoveryError) {
         let owner = try DirectoryOwner(log.nodeRecords)
-        let (history, old, member, recovered) = (owner.history, owner.map, owner.member, log.groups)
+        let history = owner.history
+        let old = owner.map
+        let member = owner.member
+        let recovered = log.groups
         guard !member.isWitness else {
             throw .unusable(
                 "\(member.name) is a witness and has no keys: use another node's directory, or restore a backup"

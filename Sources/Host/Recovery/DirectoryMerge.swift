@@ -102,7 +102,8 @@ public struct DirectoryMerge {
     ) throws {
         var recovery = ClusterRecovery(plan, in: &empty)
         for choice in choices {
-            let (group, start) = (choice.replica.group, choice.replica.start)
+            let group = choice.replica.group
+            let start = choice.replica.start
             recovery.wal.hardState(group: group, term: choice.replica.term, vote: nil)
             if start.index > 0 {
                 recovery.wal.start(
@@ -269,7 +270,9 @@ public struct DirectoryMerge {
 extension RecoveryGroup {
     /// A group whose replica was copied into an empty log.
     fileprivate init(copying replica: RemainingDirectory.Replica) {
-        (id, isKnown, vote) = (replica.group, true, nil)
+        id = replica.group
+        isKnown = true
+        vote = nil
         snapshotIndex = replica.snapshot?.id.index ?? 0
         firstIndex = replica.start.index + 1
         (logEnd, end, endTerm) = (replica.end.index, replica.end.index, replica.end.term)

@@ -8,7 +8,8 @@ public final class RDBExport {
         let output: (Span<UInt8>) -> Void
 
         init(_ writer: RDBWriter, _ output: @escaping (Span<UInt8>) -> Void) {
-            (self.writer, self.output) = (writer, output)
+            self.writer = writer
+            self.output = output
         }
 
         func write(_ records: Span<UInt8>) {

@@ -57,12 +57,15 @@ public final class RemainingDirectory {
         lastSlot: @escaping SlotReader
     ) throws(ClusterRecoveryError) {
         let owner = try DirectoryOwner(log.nodeRecords)
-        (history, map, member) = (owner.history, owner.map, owner.member)
+        history = owner.history
+        map = owner.map
+        member = owner.member
         hasGaps =
             log.wasCut || log.lacksWritten || !history.distrusted.isEmpty
             || history.running?.mayLackEntries(on: 0) == true
         self.snapshots = snapshots.filter(owner.isOwn)
-        (self.files, self.lastSlot) = (files, lastSlot)
+        self.files = files
+        self.lastSlot = lastSlot
         groups = log.groups
         index = log.takeWriter()
     }

@@ -105,7 +105,8 @@ public enum ServerCommand {
 
     /// What would otherwise be noticed late, or only by the gateway.
     private static func checkFiles(_ configuration: Configuration) throws {
-        let (audit, gateway) = (configuration.access.auditFile, configuration.gateway)
+        let audit = configuration.access.auditFile
+        let gateway = configuration.gateway
         let folder = audit.lastIndex(of: "/").map { String(audit[...$0]) } ?? "."
         if !audit.isEmpty, access(access(audit, F_OK) == 0 ? audit : folder, W_OK) != 0 {
             throw NodeStartError("audit-log-file: \(currentError("write", audit))")

@@ -130,7 +130,8 @@ public final class SQLiteStore: ValueStore {
 
     /// Creates a database in an empty directory.
     public init(directory: String) throws(ValueStoreError) {
-        let (api, path) = (try API(), directory + "/values.db")
+        let api = try API()
+        let path = directory + "/values.db"
         self.path = path
         let writer = try Connection(
             api, path: path,
@@ -147,7 +148,8 @@ public final class SQLiteStore: ValueStore {
                     api, path: path, setUp: "PRAGMA synchronous = OFF",
                     statements: ["SELECT value FROM cold WHERE id = ?"]))
         }
-        (writers, self.readers) = (Monitor([writer]), Monitor(readers))
+        writers = Monitor([writer])
+        self.readers = Monitor(readers)
     }
 
     private func borrow<Result>(

@@ -108,7 +108,8 @@ extension Engine {
             }
         case .loads:
             guard try peers.sender(over: index, &context) != nil else { return }
-            var (reader, reports) = (ByteReader(frame.body), [LoadReport]())
+            var reader = ByteReader(frame.body)
+            var reports: [LoadReport] = []
             while reader.remaining > 0 { reports.append(try LoadReport(from: &reader)) }
             membership.note(reports)
         default:

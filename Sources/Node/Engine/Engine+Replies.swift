@@ -16,7 +16,8 @@ extension Engine {
         var replies = ReplyBatch()
         swap(&replies, &spareReplies)
         groups.replicas[group].takeReplies(&replies)
-        let (isLeader, own) = (groups.replicas[group].isLeader, context.origin)
+        let isLeader = groups.replicas[group].isLeader
+        let own = context.origin
         // Bytes that were removed from the front.
         var gone = 0
         for at in replies.list.indices {

@@ -72,7 +72,8 @@ public struct Engine: ~Copyable {
         do { context.access.users = try UserTable(configuration) } catch {
             throw .users(error.description)
         }
-        let (wasCut, lacksWritten) = (recovered.wasCut, recovered.lacksWritten)
+        let wasCut = recovered.wasCut
+        let lacksWritten = recovered.lacksWritten
         let membership = Membership(
             beginning, machine: machine, lacksWritten: lacksWritten, &context)
         clients = Clients(
@@ -220,7 +221,8 @@ public struct Engine: ~Copyable {
     public mutating func shutdown(now: ClockReading) {
         guard !context.isShuttingDown else { return }
         context.now = now
-        (context.isShuttingDown, context.hasMoreWork) = (true, true)
+        context.isShuttingDown = true
+        context.hasMoreWork = true
         self.shutdown.begin(now: now.boot)
         context.log(.notice, "shutdown")
         for group in groups.replicas.ids where groups.replicas[group].isLeader {

@@ -174,7 +174,8 @@ extension Groups {
     /// The function's name, or the script's digest.
     private mutating func nameOfScript(in group: GroupID) -> String {
         let command = replicas[group].scripts.commandOfScript()
-        let (kind, name) = (String(decoding: command[0], as: UTF8.self), command[1])
+        let kind = String(decoding: command[0], as: UTF8.self)
+        let name = command[1]
         guard ["eval", "eval_ro"].contains(kind.lowercased()) else {
             return String(decoding: name, as: UTF8.self)
         }

@@ -98,7 +98,8 @@ extension Membership {
         (hello.zone, hello.machine) = (me.zone, me.machine)
         hello.tlsPort = UInt16(me.tls.port)
         hello.settingsVersion = settings.version ?? 0
-        (hello.maxMemory, hello.hotBytes) = (context.dataBytesMax, context.hotBytesMax ?? 0)
+        hello.maxMemory = context.dataBytesMax
+        hello.hotBytes = context.hotBytesMax ?? 0
         hello.processBytes = context.capacity.announcedBytes
         hello.isMemoryFull = context.capacity.isAnnouncedFull
         hello.refusesForMemory = context.capacity.announcedRefusal == .memory

@@ -34,7 +34,8 @@ extension Membership {
         for transfer in plan.transfers(atMost: EngineLimits.plannedMovesMax)
         where transfer.source == id.raw {
             leadsTooMany = true
-            let (group, next) = (GroupID(transfer.group), NodeID(transfer.target))
+            let group = GroupID(transfer.group)
+            let next = NodeID(transfer.target)
             // Check that the transfer pays off even if the other nodes cannot carry out theirs.
             guard handedOver < transfersAtOnce(control.replicas), plan.pays(transfer),
                 control.replicas.contains(group),

@@ -26,8 +26,11 @@ public struct ClusterView {
         public let space: LogSpace
 
         public init(id: NodeID, hello: Hello?, isLinked: Bool, isReplaced: Bool, space: LogSpace) {
-            (self.id, self.hello, self.space) = (id, hello, space)
-            (self.isLinked, self.isReplaced) = (isLinked, isReplaced)
+            self.id = id
+            self.hello = hello
+            self.space = space
+            self.isLinked = isLinked
+            self.isReplaced = isReplaced
         }
     }
 

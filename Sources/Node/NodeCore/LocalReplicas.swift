@@ -75,9 +75,9 @@ public struct WriteBackpressure {
         isBatching: Bool
     ) {
         self.awaitsMemory = awaitsMemory
-        (self.throttledGroup, self.batchUntil, self.isBatching) = (
-            throttledGroup, batchUntil, isBatching
-        )
+        self.throttledGroup = throttledGroup
+        self.batchUntil = batchUntil
+        self.isBatching = isBatching
     }
 
     /// Whether the group takes no writes now.

@@ -139,9 +139,8 @@ public struct NodeContext: ~Copyable {
         encodings.zsetMaxListpackEntries = configuration.encodings.sortedSetEntries
         encodings.zsetMaxListpackValue = configuration.encodings.sortedSetValueBytes
         // XADD copies a block, so Redis's "no limit" is not possible.
-        let (bytes, entries) = (
-            configuration.encodings.streamNodeBytes, configuration.encodings.streamNodeEntries
-        )
+        let bytes = configuration.encodings.streamNodeBytes
+        let entries = configuration.encodings.streamNodeEntries
         encodings.streamNodeMaxBytes = bytes == 0 ? 1 << 16 : min(bytes, 1 << 16)
         encodings.streamNodeMaxEntries = entries == 0 ? 1 << 16 : min(entries, 1 << 16)
         encodings.hllSparseMaxBytes = min(configuration.encodings.hyperLogLogSparseBytes, 1 << 16)

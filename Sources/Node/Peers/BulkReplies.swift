@@ -47,7 +47,9 @@ struct BulkReplies: ~Copyable {
         let sequence: UInt64
 
         init(_ head: ReplyFrameHead, _ sequence: UInt64) {
-            (group, stream, self.sequence) = (head.group, head.stream, sequence)
+            group = head.group
+            stream = head.stream
+            self.sequence = sequence
         }
     }
 

@@ -64,7 +64,8 @@ extension Router {
     public func owner(of request: Request, _ kind: CommandKind, _ context: borrowing NodeContext)
         -> Owner
     {
-        var (owner, isOne): (GroupID?, Bool) = (nil, true)
+        var owner: GroupID?
+        var isOne = true
         kind.forEachCommand(of: request, database: 0, withConditions: true) { request, spec, _ in
             switch spec.scope {
             case .keyed, .everyGroup(.watch):

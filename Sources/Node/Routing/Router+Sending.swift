@@ -168,13 +168,13 @@ extension Router {
             start -= 1
         }
         // Many reads in a row wait for the same write.
-        var (previous, isAwaited): (UInt64, Bool) = (0, false)
+        var previous: UInt64 = 0
+        var isAwaited = false
         while start < replicas[group].placedReadCount, positions.count < most {
             let read = replicas[group].placedRead(at: start)
             if read.previous != previous {
-                (previous, isAwaited) = (
-                    read.previous, routes[group].writes.awaits(read.previous)
-                )
+                previous = read.previous
+                isAwaited = routes[group].writes.awaits(read.previous)
             }
             if !isAwaited { positions.append(start) }
             start += 1
@@ -191,7 +191,9 @@ extension Router {
         _ group: GroupID, to target: Leadership, _ peers: inout Peers,
         _ context: borrowing NodeContext
     ) {
-        let (peer, batchBytes, instant) = (target.node, context.limits.batchBytes, context.now.boot)
+        let peer = target.node
+        let batchBytes = context.limits.batchBytes
+        let instant = context.now.boot
         while routes[group].blocked.hasNews,
             peers.queuedBytes(in: .client, to: peer) < Self.linkQueueBytes
         {
@@ -237,7 +239,8 @@ extension Router {
             group: group.raw, term: target.term,
             stream: isRead ? routes[group].reads.stream : routes[group].writes.stream,
             position: isRead ? routes[group].reads.position : routes[group].writes.position)
-        let (origin, batchBytes) = (context.origin, context.limits.batchBytes)
+        let origin = context.origin
+        let batchBytes = context.limits.batchBytes
         peers.send(isRead ? .forwardRead : .forward, to: target.node, in: .client) {
             header.encode(into: &$0)
             _ = routes[group].takeRun(queue, origin: origin, limit: batchBytes, into: &$0)

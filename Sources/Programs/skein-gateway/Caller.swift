@@ -120,7 +120,8 @@ struct IPNetwork: Sendable, ExpressibleByArgument {
         guard let first = IPAddress(String(parts[0])),
             let bits = parts.count == 1 ? width : Int(parts[1]), (0...width).contains(bits)
         else { return nil }
-        (self.first, prefixBits) = (first, 128 - width + bits)
+        self.first = first
+        prefixBits = 128 - width + bits
     }
 
     func contains(_ address: IPAddress) -> Bool {

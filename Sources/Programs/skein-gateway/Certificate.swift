@@ -63,7 +63,8 @@ struct Certificate: Sendable {
         guard options.https || options.nodeTls, let chainFile = options.cert,
             let keyFile = options.key
         else { return nil }
-        let (callers, isPresented) = (options.callers, options.presentsCertificate)
+        let callers = options.callers
+        let isPresented = options.presentsCertificate
         let authorities = callers.areRequired || callers.nameUsers ? options.cacert : nil
         files = try WatchedFiles([chainFile, keyFile, authorities].compactMap { $0 }, logger) {
             let chain = try NIOSSLCertificate.fromPEMFile(chainFile).map(

@@ -102,8 +102,12 @@ final class Clients: Service, Sendable {
         node: String, secret: String?, _ settings: SkeinClient.Configuration, _ tokens: Tokens?,
         _ certificates: ClientCertificates, logger: Logger
     ) throws {
-        (self.node, self.secret, self.settings) = (node, secret, settings)
-        (self.tokens, self.certificates, self.logger) = (tokens, certificates, logger)
+        self.node = node
+        self.secret = secret
+        self.settings = settings
+        self.tokens = tokens
+        self.certificates = certificates
+        self.logger = logger
         anonymous = try Self.pair(node, settings, .anonymous, preamble: [], logger)
         revocations = Revocations(node: anonymous.node, secret: secret)
     }
@@ -199,7 +203,8 @@ final class Clients: Service, Sendable {
 
     /// The commands that tell the node who is calling.
     private func preamble(_ key: Key) throws -> [Command] {
-        var (verified, password): ([any CommandArgument], [UInt8]?) = ([], nil)
+        var verified: [any CommandArgument] = []
+        var password: [UInt8]?
         switch key.login.proof {
         case .nothing: break
         case .password(let bytes): password = bytes

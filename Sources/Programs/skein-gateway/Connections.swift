@@ -77,7 +77,9 @@ private final class UnauthenticatedBodyLimit: ChannelDuplexHandler, RemovableCha
 
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
         switch unwrapInboundIn(data) {
-        case .head: (received, parts) = (received + 1, 0)
+        case .head:
+            received += 1
+            parts = 0
         case .body where admitted != received:
             parts += 1
             guard parts <= Self.partsMax else { return context.close(promise: nil) }

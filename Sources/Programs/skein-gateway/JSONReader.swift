@@ -28,7 +28,8 @@ struct JSONReader {
             return .array(elements)
         }
         guard take("{") else { return try literal() }
-        var (fields, names) = ([(String, JSON)](), Set<[UInt8]>())
+        var fields: [(String, JSON)] = []
+        var names: Set<[UInt8]> = []
         try list(until: "}") { reader in
             guard reader.take("\"") else { throw Malformed() }
             let name = try reader.restOfString()

@@ -11,7 +11,10 @@ extension Metrics {
             _ field: String, _ name: String, _ help: String, _ kind: Exposition.Kind = .gauge,
             scale: Double = 1
         ) {
-            (self.field, self.name, self.kind, self.help) = (field, name, kind, help)
+            self.field = field
+            self.name = name
+            self.kind = kind
+            self.help = help
             self.scale = scale
         }
     }

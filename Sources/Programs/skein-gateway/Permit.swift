@@ -35,9 +35,10 @@ final class Permit: Sendable {
         _ pair: Clients.Pair, _ caller: Caller?, _ revocations: Revocations, since version: Int64?,
         recheck: @escaping Check
     ) {
-        (self.pair, self.caller, self.revocations, self.recheck) = (
-            pair, caller, revocations, recheck
-        )
+        self.pair = pair
+        self.caller = caller
+        self.revocations = revocations
+        self.recheck = recheck
         state = NIOLockedValueBox(State(version: version))
     }
 
@@ -105,7 +106,8 @@ final class Permit: Sendable {
         }
         let isDue = state.withLockedValue { state in
             guard !state.isProbing, version == nil || version != state.version else { return false }
-            (state.isProbing, state.version) = (true, version)
+            state.isProbing = true
+            state.version = version
             return true
         }
         guard isDue else { return }
@@ -139,7 +141,10 @@ actor Revocations {
     private let secret: String?
     private var reply: (at: ContinuousClock.Instant, version: Task<Int64?, Never>)?
 
-    init(node: SkeinClient, secret: String?) { (self.node, self.secret) = (node, secret) }
+    init(node: SkeinClient, secret: String?) {
+        self.node = node
+        self.secret = secret
+    }
 
     /// A value that changes with the users; nil if the node does not tell.
     func version() async -> Int64? {

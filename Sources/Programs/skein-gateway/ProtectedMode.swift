@@ -32,7 +32,8 @@ actor NodeDoor {
     ///   - node: a client of the gateway's own node, without credentials.
     ///   - isUnprotected: what to assume if the default user may not read `protected-mode`.
     init(node: SkeinClient, isUnprotected: Bool) {
-        (self.node, fallback) = (node, isUnprotected ? .open : .protected)
+        self.node = node
+        fallback = isUnprotected ? .open : .protected
     }
 
     func state() async throws -> State {

@@ -58,9 +58,9 @@ struct Tokens: Sendable {
             !options.jwtAudience.isEmpty
         else { throw ValidationError("JWT needs a key, an issuer and an audience") }
         self.algorithm = algorithm == "EDDSA" ? "EdDSA" : algorithm
-        (issuer, audience, userClaim) = (
-            options.jwtIssuer, options.jwtAudience, options.jwtUserClaim
-        )
+        issuer = options.jwtIssuer
+        audience = options.jwtAudience
+        userClaim = options.jwtUserClaim
         let isSet = options.jwtKeyFile == nil
         keys = try WatchedFiles([path], logger) {
             let add = try Self.parse(

@@ -17,7 +17,8 @@ struct WatchRoute: Sendable {
     private let count = NIOLockedValueBox(0)
 
     init(clients: Clients, watchersMax: Int) {
-        (self.clients, self.watchersMax) = (clients, watchersMax)
+        self.clients = clients
+        self.watchersMax = watchersMax
     }
 
     /// Counts a watcher for as long as its response exists.
@@ -79,7 +80,8 @@ struct WatchRoute: Sendable {
                     if (1..<500).contains(page.changes.count) {
                         try await Task.sleep(for: .milliseconds(5))
                     }
-                    (page.changes, text) = ([], "")
+                    page.changes = []
+                    text = ""
                     do {
                         page = try await permit.unlessRevoked { [cursor = page.cursor] in
                             try await permit.pair.cluster.changes(

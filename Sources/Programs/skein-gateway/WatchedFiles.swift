@@ -17,7 +17,9 @@ final class WatchedFiles<Value: Sendable>: Sendable {
 
     /// Throws what `load` throws.
     init(_ paths: [String], _ logger: Logger, load: @escaping @Sendable () throws -> Value) throws {
-        (self.paths, self.logger, self.load) = (paths, logger, load)
+        self.paths = paths
+        self.logger = logger
+        self.load = load
         let versions = Self.versions(of: paths)
         state = NIOLockedValueBox(State(value: try load(), versions: versions))
     }

@@ -24,7 +24,8 @@ struct BackupDownload {
         private var connection: NodeConnection?
 
         init(address: String, connect: @escaping () throws -> NodeConnection) {
-            (self.address, self.connect) = (address, connect)
+            self.address = address
+            self.connect = connect
         }
 
         /// Sends a subcommand of SKEIN.SNAPSHOT.
@@ -179,7 +180,8 @@ struct BackupDownload {
     }
 
     private mutating func copy(_ snapshot: NodeSnapshot, from node: Source) throws {
-        let (group, size) = (snapshot.group, snapshot.fileBytes)
+        let group = snapshot.group
+        let size = snapshot.fileBytes
         let words = ["READ", "\(group)", "\(snapshot.index)", "\(snapshot.term)"]
         var offset = 0
         while offset < size {

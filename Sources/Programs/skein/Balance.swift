@@ -21,7 +21,8 @@ struct Balance: ParsableCommand {
             (try await $0.balance(), try await $0.groups()["groups"].elements)
         }
         Output.result(report) {
-            let (health, steps) = (report["health"].plain, report["steps"].elements)
+            let health = report["health"].plain
+            let steps = report["steps"].elements
             var lines: [String] = []
             if health != "healthy" {
                 let unwell = groups.count { $0["health"].plain != "ok" }

@@ -82,7 +82,8 @@ struct Bench: ParsableCommand {
             }
             for reply in try connections[0].call(all: commands) { _ = try NodeReply(reply) }
         }
-        let (totals, running) = (Shared(Totals()), DispatchGroup())
+        let totals = Shared(Totals())
+        let running = DispatchGroup()
         let start = ContinuousClock.now
         for connection in connections {
             // From here on only its queue uses it.
@@ -92,9 +93,8 @@ struct Bench: ParsableCommand {
             }
         }
         while running.wait(timeout: .now() + 0.2) == .timedOut {
-            let (seconds, count) = (
-                (.now - start) / .seconds(1), totals.value.withLock { $0.count }
-            )
+            let seconds = (.now - start) / .seconds(1)
+            let count = totals.value.withLock { $0.count }
             progress.show(
                 Int(seconds * 10), of: Int(duration * 10),
                 "\(Int(Double(count) / seconds)) commands/s")
@@ -125,7 +125,8 @@ struct Bench: ParsableCommand {
                     let time = Interval(nanoseconds: Int64((.now - sent) / .nanoseconds(1)))
                     totals.value.withLock {
                         if let error {
-                            ($0.errors, $0.firstError) = ($0.errors + 1, $0.firstError ?? error)
+                            $0.errors += 1
+                            $0.firstError = $0.firstError ?? error
                         } else if isRead {
                             $0.gets.record(time)
                         } else {
@@ -136,7 +137,8 @@ struct Bench: ParsableCommand {
             }
         } catch {
             totals.value.withLock {
-                ($0.errors, $0.firstError) = ($0.errors + 1, $0.firstError ?? "\(error)")
+                $0.errors += 1
+                $0.firstError = $0.firstError ?? "\(error)"
             }
         }
     }

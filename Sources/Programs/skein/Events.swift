@@ -50,7 +50,8 @@ struct Events: ParsableCommand {
     }
 
     func run() throws {
-        let (seconds, begun) = (try seconds(), now())
+        let seconds = try seconds()
+        let begun = now()
         let kinds = Set(kind.flatMap { $0.split(separator: ",").map(String.init) })
         let start = since.flatMap { $0.hasSuffix("Z") ? UTCTime.milliseconds($0) : nil } ?? 0
         let isWanted: @Sendable (ClusterEvent) -> Bool = {
@@ -81,12 +82,15 @@ struct Events: ParsableCommand {
         _ admin: ClusterAdmin, after first: ClusterEvents, since start: Int64?,
         _ isWanted: (ClusterEvent) -> Bool
     ) async throws {
-        var (report, previous) = (first, Set(first.events.flatMap(\.ids)))
+        var report = first
+        var previous = Set(first.events.flatMap(\.ids))
         // Each id that was printed, with the last poll that had it.
         var printed: [String: Int] = [:]
         // A node that returns has events from all the time in which it was missing.
-        var (horizon, askedAt) = (start, now())
-        var (poll, problem) = (0, "")
+        var horizon = start
+        var askedAt = now()
+        var poll = 0
+        var problem = ""
         while true {
             for event in report.events {
                 // The nodes' reports of one event arrive over a moment, so a new one waits for the next poll.

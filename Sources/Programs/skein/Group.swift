@@ -22,7 +22,8 @@ struct Group: ParsableCommand {
                 table(
                     ["GROUP", "SLOTS", "STATE", "LEADER", "NODES", "DOWN"],
                     report["groups"].elements.map { group in
-                        let (state, health) = (group["state"].plain, group["health"].plain)
+                        let state = group["state"].plain
+                        let health = group["health"].plain
                         let isWell = health == "ok" || state == "new" && health == "degraded"
                         return [
                             group["number"].plain,

@@ -111,7 +111,8 @@ private enum StandardStreams {
     }
 
     static func read() throws -> [UInt8] {
-        var (bytes, chunk) = ([UInt8](), [UInt8](repeating: 0, count: 1 << 16))
+        var bytes: [UInt8] = []
+        var chunk = [UInt8](repeating: 0, count: 1 << 16)
         while true {
             let count = Glibc.read(STDIN_FILENO, &chunk, 1 << 16)
             guard count >= 0 else {
@@ -282,7 +283,9 @@ struct Watch: ParsableCommand {
     }
 
     func run() throws {
-        var (cursor, left, attempt) = (after, limit ?? .max, 0)
+        var cursor = after
+        var left = limit ?? .max
+        var attempt = 0
         var connection: NodeConnection? = try database.connect()
         var told = ""
         while left > 0 {
@@ -300,13 +303,16 @@ struct Watch: ParsableCommand {
             if let error = reply.errorText.map(AdminError.init(reply:)) {
                 guard error.kind == .unavailable else { throw error }
                 if told != error.description { complain("waiting: \(error)") }
-                (told, connection, attempt) = (error.description, nil, attempt + 1)
+                told = error.description
+                connection = nil
+                attempt += 1
                 usleep(200_000)
                 continue
             }
             let page = try NodeReply(reply).elements
             if cursor == nil { complain("watching") }
-            (cursor, told) = (page.first?.string, "")
+            cursor = page.first?.string
+            told = ""
             for change in (page.last?.elements ?? []).map(\.elements) where change.count == 7 {
                 show(change)
                 left -= 1
@@ -315,7 +321,8 @@ struct Watch: ParsableCommand {
     }
 
     private func show(_ change: [NodeReply]) {
-        let (event, slots) = (change[0].string, "\(change[5].integer)-\(change[6].integer)")
+        let event = change[0].string
+        let slots = "\(change[5].integer)-\(change[6].integer)"
         let subject =
             change[1].bytes == nil
             ? [("slots", JSON.string(slots))]

@@ -77,7 +77,8 @@ struct Login: ParsableArguments {
         }
 
         private static func unescaped(_ text: ArraySlice<UInt8>) -> [UInt8] {
-            var (bytes, rest) = ([UInt8](), text)
+            var bytes: [UInt8] = []
+            var rest = text
             while let byte = rest.popFirst() {
                 let escaped =
                     byte == UInt8(ascii: "%")

@@ -83,7 +83,8 @@ enum Style: Int {
 
     /// The columns that a text takes.
     static func width(of text: String) -> Int {
-        var (width, isEscape) = (0, false)
+        var width = 0
+        var isEscape = false
         for character in text {
             if character == "\u{1B}" { isEscape = true }
             if !isEscape { width += 1 } else if character == "m" { isEscape = false }

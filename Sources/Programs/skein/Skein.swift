@@ -23,7 +23,8 @@ struct Skein: ParsableCommand {
         helpNames: .long)
 
     static func main() {
-        let (raw, isText) = (processArguments(), areProcessArgumentsText())
+        let raw = processArguments()
+        let isText = areProcessArgumentsText()
         RawArguments.hideSecrets(among: raw)
         let words = RawArguments.normalized(raw)
         do {

@@ -68,7 +68,10 @@ struct Top: ParsableCommand {
                     problem.map { Style.red("not current: \($0)") } ?? Style.faint("q: quit")
                 Screen.draw(Self.lines(report, rows: rows - 2).prefix(rows - 2) + ["", footer])
                 guard !Screen.wantsToQuit(within: interval) else { return }
-                do { (report, problem) = (try await Report(admin), nil) } catch {
+                do {
+                    report = try await Report(admin)
+                    problem = nil
+                } catch {
                     problem = "\(error)"
                 }
             }
@@ -147,7 +150,8 @@ struct Top: ParsableCommand {
     }
 
     private static func sparkline(_ values: [Int]) -> String {
-        let (bars, top) = (Array("▁▂▃▄▅▆▇█"), max(1, values.max() ?? 1))
+        let bars = Array("▁▂▃▄▅▆▇█")
+        let top = max(1, values.max() ?? 1)
         return Style.cyan(String(values.suffix(54).map { bars[$0 * 7 / top] }))
     }
 }

@@ -31,7 +31,10 @@ struct Command {
         spec.keys.forEachKey(of: request) { keys.append($0) }
         words = request.copied
         ignoresMaxMemory = !spec.flags.contains(.denyoom)
-        (self.spec, self.keys, self.database, self.version) = (spec, keys, database, version)
+        self.spec = spec
+        self.keys = keys
+        self.database = database
+        self.version = version
     }
 
     init(_ words: [Word], database: Int, version: RESPVersion) {

@@ -55,7 +55,8 @@ final class KeyCopies {
 
     /// - Parameter isDeferred: the first rounds cost less than copies would.
     init(_ shared: ScratchKeyspace, isDeferred: Bool, group: @escaping (Word) -> GroupID) {
-        (self.shared, self.group) = (shared, group)
+        self.shared = shared
+        self.group = group
         roundsWithoutCopies = isDeferred ? 64 : 0
     }
 
@@ -100,7 +101,9 @@ final class KeyCopies {
         -> Plan
     {
         guard roundsWithoutCopies == 0 else { return .first(calls, then: then) }
-        var (wanted, fetches, hasLarge): ([Key], [Call], Bool) = ([], [], false)
+        var wanted: [Key] = []
+        var fetches: [Call] = []
+        var hasLarge = false
         for key in commands.flatMap(keys)
         where !copied.contains(key) && copied.count + wanted.count < Self.keysMax {
             guard let use = nextFetch(of: key, mayBeLarge: !hasLarge) else { continue }

@@ -71,7 +71,10 @@ enum Plan {
             count: Int, keys: @escaping (Int) -> [Word]?, make: @escaping (Int) -> Plan,
             merge: @escaping ([Reply]) -> Reply
         ) {
-            (self.count, self.keys, self.make, self.merge) = (count, keys, make, merge)
+            self.count = count
+            self.keys = keys
+            self.make = make
+            self.merge = merge
         }
 
         func next() -> Plan {
@@ -99,7 +102,9 @@ enum Plan {
     private static func sideBySide(
         _ plans: [Plan], areLast: Bool, then: @escaping ([Reply]) -> Plan
     ) -> Plan {
-        var (calls, replies, isAsking): ([Call], [Reply], Bool) = ([], [], false)
+        var calls: [Call] = []
+        var replies: [Reply] = []
+        var isAsking = false
         for plan in plans {
             switch plan {
             case .reply(let reply): replies.append(reply)

@@ -28,7 +28,8 @@ final class ScriptRunner {
     init(memory: ScriptMemory) { machine = ScriptMachine(memory: memory) }
 
     func begin(_ job: Job, seed: UInt64) {
-        (first, self.seed) = (job, seed)
+        first = job
+        self.seed = seed
         restart()
     }
 
@@ -36,7 +37,10 @@ final class ScriptRunner {
     func restart() {
         if machine.isRunning { machine.abandon() }
         effects.removeAll()
-        (job, finished, lines, seeds) = (nil, [:], [], SeededGenerator(seed: seed))
+        job = nil
+        finished = [:]
+        lines = []
+        seeds = SeededGenerator(seed: seed)
         if let first { run(for: first) }
     }
 
@@ -48,9 +52,10 @@ final class ScriptRunner {
             effects.takeLines(into: &lines)
             effects.removeAll()
         }
-        (job, slots, isMonitored, user) = (
-            next.number, next.scriptSlots, next.isMonitored, next.user
-        )
+        job = next.number
+        slots = next.scriptSlots
+        isMonitored = next.isMonitored
+        user = next.user
     }
 
     /// What stands in front of a client's reply: see `Announcement`.
@@ -123,7 +128,8 @@ extension Planner {
             func run(_ code: Word?) -> Plan {
                 let remote = RemoteCalls { _, _ in true }
                 if let error = start(command, code: code, remote) { return .reply(.error(error)) }
-                (runner.effects.place, runner.writtenBytes) = (place, 0)
+                runner.effects.place = place
+                runner.writtenBytes = 0
                 return resume(command, remote, copies)
             }
             let code = command.spec.script == .evaluate ? text : replies[0].bulk
@@ -202,9 +208,12 @@ extension Planner {
     private func start(_ command: Command, code: Word?, _ remote: RemoteCalls) -> String? {
         var call = ScriptCall()
         call.isReadOnly = command.spec.flags.contains(.readonly)
-        (call.version, call.database) = (command.version, command.database)
-        (call.slots, call.remote) = (runner.slots, remote)
-        (call.isMonitored, call.user) = (runner.isMonitored, runner.user)
+        call.version = command.version
+        call.database = command.database
+        call.slots = runner.slots
+        call.remote = remote
+        call.isMonitored = runner.isMonitored
+        call.user = runner.user
         call.clusterVersion = environment.map.clusterVersion
         call.time = environment.date * 1000
         let packed = PackedRequest(command.words)

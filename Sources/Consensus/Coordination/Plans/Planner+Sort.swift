@@ -100,7 +100,8 @@ extension Planner {
 
     /// The target's group gets the result as a guest, and stores it with a SORT, so that the events are those of one.
     private func store(_ result: Reply, _ command: Command) -> Plan {
-        let (target, owner) = (command.words[command.keys[1]], group(command, command.keys[1]))
+        let target = command.words[command.keys[1]]
+        let owner = group(command, command.keys[1])
         var number = 0
         while environment.group(of: word("sorted:\(number)")) == owner { number += 1 }
         let guest = word("sorted:\(number)")

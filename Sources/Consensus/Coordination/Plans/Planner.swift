@@ -183,7 +183,8 @@ struct Planner {
         calls.reserveCapacity(min(command.keys.count, environment.map.groups.count))
         places.reserveCapacity(command.keys.count)
         for position in command.keys {
-            let (owner, key) = (group(command, position), command.words[position])
+            let owner = group(command, position)
+            let key = command.words[position]
             if let at = calls.firstIndex(where: { $0.group == owner }) {
                 calls[at].words.append(key)
                 places.append(at)

@@ -33,7 +33,8 @@ extension Reply {
         merged.append("*\(order.count)\r\n")
         var starts = parts.map(\.lineEnd)
         for at in order {
-            let (part, start) = (parts[at], starts[at])
+            let part = parts[at]
+            let start = starts[at]
             var end = start
             while part[end] != UInt8(ascii: "\n") { end += 1 }
             if part[start] == UInt8(ascii: "$"),

@@ -114,11 +114,13 @@ extension Coordinator {
             // A script that could have written, and has not.
             takeBackRunner(of: attempt)
             leaveQueues(of: job)
-            (job.wasUnlocked, job.unlockedAttemptsLeft) = (true, Self.unlockedAttemptsMax)
+            job.wasUnlocked = true
+            job.unlockedAttemptsLeft = Self.unlockedAttemptsMax
             return attemptUnlocked(job)
         }
         prepare(calls, job, attempt) { [unowned self] replies in
-            var (left, isRight) = (replies[...], true)
+            var left = replies[...]
+            var isRight = true
             for at in prediction.preparedCount..<rounds.count {
                 let own = left.prefix(rounds[at].calls.count { $0.operation.use.hasReply })
                 left = left.dropFirst(own.count)
@@ -138,11 +140,13 @@ extension Coordinator {
     private func replay(
         _ plan: Plan, _ rounds: ArraySlice<Prediction.Round>, _ job: Job, _ attempt: Attempt
     ) {
-        var (plan, rounds) = (plan, rounds)
+        var plan = plan
+        var rounds = rounds
         while let round = rounds.first {
             switch plan.skippingEmptyRounds() {
             case .ask(let calls, _, let then) where calls == round.calls:
-                (plan, rounds) = (then(round.replies), rounds.dropFirst())
+                plan = then(round.replies)
+                rounds = rounds.dropFirst()
             case .pause(let then):
                 return pausedScripts.append { [unowned self, rounds] in
                     if isCurrent(attempt, of: job) { replay(then(), rounds, job, attempt) }

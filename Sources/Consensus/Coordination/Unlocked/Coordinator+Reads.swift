@@ -122,7 +122,9 @@ extension Coordinator {
                 // Another client was faster, but a later key may have an element, even after the timeout.
                 if job.waitsUntil.map({ environment.now < $0 }) != true { job.lateMisses += 1 }
                 guard job.lateMisses >= Self.unlockedAttemptsMax else { return start(job) }
-                (job.phase, job.startedAt, job.unlockedAttemptsLeft) = (.new, environment.now, 0)
+                job.phase = .new
+                job.startedAt = environment.now
+                job.unlockedAttemptsLeft = 0
                 enqueue(job)
             case .verdict:
                 job.failures += 1

@@ -65,7 +65,8 @@ final class Prediction {
 
     /// Nil if the replies cannot be predicted.
     func question(for calls: [Call]) -> Question? {
-        var (question, adds) = (Question(), [Bool]())
+        var question = Question()
+        var adds: [Bool] = []
         for (position, call) in calls.enumerated() {
             // Locks are taken when the calls are prepared.
             guard
@@ -83,7 +84,8 @@ final class Prediction {
         }
         for at in question.parts.indices {
             // Writes without a reply matter only to later calls on their keys.
-            var (asked, positions) = (Set<Key>(), [Int]())
+            var asked: Set<Key> = []
+            var positions: [Int] = []
             for position in question.parts[at].positions.reversed()
             where calls[position].operation.use.hasReply
                 || !asked.isDisjoint(with: question.keys[position])
@@ -127,7 +129,8 @@ final class Prediction {
 
     /// As many of the last writes at these positions as cost at most `limit` together.
     private func newest(of positions: [Int], costing limit: Int) -> ArraySlice<Int> {
-        var (start, left) = (positions.count, limit)
+        var start = positions.count
+        var left = limit
         while start > 0, writes[positions[start - 1]].replayCost <= left {
             start -= 1
             left -= writes[positions[start]].replayCost

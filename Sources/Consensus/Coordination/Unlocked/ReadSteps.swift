@@ -24,7 +24,8 @@ final class ReadRound {
     /// - Parameter hasReplies: false for validations, which have only verdicts.
     init(count: Int, hasReplies: Bool = true, then: @escaping (ReadRound) -> Void) {
         replies = Array(repeating: [], count: hasReplies ? count : 0)
-        (missing, self.then) = (count, then)
+        missing = count
+        self.then = then
     }
 
     var stampCount: Int { stamps.count }
@@ -88,7 +89,8 @@ final class ReadSteps {
             step = last
         } else {
             step = spares.popLast() ?? Step()
-            (step.group, step.needsLeader) = (group, needsLeader)
+            step.group = group
+            step.needsLeader = needsLeader
             open[slot] = step
             unsent.append(step)
         }
@@ -134,7 +136,8 @@ final class ReadSteps {
     }
 
     private func distribute(_ reply: Span<UInt8>, of step: Step, otherwise: StepVerdict) {
-        var (receivers, next) = (exchange(&step.receivers, with: []), 0)
+        var receivers = exchange(&step.receivers, with: [])
+        var next = 0
         ReadStep.forEachResult(in: reply) { verdict, stamp, reply in
             guard next < receivers.count else { return }
             let (round, position) = receivers[next]

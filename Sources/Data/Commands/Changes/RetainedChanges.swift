@@ -134,7 +134,8 @@ public struct RetainedChanges: Sendable {
 
     private mutating func dropOldest() {
         let oldest = chunks.removeFirst()
-        (dropped, byteCount) = (oldest.last, byteCount - oldest.records.count)
+        dropped = oldest.last
+        byteCount = byteCount - oldest.records.count
     }
 
     // MARK: Records
@@ -181,9 +182,8 @@ public struct RetainedChanges: Sendable {
         }
         let at = chunks.count - 1
         unsafe chunks[at].records.append(contentsOf: record.unsafeReadable)
-        (chunks[at].last, chunks[at].until) = (
-            revision, now + limits.milliseconds + limits.milliseconds / 4
-        )
+        chunks[at].last = revision
+        chunks[at].until = now + limits.milliseconds + limits.milliseconds / 4
         byteCount += record.count
         while byteCount > limits.bytes { dropOldest() }
     }
@@ -218,7 +218,8 @@ public struct RetainedChanges: Sendable {
         var reader = ByteReader(records.span)
         while reader.remaining > 0 {
             let revision = try reader.readVarint()
-            let (slot, place) = (try reader.read(UInt16.self), try reader.read(UInt8.self))
+            let slot = try reader.read(UInt16.self)
+            let place = try reader.read(UInt8.self)
             let event = try reader.readLengthPrefixed()
             let key = try reader.readLengthPrefixed()
             let hasValue = try reader.read(UInt8.self) == 1
@@ -262,7 +263,8 @@ public struct RetainedChanges: Sendable {
     }
 
     public init(decoding reader: inout ByteReader) throws(DecodeError) {
-        (revision, dropped) = (try reader.readVarint(), try reader.readVarint())
+        revision = try reader.readVarint()
+        dropped = try reader.readVarint()
         let (milliseconds, bytes) = (try reader.readVarint(), try reader.readVarint())
         guard max(milliseconds, bytes) < 1 << 40 else {
             throw .invalid("limits of retained changes")

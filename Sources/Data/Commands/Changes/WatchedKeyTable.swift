@@ -99,7 +99,9 @@ public final class WatchedKeyTable {
     }
 
     private func rotate(now: Instant) {
-        (older, newer, rotatedAt) = (newer, [:], now)
+        older = newer
+        newer = [:]
+        rotatedAt = now
     }
 
     /// Fails all conditions from before entry `index`.

@@ -23,7 +23,9 @@ public final class WriteHistory {
 
     /// - Parameter entry: the last one that is applied. Nothing is known of it, or of earlier ones.
     public init(hash: SipHash, entry: UInt64) {
-        (self.hash, self.entry, allWrittenAt) = (hash, entry, entry)
+        self.hash = hash
+        self.entry = entry
+        allWrittenAt = entry
     }
 
     /// Whether no entry after `index` has written the key with this digest.

@@ -70,7 +70,8 @@ public struct RDBReader {
                 description:
                     "its format, \(header), is newer than those of Redis 8.8 and Valkey 9.1")
         }
-        (self.dialect, self.version) = (dialect, version)
+        self.dialect = dialect
+        self.version = version
     }
 
     /// Checks the end of a file that `next` has read to the end.

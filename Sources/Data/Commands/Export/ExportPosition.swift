@@ -33,7 +33,8 @@ struct ExportPosition {
     init?(_ bytes: Span<UInt8>) {
         var reader = ByteReader(bytes)
         do throws(DecodeError) {
-            (log, edits) = (try reader.readVarint(), try reader.readCount())
+            log = try reader.readVarint()
+            edits = try reader.readCount()
             isComplete = try reader.readVarint() == 1
             next = StreamID(try reader.readVarint(), try reader.readVarint())
             end = StreamID(try reader.readVarint(), try reader.readVarint())
@@ -69,7 +70,8 @@ extension Keyspace {
         of handle: KeyHandle, from cursor: UInt64, at time: Int64,
         _ body: (Span<UInt8>, Span<UInt8>, Double, Int64?) -> Bool
     ) -> UInt64 {
-        var (cursor, goesOn) = (cursor, true)
+        var cursor = cursor
+        var goesOn = true
         repeat {
             switch kind(of: handle) {
             case .hash:

@@ -18,12 +18,15 @@ extension Feed {
 
     static func scan(_ context: inout CommandContext, from cursor: Int64, _ dialect: DumpDialect?) {
         var writer = DumpWriter(selecting: context.database)
-        var (totals, effort, isOversized) = (RDBTotals(), 0, false)
+        var totals = RDBTotals()
+        var effort = 0
+        var isOversized = false
         var later: [[UInt8]] = []
         let most = context.wholeValueBytesMax
         let next = page(context, in: context.database, from: cursor) {
             let name = context.keyspace.key(of: $0).copied
-            let (bytes, canBeNamed) = (context.keyspace.exportBytes($0), name.count <= keyBytesMax)
+            let bytes = context.keyspace.exportBytes($0)
+            let canBeNamed = name.count <= keyBytesMax
             if bytes > pageBytes, canBeNamed {
                 later.append(name)
             } else if bytes > most {
@@ -50,7 +53,8 @@ extension Feed {
     }
 
     static func record(_ context: inout CommandContext, _ request: borrowing Request) {
-        let (known, log) = (ExportPosition(request[5]), newLog(request))
+        let known = ExportPosition(request[5])
+        let log = newLog(request)
         var pieces = RecordPieces(
             at: known ?? ExportPosition(log: log), DumpDialect(rawValue: request[2].text),
             elementBytesMax: context.wholeValueBytesMax)
@@ -84,7 +88,8 @@ extension Feed {
     }
 
     static func update(_ context: inout CommandContext, _ request: borrowing Request) {
-        let (dialect, most) = (DumpDialect(rawValue: request[2].text), context.wholeValueBytesMax)
+        let dialect = DumpDialect(rawValue: request[2].text)
+        let most = context.wholeValueBytesMax
         let list = context.reply.openArray()
         var (count, bytes) = (0, 0)
         for at in stride(from: 5, to: request.count, by: 2) where bytes < pageBytes {
@@ -106,7 +111,8 @@ extension Feed {
             context.reply.bulk(position.span)
             context.reply.bulk(update.output.bytes.readable)
             context.reply.integer(progress.rawValue)
-            (count, bytes) = (count + 1, bytes + update.output.bytes.count)
+            count += 1
+            bytes += update.output.bytes.count
             context.keyspace.dropTransientValues()
         }
         context.reply.closeArray(list, count: count)
@@ -119,8 +125,10 @@ extension Feed {
     static func values(
         _ context: inout CommandContext, _ request: borrowing Request, _ dialect: DumpDialect?
     ) {
-        let (most, list) = (context.wholeValueBytesMax, context.reply.openArray())
-        var (position, bytes) = (3, 0)
+        let most = context.wholeValueBytesMax
+        let list = context.reply.openArray()
+        var position = 3
+        var bytes = 0
         while position < request.count, bytes < pageBytes {
             defer { position += 1 }
             guard let handle = alive(request[position], context) else {

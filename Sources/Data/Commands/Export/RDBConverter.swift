@@ -15,7 +15,8 @@ public final class RDBConverter: ValueSink {
 
     /// - Parameter output: gets the records, in pieces of about a megabyte.
     public init(_ dialect: DumpDialect, output: @escaping (Span<UInt8>) -> Void) {
-        (self.dialect, self.output) = (dialect, output)
+        self.dialect = dialect
+        self.output = output
     }
 
     public func begin(
@@ -28,7 +29,8 @@ public final class RDBConverter: ValueSink {
             key, DumpFormat.ValueType(kind).rawValue,
             expiry: expiry.map { max(1, $0 &- keyspace.ahead) } ?? 0)
         writer.append(length: count)
-        (self.kind, missing) = (kind, count)
+        self.kind = kind
+        missing = count
         totals.keys += 1
     }
 

@@ -26,7 +26,9 @@ struct RecordPieces: ~Copyable {
 
     /// - Parameter dialect: nil leaves out the expiries of fields.
     init(at position: ExportPosition, _ dialect: DumpDialect?, elementBytesMax: Int = .max) {
-        (self.position, self.dialect, self.elementBytesMax) = (position, dialect, elementBytesMax)
+        self.position = position
+        self.dialect = dialect
+        self.elementBytesMax = elementBytesMax
     }
 
     /// Passes a whole record to `body`, for a value that cannot change meanwhile.
@@ -51,7 +53,8 @@ struct RecordPieces: ~Copyable {
         let kind = keyspace.kind(of: handle)
         var type = DumpFormat.ValueType(kind)
         if kind == .hash, let dialect, let first = keyspace.hash(handle).nextTime {
-            (type, position.firstExpiry) = (dialect == .redis ? .timedHash : .earlyTimedHash, first)
+            type = dialect == .redis ? .timedHash : .earlyTimedHash
+            position.firstExpiry = first
         }
         position.time = keyspace.expiryTime
         piece.beginRecord(
@@ -144,9 +147,9 @@ struct RecordPieces: ~Copyable {
         _ handle: KeyHandle, _ keyspace: borrowing Keyspace, undoing edits: [ValueEdit],
         upTo limit: Int
     ) {
-        let (kind, ahead, cursor) = (
-            keyspace.kind(of: handle), keyspace.ahead, position.next.sequence
-        )
+        let kind = keyspace.kind(of: handle)
+        let ahead = keyspace.ahead
+        let cursor = position.next.sequence
         var edited = Set<[UInt8]>()
         var originals: [(name: [UInt8], state: MemberState)] = []
         for case .member(let name, let old) in edits
@@ -164,7 +167,8 @@ struct RecordPieces: ~Copyable {
         where next == 0 || keyspace.scanCursor(after: name.span) <= next {
             add(name.span, old.value.span, old.score, old.time, kind, ahead: ahead)
         }
-        (position.next.sequence, position.isComplete) = (next, next == 0)
+        position.next.sequence = next
+        position.isComplete = next == 0
     }
 
     private mutating func add(
@@ -172,7 +176,8 @@ struct RecordPieces: ~Copyable {
         _ kind: ValueKind,
         ahead: Int64
     ) {
-        let (first, timed) = (position.firstExpiry, position.firstExpiry > 0 ? dialect : nil)
+        let first = position.firstExpiry
+        let timed = position.firstExpiry > 0 ? dialect : nil
         if timed == .redis { piece.append(length: time.map { Int($0 - first) + 1 } ?? 0) }
         piece.append(name)
         if kind == .hash { piece.append(value) }
@@ -184,9 +189,11 @@ struct RecordPieces: ~Copyable {
 
     private mutating func setTailAside(_ list: ListValue) {
         piece.append(length: list.count)
-        var (start, bytes) = (list.count, 0)
+        var start = list.count
+        var bytes = 0
         while bytes < Self.endBytes, let count = list.withElement(at: start - 1, { $0.count }) {
-            (start, bytes) = (start - 1, bytes + count + 4)
+            start = start - 1
+            bytes += count + 4
         }
         list.forEach(in: start..<list.count) {
             if fits($0) { tail.append($0) }

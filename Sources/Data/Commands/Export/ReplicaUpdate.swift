@@ -30,7 +30,9 @@ struct ReplicaUpdate: ~Copyable {
     /// - Parameter position: as the last update left it.
     init(of key: [UInt8], temporary: [UInt8], from position: ExportPosition?, elementBytesMax: Int)
     {
-        (self.key, self.temporary, self.position) = (key, temporary, position)
+        self.key = key
+        self.temporary = temporary
+        self.position = position
         self.elementBytesMax = elementBytesMax
         target = position?.isComplete == false ? temporary : key
     }
@@ -49,7 +51,8 @@ struct ReplicaUpdate: ~Copyable {
             keyspace.closeEditLog(position.log, of: handle)
         }
         if self.position.take()?.isComplete == false { send("DEL") }
-        (target, hasMoreEdits) = (key, false)
+        target = key
+        hasMoreEdits = false
         guard let handle else { return send("DEL") }
         let bytes = keyspace.exportBytes(handle)
         var position = ExportPosition(log: newLog)
@@ -74,7 +77,8 @@ struct ReplicaUpdate: ~Copyable {
             "RESTORE", text(keyspace.absoluteExpiry(of: handle)), payload, text("REPLACE"),
             text("ABSTTL"))
         guard dialect == nil, keyspace.hasFieldExpiries(handle) else { return }
-        let (hash, ahead) = (keyspace.hash(handle), keyspace.ahead)
+        let hash = keyspace.hash(handle)
+        let ahead = keyspace.ahead
         hash.forEach { field, _ in
             if let time = hash.time(of: field) { expire(field.copied, at: time - ahead) }
             return true
@@ -118,7 +122,8 @@ struct ReplicaUpdate: ~Copyable {
             (position.offset, position.isComplete) = (range.upperBound, range.upperBound == count)
         case .list:
             let list = keyspace.list(handle)
-            var (words, bytes) = ([[UInt8]](), 0)
+            var words: [[UInt8]] = []
+            var bytes = 0
             list.forEach(in: position.offset..<list.count) {
                 words.append(copy($0))
                 bytes += $0.count + 16
@@ -186,8 +191,10 @@ struct ReplicaUpdate: ~Copyable {
     private mutating func sendMembers(
         from cursor: UInt64, _ handle: KeyHandle, _ keyspace: borrowing Keyspace
     ) -> UInt64 {
-        let (kind, ahead) = (keyspace.kind(of: handle), keyspace.ahead)
-        var (words, bytes) = ([[UInt8]](), 0)
+        let kind = keyspace.kind(of: handle)
+        let ahead = keyspace.ahead
+        var words: [[UInt8]] = []
+        var bytes = 0
         var expiries: [(field: [UInt8], time: Int64)] = []
         let next = keyspace.scanMembers(of: handle, from: cursor, at: keyspace.expiryTime) {
             name, value, score, time in
@@ -284,7 +291,8 @@ struct ReplicaUpdate: ~Copyable {
 
     /// Sends entries, each with what is pending of it. Returns the next id; nil at the end.
     private mutating func sendEntries(of stream: StreamValue, from first: StreamID) -> StreamID? {
-        let (groups, start) = (stream.groups, output.bytes.count)
+        let groups = stream.groups
+        let start = output.bytes.count
         var pending = groups.map { stream.nextPending(from: first, in: $0.group) }
         var next: StreamID? = first
         while let from = next, !isFull(from: start) {

@@ -16,14 +16,19 @@ struct SetOperand {
 
     static var missing: SetOperand { SetOperand() }
 
-    private init() { (source, members, count) = (nil, .none, 0) }
+    private init() {
+        source = nil
+        members = .none
+        count = 0
+    }
 
     /// - Parameter handle: of a set or a sorted set.
     init(_ handle: KeyHandle, in keyspace: borrowing Keyspace) {
         let source = keyspace.lazyCollection(handle)
         members =
             keyspace.kind(of: handle) == .set ? .set(source.set) : .sortedSet(source.sortedSet)
-        (self.source, count) = (source, source.count)
+        self.source = source
+        count = source.count
     }
 
     /// Calls `body` with each member and its score. Returns false if `body` has ended that by returning false.

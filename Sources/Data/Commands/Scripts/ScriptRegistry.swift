@@ -187,7 +187,8 @@ public struct ScriptRegistry {
 
     public mutating func removeLibraries() {
         for library in libraries { byteCount -= Self.size(library) }
-        (libraries, functions) = ([], [:])
+        libraries = []
+        functions = [:]
         librariesVersion += 1
     }
 

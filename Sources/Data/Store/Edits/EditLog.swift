@@ -22,7 +22,8 @@ public final class EditLog {
     fileprivate var isUnread = false
 
     fileprivate init(id: UInt64, keepsOldValues: Bool) {
-        (self.id, self.keepsOldValues) = (id, keepsOldValues)
+        self.id = id
+        self.keepsOldValues = keepsOldValues
     }
 }
 
@@ -33,7 +34,10 @@ final class EditLogs {
         let database: Int
         let hash: UInt64
 
-        init(_ site: Keyspace.Site) { (database, hash) = (site.database, site.hash) }
+        init(_ site: Keyspace.Site) {
+            database = site.database
+            hash = site.hash
+        }
     }
 
     static let bytesMax = 16 << 20
@@ -77,7 +81,8 @@ final class EditLogs {
         guard count > 0 else { return }
         let freed = log.sizes.prefix(count).reduce(0, +)
         (log.edits, log.sizes) = (Array(log.edits[count...]), Array(log.sizes[count...]))
-        (log.acknowledged, log.seen) = (log.acknowledged + count, max(0, log.seen - count))
+        log.acknowledged += count
+        log.seen = max(0, log.seen - count)
         log.bytes -= freed
         bytes -= freed
     }
@@ -149,7 +154,8 @@ extension Keyspace {
     /// - Parameter id: a random number, so that the reader can tell the log from any other on any replica.
     public func openEditLog(_ id: UInt64, of handle: KeyHandle, keepingOldValues: Bool = false) {
         invariant(!isSpeculating, "an edit log begins at a state that will be rolled back")
-        let (all, key) = (core.state.editLogs ?? EditLogs(), EditLogs.Key(handle.site))
+        let all = core.state.editLogs ?? EditLogs()
+        let key = EditLogs.Key(handle.site)
         core.state.editLogs = all
         let open = all.logs[key] ?? []
         let displaced = open.count < EditLogs.logsPerKeyMax ? id : open[0].id
@@ -164,7 +170,8 @@ extension Keyspace {
             (log.acknowledged...log.acknowledged + log.edits.count).contains(acknowledged)
         else { return nil }
         all.discard(acknowledged - log.acknowledged, of: log)
-        (log.seen, log.isUnread) = (log.edits.count, false)
+        log.seen = log.edits.count
+        log.isUnread = false
         return log
     }
 

@@ -422,9 +422,13 @@ struct ImageState: ~Copyable {
         var tree = RankedTree()
         swap(&tree, &kept)
         queue.retire(kept: tree, bytes: bytes)
-        (bytes, sharedStringBytes, bytesMax, isOverLimit) = (0, 0, .max, false)
+        bytes = 0
+        sharedStringBytes = 0
+        bytesMax = .max
+        isOverLimit = false
         isFlushed = 0
-        (isActive, awaitsValue) = (false, false)
+        isActive = false
+        awaitsValue = false
         advance(toDatabase: 0)
         writer = ImageWriter()
         name.removeAll(keepingCapacityUpTo: 4096)

@@ -208,7 +208,8 @@ public struct KeyspaceLoader: ~Copyable {
             if isAlive {
                 sink.begin(key, in: site.database, kind, count: count, expiry: expiry, &keyspace)
             }
-            (phase, left) = (.passing(kind, isAlive: isAlive), count)
+            phase = .passing(kind, isAlive: isAlive)
+            left = count
             return
         }
         let open = OpenItem(key: key, headroom: isEmbedded ? count : 0, hasExpiry: expires)

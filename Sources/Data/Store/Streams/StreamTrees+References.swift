@@ -100,7 +100,9 @@ extension StreamTrees {
     /// The indices of the entries that are pending in a group.
     private func pending(among places: [Place], in group: StreamGroup, effort: inout Int) -> [Int] {
         guard let first = places.first?.id, let last = places.last?.id else { return [] }
-        var (indices, index, seen) = ([Int](), 0, 0)
+        var indices: [Int] = []
+        var index = 0
+        var seen = 0
         forEachPending(from: first, through: last, in: group) { entry in
             while places[index].id < entry.id { index += 1 }
             if places[index].id == entry.id { indices.append(index) }

@@ -154,7 +154,8 @@ struct StreamTrees: ~Copyable {
         -> Bool
     {
         guard blocks.count > 0 else { return false }
-        let (rank, before) = (rank(of: id), cursor)
+        let rank = rank(of: id)
+        let before = cursor
         let (found, offset): (StreamID?, Int) = blocks.withEntry(at: rank) {
             milliseconds, key, bytes in
             let block = StreamBlock(bytes, Self.blockID(milliseconds, key))

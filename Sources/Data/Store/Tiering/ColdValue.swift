@@ -22,7 +22,9 @@ struct ColdValue: ~Copyable {
     /// Encodes a value and adds it to the tier.
     init(_ item: Item, in tier: ColdTier) {
         let stored = tier.add { ImageWriter.writeWhole(item, &$0) }
-        (self.tier, id, length) = (tier, stored.id, UInt32(stored.length))
+        self.tier = tier
+        id = stored.id
+        length = UInt32(stored.length)
         digest = item.valueDigest
         shape = UInt32(item.elementCount << 8) | UInt32(item.imageTag.rawValue)
     }
@@ -30,8 +32,11 @@ struct ColdValue: ~Copyable {
     /// Another owner of the same stored value.
     init(sharing other: borrowing ColdValue) {
         other.tier.retain(other.stored)
-        (tier, id, length) = (other.tier, other.id, other.length)
-        (digest, shape) = (other.digest, other.shape)
+        tier = other.tier
+        id = other.id
+        length = other.length
+        digest = other.digest
+        shape = other.shape
     }
 
     deinit {

@@ -15,9 +15,10 @@ public struct Sweep {
     private var hasMetCandidate = false
 
     public init(bytes: Int, visits: Int, isUrgent: Bool, storeBytes: Int) {
-        (self.bytes, self.visits, self.isUrgent, self.storeBytes) = (
-            bytes, visits, isUrgent, storeBytes
-        )
+        self.bytes = bytes
+        self.visits = visits
+        self.isUrgent = isUrgent
+        self.storeBytes = storeBytes
     }
 
     /// Whether a budget is used up.
@@ -64,7 +65,8 @@ extension Keyspace {
             // Moving on without being able to spill would only age the working set.
             let isStuck = !tier.acceptsValues && sweep.storeBytes > 0
             guard !sweep.isOver, !isStuck else { return false }
-            var (next, expected) = (Site(database: hand.database, slot: slot + 1, hash: 0), 0)
+            var next = Site(database: hand.database, slot: slot + 1, hash: 0)
+            var expected = 0
             core.state.databases[hand.database].visit(
                 slot: slot, from: slot == hand.slot ? hand.hash : 0
             ) { hash, item in

@@ -100,7 +100,12 @@ extension BackupManifest {
         else {
             throw ManifestError("its checksum is wrong")
         }
-        (cluster, clusterVersion, source, began, ended, groups) = ("", 0, "", 0, 0, [])
+        cluster = ""
+        clusterVersion = 0
+        source = ""
+        began = 0
+        ended = 0
+        groups = []
         for line in lines.dropFirst() where !line.hasPrefix("#") {
             let fields = Fields(line)
             switch fields.kind {

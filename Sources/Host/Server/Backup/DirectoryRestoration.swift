@@ -54,7 +54,8 @@ public struct DirectoryRestoration {
             invariantFailed("a backup without a problem and without a manifest")
         }
         self.manifest = manifest
-        (nodeName, path) = (configuration.nodeName, configuration.dir)
+        nodeName = configuration.nodeName
+        path = configuration.dir
         (host, port) = (me.host, configuration.clientPort)
         others = members.dropFirst().map { ($0.name, $0.host, $0.port) }
 

@@ -95,7 +95,8 @@ final class ClientListener {
     /// Opens the connection's session. Returns false if the client is refused instead.
     @discardableResult
     private func admit(_ connection: any ClientConnection, certificateName: [UInt8]?) -> Bool {
-        let (origin, configuration) = (connection.origin, host.engine.configuration)
+        let origin = connection.origin
+        let configuration = host.engine.configuration
         let isOpen = !configuration.protectedMode || !host.engine.admitsAnonymous
         guard isOpen || origin.address.isLoopback else {
             connection.refuse(Self.protectedModeText)

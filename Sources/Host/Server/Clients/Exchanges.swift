@@ -9,7 +9,10 @@ final class Exchanges {
     private let bind: BindAddresses
     private var running: [ObjectIdentifier: Exchange] = [:]
 
-    init(_ loop: Loop, from bind: BindAddresses) { (self.loop, self.bind) = (loop, bind) }
+    init(_ loop: Loop, from bind: BindAddresses) {
+        self.loop = loop
+        self.bind = bind
+    }
 
     /// `onEnd` is called once, in a later turn, unless `closeAll` comes first.
     func begin(
@@ -58,12 +61,16 @@ private final class Exchange: TCPStreamOwner {
     private var lines = 0
     private let buffer = UnsafeMutableRawBufferPointer.allocate(byteCount: 16 << 10, alignment: 16)
 
-    init(replies: Int, timeout: Interval) { (self.replies, self.timeout) = (replies, timeout) }
+    init(replies: Int, timeout: Interval) {
+        self.replies = replies
+        self.timeout = timeout
+    }
 
     deinit { buffer.deallocate() }
 
     func send(_ commands: [UInt8], over stream: TCPStream) {
-        (self.stream, unsent) = (stream, commands[...])
+        self.stream = stream
+        unsent = commands[...]
         stream.setNoDelay()
         stream.owner = self
         stream.startReading()
@@ -74,7 +81,10 @@ private final class Exchange: TCPStreamOwner {
         dial?.cancel()
         timer?.close()
         stream?.close()
-        (dial, timer, stream, onEnd) = (nil, nil, nil, nil)
+        dial = nil
+        timer = nil
+        stream = nil
+        onEnd = nil
     }
 
     func readBuffer(for _: TCPStream) -> UnsafeMutableRawBufferPointer { buffer }

@@ -23,7 +23,8 @@ final class IOThread {
 
     init(_ host: NodeHost, name: String) throws(UVError) {
         self.host = host
-        let (commands, events) = (commands, events)
+        let commands = commands
+        let events = events
         thread = try Thread(name: name) { IOWorker.run(commands, events) }
         try events.attach(to: host.loop) { [unowned self] in handle($0, $1) }
     }

@@ -36,7 +36,9 @@ public final class DirectoryRecovery {
     }
 
     init(_ lines: [String], _ finding: Finding, work: (() throws -> Void)? = nil) {
-        (self.lines, self.finding, self.work) = (lines, finding, work)
+        self.lines = lines
+        self.finding = finding
+        self.work = work
     }
 
     /// Reads the whole log and all snapshots; changes only the lock file.

@@ -17,7 +17,8 @@ struct HistoryFile: Sendable {
     private let cipher: RecordCipher?
 
     init(in directory: DataDirectory) {
-        (path, cipher) = (directory.path(of: Self.name), directory.key?.cipher)
+        path = directory.path(of: Self.name)
+        cipher = directory.key?.cipher
     }
 
     /// The records that are intact, and the size of the file; nil if it must be replaced before more is appended.

@@ -20,7 +20,8 @@ struct ConnectionGreeting: Equatable {
     let isSecure: Bool
 
     init(_ purpose: Purpose, isSecure: Bool = false) {
-        (self.purpose, self.isSecure) = (purpose, isSecure)
+        self.purpose = purpose
+        self.isSecure = isSecure
     }
 
     var bytes: ByteBuffer {

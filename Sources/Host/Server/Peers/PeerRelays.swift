@@ -77,7 +77,9 @@ private final class RelayEnd: TCPStreamOwner {
     private let other: TCPStream
 
     init(_ relays: PeerRelays, _ key: ObjectIdentifier, other: TCPStream) {
-        (self.relays, self.key, self.other) = (relays, key, other)
+        self.relays = relays
+        self.key = key
+        self.other = other
     }
 
     func readBuffer(for _: TCPStream) -> UnsafeMutableRawBufferPointer { relays.readBuffer }

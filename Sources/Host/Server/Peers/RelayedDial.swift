@@ -71,8 +71,13 @@ final class RelayedDial {
         within limit: Interval,
         onResult: @escaping (Result<Connection, UVError>) -> Void
     ) {
-        (self.loop, self.bind, self.target, self.limit) = (loop, bind, target, limit)
-        (self.purpose, self.security, self.onResult) = (purpose, security, onResult)
+        self.loop = loop
+        self.bind = bind
+        self.target = target
+        self.limit = limit
+        self.purpose = purpose
+        self.security = security
+        self.onResult = onResult
         dial = PeerDial(loop, host: host, port: port, from: bind, within: limit) {
             [unowned self] result in
             switch result {

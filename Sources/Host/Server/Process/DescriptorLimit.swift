@@ -26,7 +26,8 @@ enum DescriptorLimit {
                 if setrlimit(resource, &raised) == 0 { break }
             }
         }
-        let (files, allowed) = (current, clientsMax(ioThreads: ioThreads, engine: engine))
+        let files = current
+        let allowed = clientsMax(ioThreads: ioThreads, engine: engine)
         if allowed < clients { return .insufficient(files: files, clients: allowed) }
         return before >= min(wanted, files) ? .sufficient : .raised(to: files)
     }

@@ -33,7 +33,8 @@ final class HistoryThread: Sendable {
         try UV.Thread(name: "skein-history") { [state] in
             // It is not known how much of an earlier process's file is still needed.
             var writer = Writer(file: file, log: log, growth: (fileBytes ?? 0) / 2)
-            var (checkAt, checks) = (UInt64(0), 0)
+            var checkAt = UInt64(0)
+            var checks = 0
             while !state.withLock({ $0.isStopping }) {
                 if monotonicNanoseconds() >= checkAt {
                     if let store { store.watch.check(store.condition, log) }
@@ -44,7 +45,8 @@ final class HistoryThread: Sendable {
                             $0.directoryBytes = (own.all + cold, own.snapshots + cold)
                         }
                     }
-                    (checkAt, checks) = (monotonicNanoseconds() + Self.second, checks + 1)
+                    checkAt = monotonicNanoseconds() + Self.second
+                    checks += 1
                 }
                 writer.writeBacklog(of: state, deadline: checkAt)
             }
@@ -60,7 +62,8 @@ final class HistoryThread: Sendable {
         mutating func writeBacklog(of monitor: Monitor<State>, deadline: UInt64) {
             let work = monitor.wait(deadline: deadline) { state -> ([String], Bool)? in
                 guard !state.backlog.isEmpty else { return state.isStopping ? ([], false) : nil }
-                (state.backlogBytes, state.isWriting) = (0, true)
+                state.backlogBytes = 0
+                state.isWriting = true
                 return (exchange(&state.backlog, with: []), exchange(&state.isWhole, with: false))
             }
             guard let (records, isWhole) = work, !records.isEmpty else { return }
@@ -68,7 +71,8 @@ final class HistoryThread: Sendable {
             do {
                 if isWhole {
                     try file.replace(with: records)
-                    (growth, isFailing) = (0, false)
+                    growth = 0
+                    isFailing = false
                 } else if !isFailing {
                     growth += try file.append(records)
                 }
@@ -79,9 +83,8 @@ final class HistoryThread: Sendable {
                         "history-not-saved error=\"\(error)\" effect=\"a restart may lose recent events and metrics\""
                     )
                 }
-                (isFailing, compactionAt) = (
-                    true, monotonicNanoseconds() + 30 * HistoryThread.second
-                )
+                isFailing = true
+                compactionAt = monotonicNanoseconds() + 30 * HistoryThread.second
             }
             monitor.update {
                 $0.isWriting = false
@@ -125,7 +128,10 @@ final class HistoryThread: Sendable {
     /// Replaces the file, and whatever waits to be appended.
     func replace(with records: [String]) {
         state.update {
-            ($0.backlog, $0.backlogBytes, $0.isWhole, $0.compactionAt) = (records, 0, true, nil)
+            $0.backlog = records
+            $0.backlogBytes = 0
+            $0.isWhole = true
+            $0.compactionAt = nil
         }
     }
 

@@ -47,7 +47,10 @@ struct RepeatedLines {
     private var forgetAt = Instant(nanoseconds: .min)
 
     mutating func admits(_ line: String, now: Instant) -> Bool {
-        if now >= forgetAt { (seen, forgetAt) = ([], now + .seconds(60)) }
+        if now >= forgetAt {
+            seen = []
+            forgetAt = now + .seconds(60)
+        }
         return seen.count < Self.linesMax && seen.insert(line).inserted
     }
 }

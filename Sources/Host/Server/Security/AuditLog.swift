@@ -49,7 +49,8 @@ final class AuditLog: Sendable {
     func append(_ lines: [String]) {
         state.update { state in
             guard state.backlog.count + state.writingBytes < Self.backlogBytesMax else {
-                (state.gap, state.lost) = (state.gap + lines.count, state.lost + lines.count)
+                state.gap += lines.count
+                state.lost += lines.count
                 return
             }
             state.closeGap()
@@ -75,7 +76,10 @@ final class AuditLog: Sendable {
 
     private static func run(_ first: Int32, _ path: String, _ state: Monitor<State>, _ log: Logger)
     {
-        var (descriptor, bytes, isFailing, toldLost) = (first, [UInt8](), false, 0)
+        var descriptor = first
+        var bytes: [UInt8] = []
+        var isFailing = false
+        var toldLost = 0
         defer { close(descriptor) }
         while true {
             let work = state.wait { state -> (reopens: Bool, stops: Bool, lost: Int)? in
@@ -85,7 +89,8 @@ final class AuditLog: Sendable {
                 else { return nil }
                 if !isFailing || state.isStopping { state.closeGap() }
                 bytes += state.backlog
-                (state.backlog, state.writingBytes) = ([], bytes.count)
+                state.backlog = []
+                state.writingBytes = bytes.count
                 defer { state.mustReopen = false }
                 return (state.mustReopen, state.isStopping, state.lost)
             }

@@ -31,7 +31,8 @@ struct DirectoryKey: Sendable {
         init(_ key: [UInt8], by wrapping: [UInt8]) {
             var sealed = ByteBuffer()
             DirectoryKey.cipher(wrapping).append(sealing: key.span, number: 0, to: &sealed)
-            (fingerprint, bytes) = (KeyFile.fingerprint(of: wrapping), sealed.copyBytes())
+            fingerprint = KeyFile.fingerprint(of: wrapping)
+            bytes = sealed.copyBytes()
         }
 
         /// Nil if the file is missing or damaged.
@@ -39,7 +40,8 @@ struct DirectoryKey: Sendable {
             guard let text = try? TextFile.read(path) else { return nil }
             let words = text.split(separator: " ")
             guard words.count == 5, let bytes = [UInt8](hexadecimal: words[3]) else { return nil }
-            (fingerprint, self.bytes) = (String(words[2]), bytes)
+            fingerprint = String(words[2])
+            self.bytes = bytes
             guard self.text == text else { return nil }
         }
 

@@ -44,7 +44,10 @@ final class StoreWatch: Sendable {
         -> Result
     {
         do { return try body() } catch {
-            state.withLock { ($0.failedCalls, $0.lastError) = ($0.failedCalls + 1, "\(error)") }
+            state.withLock {
+                $0.failedCalls += 1
+                $0.lastError = "\(error)"
+            }
             throw error
         }
     }
@@ -82,7 +85,8 @@ final class StoreWatch: Sendable {
             log.warning(
                 "store-error engine=\(engine) count=\(state.counts.errors - state.loggedErrors) error=\"\(error)\""
             )
-            (state.loggedErrors, state.lastError) = (state.counts.errors, "")
+            state.loggedErrors = state.counts.errors
+            state.lastError = ""
             state.nextErrorLineAt = now + 60_000_000_000
         }
     }

@@ -202,12 +202,17 @@ final class LogFilePreparer: Sendable {
                         monitor.withLock { $0.isStopping || $0.isHurried }
                     }
                     monitor.update { state in
-                        (state.ready, state.wanted, state.isBusy) = (file, nil, false)
+                        state.ready = file
+                        state.wanted = nil
+                        state.isBusy = false
                     }
                     shortage.prepare = nil
                 } catch {
                     guard error.isPassing else {
-                        monitor.update { ($0.failure, $0.isBusy) = (error, false) }
+                        monitor.update {
+                            $0.failure = error
+                            $0.isBusy = false
+                        }
                         return reports.failed(error)
                     }
                     if error.isOutOfSpace { shortage.prepare = error }
@@ -235,7 +240,8 @@ final class LogFilePreparer: Sendable {
                 state -> Job? in
                 if state.isStopping { return .stop }
                 if let wanted = state.wanted {
-                    (state.isBusy, state.isHurried) = (true, false)
+                    state.isBusy = true
+                    state.isHurried = false
                     return .prepare(wanted.segment, capacity: wanted.capacity)
                 }
                 if state.spares.count > sparesMax { return .remove(state.spares.removeFirst()) }

@@ -94,7 +94,9 @@ private struct LogOutput {
     private var lostLines = 0
 
     init(descriptor: Int32, path: String, note: @escaping @Sendable (Int) -> [UInt8]) {
-        (self.descriptor, self.path, self.note) = (descriptor, path, note)
+        self.descriptor = descriptor
+        self.path = path
+        self.note = note
     }
 
     /// - Parameter dropped: lines dropped after `blocks`.

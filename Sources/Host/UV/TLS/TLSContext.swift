@@ -10,7 +10,10 @@ public final class TLSContext: @unchecked Sendable {
         public let identity: String
         public let key: [UInt8]
 
-        public init(identity: String, key: [UInt8]) { (self.identity, self.key) = (identity, key) }
+        public init(identity: String, key: [UInt8]) {
+            self.identity = identity
+            self.key = key
+        }
     }
 
     /// Paths of PEM files, and what to negotiate.
@@ -38,7 +41,9 @@ public final class TLSContext: @unchecked Sendable {
     private init(keys: [SharedKey], clientCheck: Certificates.ClientCheck) throws(UVError) {
         ERR_clear_error()
         guard let raw = SSL_CTX_new(TLS_method()) else { throw UVError(tls: "set up TLS") }
-        (self.raw, self.keys, self.clientCheck) = (raw, keys, clientCheck)
+        self.raw = raw
+        self.keys = keys
+        self.clientCheck = clientCheck
         skein_tls_harden(raw)
     }
 

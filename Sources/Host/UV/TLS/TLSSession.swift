@@ -26,7 +26,8 @@ public final class TLSSession {
         guard let raw = SSL_new(context.raw), let bio = BIO_new(Self.method) else {
             invariantFailed("no memory for a TLS connection")
         }
-        (self.raw, self.context) = (raw, context)
+        self.raw = raw
+        self.context = context
         BIO_set_data(bio, Unmanaged.passUnretained(self).toOpaque())
         BIO_set_init(bio, 1)
         SSL_set_bio(raw, bio, bio)

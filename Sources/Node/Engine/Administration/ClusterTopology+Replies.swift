@@ -74,7 +74,8 @@ extension ClusterTopology {
     }
 
     private func write(_ node: Node, offset: LogIndex, to reply: inout ReplyWriter) {
-        let (address, hasName) = (node.address, !node.address.hostname.isEmpty)
+        let address = node.address
+        let hasName = !node.address.hostname.isEmpty
         reply.map(hasName ? 8 : 7)
         reply.bulk("id")
         reply.bulk(node.id)

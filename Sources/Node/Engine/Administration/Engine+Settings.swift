@@ -102,7 +102,8 @@ extension Engine {
         if request.count == 2, request.word(1) == "abort" {
             return reply(index, "ERR No failover in progress.")
         }
-        var (target, at) = (NodeID?.none, 1)
+        var target: NodeID?
+        var at = 1
         while at < request.count {
             switch request.word(at) {
             case "force": at += 1
@@ -278,7 +279,8 @@ extension Engine {
         }
         let shared = directives.filter { $0.change == .clusterWide }
         if !shared.isEmpty {
-            let (importer, current) = (clients.importID(of: index), context.access.importID)
+            let importer = clients.importID(of: index)
+            let current = context.access.importID
             let outcome = changeSettings(index, request) { users in
                 if let error = importer.flatMap({ ImportFence.refusal(of: $0, current: current) }) {
                     return .failure(SettingsRefusal(error: error))

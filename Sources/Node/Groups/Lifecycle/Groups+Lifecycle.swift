@@ -48,7 +48,8 @@ extension Groups {
                     &context)
             }
         }
-        let (witnesses, own) = (context.cluster.witnesses, context.id.raw)
+        let witnesses = context.cluster.witnesses
+        let own = context.id.raw
         leaving = replicas.ids.data.filter {
             map.placement(of: $0.raw)?.target.contains(own) == false
         }
@@ -219,7 +220,8 @@ extension Groups {
     ) {
         abandonSnapshot(of: group, reason: "the group is gone", &peers, &context)
         abandonLoad(of: group)
-        let (last, vote) = (replicas[group].core.term, replicas[group].core.vote)
+        let last = replicas[group].core.term
+        let vote = replicas[group].core.vote
         let departure = Departure(
             term: max(last, term), vote: last < term ? nil : vote, index: index, indexTerm: term)
         recovered.leave(group, departure)

@@ -219,7 +219,8 @@ extension Groups {
         if snapshots.groups[parent].newestIndex > 0, !replicas[parent].isWitness {
             snapshots.want(parent)
         }
-        let (child, index) = (splitChild.group, splitChild.index)
+        let child = splitChild.group
+        let index = splitChild.index
         guard let term = replicas[parent].core.log.term(at: index) else {
             invariantFailed("the entry that split \(parent) is gone")
         }

@@ -53,7 +53,8 @@ public struct LoadMeter {
         let kept = now - usedAt > Self.idleTime ? 0 : 1 - seconds / window
         readAt = now
         inherited *= kept
-        var (bytes, rate) = (0, inherited)
+        var bytes = 0
+        var rate = inherited
         for (at, block) in slots.blocks.enumerated() {
             let counter = keyspace.accesses(inBlock: block)
             if counter != counters[at] { usedAt = now }

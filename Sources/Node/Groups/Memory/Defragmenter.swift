@@ -44,7 +44,8 @@ public struct Defragmenter {
         let due = dueAt ?? now + Self.timeout
         dueAt = due
         guard now >= due, !isRunning else { return nil }
-        (peakBytes, dueAt) = (keyBytes, nil)
+        peakBytes = keyBytes
+        dueAt = nil
         return freed
     }
 }

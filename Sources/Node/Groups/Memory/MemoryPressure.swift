@@ -44,7 +44,8 @@ struct MemoryPressure {
         usedBytes: Int, _ replicas: inout LocalReplicas, _ peers: inout Peers,
         _ context: borrowing NodeContext
     ) {
-        let (now, process) = (context.now.boot, context.diagnostics.host.memoryBytes)
+        let now = context.now.boot
+        let process = context.diagnostics.host.memoryBytes
         let limit = min(
             context.keyBytesMax,
             process > 0 ? MemoryLimits.capacity(ofProcess: process) : .max)
@@ -61,7 +62,10 @@ struct MemoryPressure {
             for group in replicas.ids.data {
                 total += replicas[group].state.context.keyspace.evicted
             }
-            if total != evicted { (evicted, progressAt) = (total, now) }
+            if total != evicted {
+                evicted = total
+                progressAt = now
+            }
             let fresh = findFreshReplicas(&replicas, context)
             let freshBytes = usedBytes - staleBytes
             if freshBytes > target {
@@ -82,7 +86,8 @@ struct MemoryPressure {
     private mutating func findFreshReplicas(
         _ replicas: inout LocalReplicas, _ context: borrowing NodeContext
     ) -> [GroupID] {
-        let (moment, oldest) = (context.moment, context.now.boot - ExcessReport.lifetime)
+        let moment = context.moment
+        let oldest = context.now.boot - ExcessReport.lifetime
         var fresh: [GroupID] = []
         staleBytes = 0
         for group in replicas.ids.data where !replicas[group].isWitness {
@@ -121,7 +126,8 @@ struct MemoryPressure {
         // The chosen groups may have no victims.
         var uncovered = waited < Self.focusTime ? excess : .max
         for at in Array(first..<groups.count) + (0..<first) where uncovered > 0 {
-            let (group, size) = (groups[at], sizes[at])
+            let group = groups[at]
+            let size = sizes[at]
             let keys = (0..<Keyspace.databaseCount).reduce(0) {
                 $0 + replicas[group].state.context.keyspace.keyCount($1)
             }

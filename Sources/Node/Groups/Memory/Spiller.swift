@@ -66,7 +66,8 @@ public struct Spiller {
             visits: isIdle(storeBytes, tier) ? Self.idleVisitsPerTurn : Self.visitsPerTurn,
             isUrgent: usedBytes > limit, storeBytes: storeBytes)
         if excess <= 0, tier.limits.eagerVisits > 0 {
-            (sweep.bytes, sweep.visits) = (Self.bytesPerTurn, tier.limits.eagerVisits)
+            sweep.bytes = Self.bytesPerTurn
+            sweep.visits = tier.limits.eagerVisits
         }
         let wanted = sweep.bytes
         if storeBytes > 0 || tier.cachedBytes > 0 { advance(&sweep, &replicas) }

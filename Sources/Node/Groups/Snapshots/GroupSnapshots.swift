@@ -8,7 +8,10 @@ public struct StoredSnapshot {
     public let id: SnapshotID
     public let fileBytes: Int
 
-    init(_ summary: SnapshotSummary) { (id, fileBytes) = (summary.id, summary.fileBytes) }
+    init(_ summary: SnapshotSummary) {
+        id = summary.id
+        fileBytes = summary.fileBytes
+    }
 }
 
 /// What `SnapshotBoard` knows of one group. Only the board changes it.

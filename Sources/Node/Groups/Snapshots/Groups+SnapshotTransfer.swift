@@ -70,7 +70,8 @@ extension Groups {
 
     /// Refills the budget of `replica-move-rate`, decides anew which transfers it limits, and continues those that wait.
     mutating func throttleTransfers(_ peers: borrowing Peers, _ context: borrowing NodeContext) {
-        let (rate, now) = (context.configuration.replicaMoveRate, context.now.boot)
+        let rate = context.configuration.replicaMoveRate
+        let now = context.now.boot
         snapshots.moveBudget.refill(rate: rate, now: now)
         let senders = replicas.active.filter { !snapshots.groups[$0].sending.isEmpty }
         guard !senders.isEmpty, let map = context.map else { return }

@@ -18,7 +18,8 @@ struct MoveBudget {
         let elapsed = Int(now.milliseconds - (filledAt ?? now).milliseconds)
         balance = min(
             balance + rate * min(elapsed, Self.burstMilliseconds), rate * Self.burstMilliseconds)
-        (self.rate, filledAt) = (rate, now)
+        self.rate = rate
+        filledAt = now
     }
 
     /// Bytes that may be sent now.

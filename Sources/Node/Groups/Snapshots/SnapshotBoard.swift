@@ -261,7 +261,8 @@ public struct SnapshotBoard: ~Copyable {
 
     /// Adds a durable snapshot, and drops all but the two newest.
     mutating func keep(_ summary: SnapshotSummary) {
-        let (id, group) = (summary.id, summary.id.group)
+        let id = summary.id
+        let group = summary.id.group
         // The new file has replaced one that could not be read.
         groups[group].unread.removeAll { $0 == id }
         groups[group].durable.insert(StoredSnapshot(summary), at: 0)

@@ -143,7 +143,8 @@ extension Membership {
         }
         let own = (try? UserTable(file))?.encoded
         if settings.mustReset {
-            (values[Self.usersKey], values["requirepass"]) = (own, Array(file.requirepass.utf8))
+            values[Self.usersKey] = own
+            values["requirepass"] = Array(file.requirepass.utf8)
         } else if cluster.values[Self.usersKey] == nil {
             if own != UserTable.initial.encoded { values[Self.usersKey] = own }
         } else if values["requirepass"] != nil, context.access.users.anonymous != nil {

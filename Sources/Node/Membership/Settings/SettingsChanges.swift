@@ -47,5 +47,8 @@ public struct SettingsChanges {
     var comparedAt: Instant?
     var hasBeenCurrent = false
 
-    init(file: Configuration) { (self.file, mustReset) = (file, file.access.resets) }
+    init(file: Configuration) {
+        self.file = file
+        mustReset = file.access.resets
+    }
 }

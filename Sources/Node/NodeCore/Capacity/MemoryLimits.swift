@@ -14,7 +14,8 @@ public struct MemoryLimits {
         public internal(set) var maxMemory: Int
 
         public init(processBytes: Int, maxMemory: Int) {
-            (self.processBytes, self.maxMemory) = (processBytes, maxMemory)
+            self.processBytes = processBytes
+            self.maxMemory = maxMemory
         }
     }
 
@@ -48,7 +49,9 @@ public struct MemoryLimits {
     ///   - coldBytes: the size of their values on disk, which a peer without tiering holds in memory.
     ///   - pendingBytes: the size of logged commands that its replicas have not executed yet.
     public init(keyBytes: Int, coldBytes: Int = 0, pendingBytes: Int = 0, on node: Node) {
-        (self.keyBytes, self.pendingBytes, own) = (keyBytes, pendingBytes, node)
+        self.keyBytes = keyBytes
+        self.pendingBytes = pendingBytes
+        own = node
         add(Node(processBytes: node.processBytes, maxMemory: 0))
         self.coldBytes = coldBytes
     }

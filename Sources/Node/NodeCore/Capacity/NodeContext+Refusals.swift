@@ -72,7 +72,8 @@ extension NodeContext {
     private func lacksCapacity(_ group: GroupID, from short: LogSpace) -> Bool {
         guard let map = map else { return false }
         let voters = map.placement(of: group.raw)?.voters ?? map.staying.map(\.id)
-        var (isAnyShort, withCapacity) = (false, 0)
+        var isAnyShort = false
+        var withCapacity = 0
         for voter in voters {
             guard let space = voter == id.raw ? capacity.onDisk : cluster.space(of: NodeID(voter))
             else {

@@ -43,7 +43,10 @@ public struct CommandLog: ~Copyable {
         /// If set, the client is sent the command's phases under this number.
         public let trace: Int64?
 
-        public init(id: String, trace: Int64?) { (self.id, self.trace) = (id, trace) }
+        public init(id: String, trace: Int64?) {
+            self.id = id
+            self.trace = trace
+        }
     }
 
     /// A command with its reply.
@@ -63,8 +66,11 @@ public struct CommandLog: ~Copyable {
             isLogged: Bool = false, tag: Tag? = nil
         ) {
             self.tag = tag
-            (self.session, self.since, self.repliedAt) = (session, since, repliedAt)
-            (self.replyBytes, self.isLogged) = (replyBytes, isLogged)
+            self.session = session
+            self.since = since
+            self.repliedAt = repliedAt
+            self.replyBytes = replyBytes
+            self.isLogged = isLogged
         }
     }
 

@@ -63,7 +63,8 @@ public struct ErrorCounts {
     public func checkInvariants() {
         var known: Int64 = 0
         for at in codes.indices {
-            let (before, name) = (at == 0 ? [] : codes[at - 1].name, codes[at].name)
+            let before = at == 0 ? [] : codes[at - 1].name
+            let name = codes[at].name
             invariant(
                 Self.precedes(before.span, name.span), "the codes of errors are out of order")
             known += codes[at].count

@@ -63,7 +63,8 @@ public struct Rates {
         operationsPerSecond = Int64(Double(calls - commands) / elapsed)
         inputKilobytes = Rates.kilobytes(counts[.clientBytesReceived] - input, elapsed)
         outputKilobytes = Rates.kilobytes(counts[.clientBytesSent] - output, elapsed)
-        (at, commands) = (now, calls)
+        at = now
+        commands = calls
         (input, output) = (counts[.clientBytesReceived], counts[.clientBytesSent])
     }
 

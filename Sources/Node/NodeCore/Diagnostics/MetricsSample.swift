@@ -28,7 +28,8 @@ public struct MetricsSample {
 
     /// Negative values count as 0: CONFIG RESETSTAT makes totals go back.
     init(end: Int64, _ values: [Field: Int], latency: [(microseconds: Int, count: Int)]) {
-        (self.end, self.latency) = (end, latency)
+        self.end = end
+        self.latency = latency
         self.values = Self.fields.map { max(0, values[$0] ?? 0) }
     }
 
@@ -57,7 +58,8 @@ public struct MetricsSample {
 
     /// Parses `text`. Fields that another version has written are ignored.
     init(end: Int64, text: Substring) {
-        var (values, latency): ([Field: Int], [(microseconds: Int, count: Int)]) = ([:], [])
+        var values: [Field: Int] = [:]
+        var latency: [(microseconds: Int, count: Int)] = []
         for pair in text.split(separator: ",").map({ $0.split(separator: "=") })
         where pair.count == 2 {
             if let field = Field(rawValue: String(pair[0])) { values[field] = Int(pair[1]) }

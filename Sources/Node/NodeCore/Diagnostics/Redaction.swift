@@ -79,7 +79,8 @@ public enum Redaction {
     }
 
     private static func secrets(inHello request: Request) -> [Int] {
-        var (secrets, at) = ([Int](), request.integer(at: 1) == nil ? 1 : 2)
+        var secrets: [Int] = []
+        var at = request.integer(at: 1) == nil ? 1 : 2
         while at < request.count {
             if request.matches(at, "auth") {
                 secrets += [at + 1, at + 2]

@@ -13,7 +13,10 @@ struct ScriptLog {
     enum Admission { case taken, last, dropped }
 
     mutating func admit(now: Instant) -> Admission {
-        if now - second >= .seconds(1) { (second, count) = (now, 0) }
+        if now - second >= .seconds(1) {
+            second = now
+            count = 0
+        }
         count += 1
         if count < Self.linesPerSecond { return .taken }
         return count == Self.linesPerSecond ? .last : .dropped

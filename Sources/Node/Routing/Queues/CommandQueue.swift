@@ -183,7 +183,10 @@ public struct CommandQueue: ~Copyable {
     mutating func restartIfStuck(timeout: Interval, atMost longest: Interval, now: Instant) -> Bool
     {
         guard hasSent, progressAt + timeout < now else { return false }
-        if resentFor != replied.floor { (resentFor, resends) = (replied.floor, 0) }
+        if resentFor != replied.floor {
+            resentFor = replied.floor
+            resends = 0
+        }
         let wait = min(longest, Interval(nanoseconds: timeout.nanoseconds << min(resends, 16)))
         guard progressAt + wait < now else { return false }
         resends += 1

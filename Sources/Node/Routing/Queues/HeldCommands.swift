@@ -86,7 +86,9 @@ struct HeldCommands {
 
     /// - Parameter head: the oldest command of the queue.
     func checkInvariants(before head: UInt64) {
-        var (last, total, unsentCount): (UInt64, Int, Int) = (0, 0, 0)
+        var last: UInt64 = 0
+        var total = 0
+        var unsentCount = 0
         for command in commands {
             invariant(command.number > last, "held commands out of order")
             last = command.number

@@ -123,9 +123,8 @@ extension Router {
         countReceivers: @escaping (Span<UInt8>, TopicKind) -> (clients: Int, compared: Int)
     ) -> [(item: CommandQueue.Item, reply: [UInt8])] {
         let coordinator = coordinator(&context)
-        let (moment, limit) = (
-            context.moment, min(context.replyLimit, context.capacity.memory.largeCommandBytes)
-        )
+        let moment = context.moment
+        let limit = min(context.replyLimit, context.capacity.memory.largeCommandBytes)
         coordinator.proceed {
             countReceivers($0, $1)
         } local: { group, step, needsLease, reply in

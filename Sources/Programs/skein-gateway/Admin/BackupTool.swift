@@ -25,7 +25,9 @@ struct BackupTool: Sendable {
 
     /// - Parameter secret: see `Clients.secret`.
     init(_ options: BackupOptions, _ tls: TLSOptions, node: String, secret: String?) {
-        (self.options, self.node, self.secret) = (options, node, secret)
+        self.options = options
+        self.node = node
+        self.secret = secret
         var connection = ["--host", node]
         if tls.nodeTls { connection += ["--tls"] + (tls.cacert.map { ["--cacert", $0] } ?? []) }
         if tls.presentsCertificate, let chain = tls.cert, let key = tls.key {
@@ -134,12 +136,13 @@ struct BackupTool: Sendable {
         var environment = ProcessInfo.processInfo.environment.filter {
             !$0.key.hasPrefix("SKEIN_") && $0.key != "REDISCLI_AUTH"
         }
-        (environment["SKEIN_PROGRESS"], environment["SKEIN_GATEWAY_NODE"]) = ("lines", node)
-        (environment["SKEIN_USER"], environment["SKEIN_PASSWORD"]) = (
-            credentials?.user, credentials?.password
-        )
+        environment["SKEIN_PROGRESS"] = "lines"
+        environment["SKEIN_GATEWAY_NODE"] = node
+        environment["SKEIN_USER"] = credentials?.user
+        environment["SKEIN_PASSWORD"] = credentials?.password
         let (output, errors) = (Pipe(), Pipe())
-        (process.environment, process.standardInput) = (environment, FileHandle.nullDevice)
+        process.environment = environment
+        process.standardInput = FileHandle.nullDevice
         (process.standardOutput, process.standardError) = (output, errors)
         do { try process.run() } catch {
             throw Failure(

@@ -36,9 +36,8 @@ struct GatewayLog: LogHandler {
     /// Only `queue` uses it.
     private static let legacyDates = {
         let formatter = DateFormatter()
-        (formatter.locale, formatter.dateFormat) = (
-            Locale(identifier: "en_US_POSIX"), "dd MMM yyyy HH:mm:ss.SSS"
-        )
+        formatter.locale = Locale(identifier: "en_US_POSIX")
+        formatter.dateFormat = "dd MMM yyyy HH:mm:ss.SSS"
         return formatter
     }()
 
@@ -48,7 +47,8 @@ struct GatewayLog: LogHandler {
     var logLevel: Logger.Level
 
     init(_ options: LogOptions) {
-        (path, isJSON) = (options.logfile, options.logFormat == .json)
+        path = options.logfile
+        isJSON = options.logFormat == .json
         logLevel =
             options.loglevel == .warning ? .warning : options.loglevel == .notice ? .notice : .info
     }
@@ -59,10 +59,15 @@ struct GatewayLog: LogHandler {
     }
 
     func log(event: LogEvent) {
-        let (now, level, message) = (Date(), event.level, "\(event.message)")
+        let now = Date()
+        let level = event.level
+        let message = "\(event.message)"
         let dropped: Int? = Self.counts.withLockedValue { counts in
             let second = Int(now.timeIntervalSince1970)
-            if second != counts.second { (counts.second, counts.warnings) = (second, 0) }
+            if second != counts.second {
+                counts.second = second
+                counts.warnings = 0
+            }
             if level >= .warning, logLevel > .info { counts.warnings += 1 }
             guard counts.waiting < Self.backlogMax,
                 level < .warning || counts.warnings <= Self.warningsPerSecondMax

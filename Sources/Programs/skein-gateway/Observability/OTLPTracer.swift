@@ -46,7 +46,8 @@ struct OTLPTracer: Tracer {
     private let percent: Int
 
     init(_ exporter: SpanExporter, percent: Int) {
-        (self.exporter, self.percent) = (exporter, percent)
+        self.exporter = exporter
+        self.percent = percent
     }
 
     func startSpan<Instant: TracerInstant>(
@@ -105,7 +106,9 @@ final class OTLPSpan: Tracing.Span {
     private let exporter: SpanExporter?
 
     fileprivate init(_ context: ServiceContext, _ record: SpanRecord, _ exporter: SpanExporter?) {
-        (self.context, self.record, self.exporter) = (context, NIOLockedValueBox(record), exporter)
+        self.context = context
+        self.record = NIOLockedValueBox(record)
+        self.exporter = exporter
     }
 
     var isRecording: Bool { exporter != nil }

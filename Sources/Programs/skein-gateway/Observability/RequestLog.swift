@@ -18,7 +18,8 @@ struct RequestLog: RouterMiddleware {
         _ request: Request, context: RequestInfo,
         next: (Request, RequestInfo) async throws -> Response
     ) async throws -> Response {
-        let (id, begun) = (Self.id(of: request), ContinuousClock.now)
+        let id = Self.id(of: request)
+        let begun = ContinuousClock.now
         let span = Self.isTraced(request) ? Self.startSpan(request) : nil
         var response: Response
         var failure: Failure?
@@ -30,14 +31,14 @@ struct RequestLog: RouterMiddleware {
             }
         } catch {
             let found = Failure(any: error)
-            (failure, response) = (found, try found.response(from: request, context: context))
+            failure = found
+            response = try found.response(from: request, context: context)
         }
         response.headers[.requestID] = id
         response.headers[.xContentTypeOptions] = "nosniff"
         // The route, not the path, which may contain a key.
-        let (route, status) = (
-            context.endpointPath ?? "(no route)", (failure?.status ?? response.status).code
-        )
+        let route = context.endpointPath ?? "(no route)"
+        let status = (failure?.status ?? response.status).code
         var fields: Logger.Metadata = [:]
         let level: Logger.Level =
             status >= 500 && request.headers[.console] == nil && Self.isTraced(request)

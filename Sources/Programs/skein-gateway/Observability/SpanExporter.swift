@@ -41,7 +41,8 @@ final class SpanExporter: Service {
         authorization = url.user.map {
             "Basic " + Data("\($0):\(url.password ?? "")".utf8).base64EncodedString()
         }
-        (self.node, self.logger) = (node, logger)
+        self.node = node
+        self.logger = logger
     }
 
     func add(_ span: SpanRecord) {
@@ -51,7 +52,8 @@ final class SpanExporter: Service {
     }
 
     func run() async throws {
-        var (reportAt, reason) = (ContinuousClock.now, "the collector is too slow")
+        var reportAt = ContinuousClock.now
+        var reason = "the collector is too slow"
         var isOver = false
         while !isOver {
             isOver =
@@ -71,7 +73,8 @@ final class SpanExporter: Service {
             guard .now >= reportAt, queue.withLockedValue(\.dropped) > 0 else { continue }
             let count = queue.withLockedValue { exchange(&$0.dropped, with: 0) }
             logger.warning("spans-dropped", metadata: ["count": "\(count)", "reason": "\(reason)"])
-            (reportAt, reason) = (.now + .seconds(60), "the collector is too slow")
+            reportAt = .now + .seconds(60)
+            reason = "the collector is too slow"
         }
     }
 

@@ -26,7 +26,10 @@ final class Comparison {
     /// The keys of types that Skein does not have.
     private(set) var unsupported: Set<KeyName> = []
 
-    init(_ source: Source, _ target: ImportTarget) { (self.source, self.target) = (source, target) }
+    init(_ source: Source, _ target: ImportTarget) {
+        self.source = source
+        self.target = target
+    }
 
     /// Throws if the source's user may not send what a comparison needs, so that this is known before anything is copied.
     func checkPermissions() throws {

@@ -59,7 +59,8 @@ struct ExportCutOver {
         try Comparison(server, cluster).checkPermissions()
         _ = try wait(for: "the replica to be online") { $0["state"] == "online" }
         try cluster.begin()
-        let (wasStopped, stoppedAt) = (try cluster.isInImportMode(), now())
+        let wasStopped = try cluster.isInImportMode()
+        let stoppedAt = now()
         say(
             "stopping the cluster's writes; if this is interrupted, run it again, or CONFIG SET import-mode no"
         )

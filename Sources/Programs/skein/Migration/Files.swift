@@ -14,13 +14,15 @@ final class OutputFile: @unchecked Sendable {
     /// A file without a name, which goes away with this process.
     init(temporaryIn directory: String) throws {
         var path = Array("\(directory)/skein-import-XXXXXX".utf8CString)
-        (descriptor, name) = (mkstemp(&path), "a file in \(directory)")
+        descriptor = mkstemp(&path)
+        name = "a file in \(directory)"
         guard descriptor >= 0 else { throw systemError("cannot create \(name)") }
         unlink(path)
     }
 
     init(path: String) throws {
-        (descriptor, name) = (open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0o600), path)
+        descriptor = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0o600)
+        name = path
         guard descriptor >= 0 else { throw systemError("cannot create \(path)") }
     }
 

@@ -103,7 +103,8 @@ final class ImportTarget {
                 }
                 if !hasComplained { complain("skein: the cluster: \(error); trying again") }
                 hasComplained = true
-                (connection, mustRenew) = (nil, true)
+                connection = nil
+                mustRenew = true
                 nextNode = (nextNode + 1) % (nodes.count + 1)
                 usleep(100_000)
             }
@@ -174,7 +175,8 @@ final class ImportTarget {
     /// Becomes the cluster's importer. When this returns, no earlier one can write any more.
     func begin() throws {
         id = try perform([words("SKEIN.IMPORT", "BEGIN")])[0].number.map { Int($0) }
-        (connection, mustRenew) = (nil, false)
+        connection = nil
+        mustRenew = false
         try confirm()
     }
 
@@ -243,7 +245,8 @@ final class ImportTarget {
         try perform([words("CONFIG", "SET", "import-mode", isOn ? "yes" : "no")])
         guard isOn else { return }
         // Each group takes the mode from its own log. One that has a newer id has the mode, too.
-        (connection, mustRenew) = (nil, true)
+        connection = nil
+        mustRenew = true
         try retrying { _ in }
     }
 

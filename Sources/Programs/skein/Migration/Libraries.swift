@@ -8,7 +8,8 @@ final class Libraries {
     private(set) var leftOut: Set<String> = []
 
     init(_ target: ImportTarget, skipsUnsupported: Bool) {
-        (self.target, self.skipsUnsupported) = (target, skipsUnsupported)
+        self.target = target
+        self.skipsUnsupported = skipsUnsupported
     }
 
     /// Loads a library. If Skein refuses it, this throws, or warns and returns false.

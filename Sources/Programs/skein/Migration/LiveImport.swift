@@ -49,7 +49,9 @@ final class LiveImport {
     private var mayFlush: Bool
 
     init(_ command: Import, into target: ImportTarget) {
-        (self.command, self.target, wantsCutOver) = (command, target, command.live.cutOver)
+        self.command = command
+        self.target = target
+        wantsCutOver = command.live.cutOver
         mayFlush = command.flush
         libraries = Libraries(target, skipsUnsupported: command.skipUnsupported)
     }
@@ -65,7 +67,8 @@ final class LiveImport {
             )
         }
         try checkTarget()
-        var (resumes, lastSuccess) = (!command.flush, Int64?.none)
+        var resumes = !command.flush
+        var lastSuccess: Int64?
         while true {
             defer { for link in exchange(&links, with: []) { link.cancel() } }
             do {
@@ -227,7 +230,9 @@ final class LiveImport {
 
     /// Checks the RDB files that the links have received. Returns them, and where their streams begin.
     private func takeFiles() throws -> (Survey, [MappedFile], [ImportState.Position]) {
-        var (survey, files, starts) = (Survey(), [MappedFile](), [ImportState.Position]())
+        var survey = Survey()
+        var files: [MappedFile] = []
+        var starts: [ImportState.Position] = []
         for (link, primary) in zip(links, followed) {
             guard let file = link.progress.file, var start = link.progress.start else { continue }
             files.append(try MappedFile(file.descriptor, name: "the RDB file of \(primary.name)"))
@@ -290,7 +295,9 @@ final class LiveImport {
 
     private func follow(_ source: Source) throws {
         let isInteractive = isatty(STDIN_FILENO) == 1
-        var (hasCaughtUp, reportedAt, checkedAt) = (false, now(), now())
+        var hasCaughtUp = false
+        var reportedAt = now()
+        var checkedAt = now()
         while !(hasCaughtUp && wantsCutOver) {
             if try !apply(source) { usleep(2000) }
             if now() - checkedAt >= 1000 {

@@ -39,7 +39,9 @@ final class Loader {
 
     /// - Parameter dropsExpired: false for a live source, which may yet extend a key's life.
     init(into target: ImportTarget, _ libraries: Libraries, dropsExpired: Bool) {
-        (self.target, self.libraries, self.dropsExpired) = (target, libraries, dropsExpired)
+        self.target = target
+        self.libraries = libraries
+        self.dropsExpired = dropsExpired
     }
 
     /// The file must have passed a `Survey`.
@@ -50,7 +52,8 @@ final class Loader {
         let time = dropsExpired ? now(CLOCK_REALTIME) : .min
         defer { progress.end() }
         try file.withBytes { bytes in
-            var (reader, count) = (try RDBReader(bytes), 0)
+            var reader = try RDBReader(bytes)
+            var count = 0
             while let record = try reader.next(in: bytes) {
                 count += 1
                 if count % 256 == 0 {
@@ -166,7 +169,9 @@ final class Loader {
                 for (reply, command) in zip(try node.call(all: batch), batch) {
                     try ImportTarget.check(reply, of: command)
                 }
-                (batch, bytes, sent) = ([], 0, sent + bytes)
+                sent += bytes
+                batch = []
+                bytes = 0
                 progress.show("loading a large key, \(FileSize(sent))")
             }
             try value.build(key.name, inPiecesOf: commandBytes) { command in

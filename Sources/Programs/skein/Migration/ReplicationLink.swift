@@ -41,7 +41,8 @@ final class ReplicationLink: @unchecked Sendable {
         _ connection: NodeConnection, after position: ImportState.Position?,
         spoolingIn directory: String
     ) throws {
-        (self.connection, self.directory) = (connection, directory)
+        self.connection = connection
+        self.directory = directory
         // Without a version, Valkey 9 writes an older format that has no fields that expire. Redis refuses the option.
         _ = try connection.call(all: [
             words("REPLCONF", "capa", "eof", "capa", "psync2"),
@@ -124,10 +125,13 @@ final class ReplicationLink: @unchecked Sendable {
                 description: "\(text). Without replication, import an RDB file instead")
         }
         shared.withLock {
-            ($0.start, $0.offset, $0.isFullSync) = (start, start.offset, reply[0] == "+FULLRESYNC")
+            $0.start = start
+            $0.offset = start.offset
+            $0.isFullSync = reply[0] == "+FULLRESYNC"
         }
         if reply[0] == "+FULLRESYNC" { try receiveFile() }
-        var (offset, segment): (Int, (first: Int, file: OutputFile)?) = (start.offset, nil)
+        var offset: Int = start.offset
+        var segment: (first: Int, file: OutputFile)?
         while true {
             try fill(acknowledging: offset)
             if segment.map({ offset - $0.first >= Self.segmentBytes }) ?? true {

@@ -34,7 +34,9 @@ final class SlotMoves {
     private var expected: [[UInt8]: (streams: [Int], hasDeparted: Bool)] = [:]
 
     init(_ links: [ReplicationLink], at positions: [ImportState.Position]) {
-        (self.links, scanned, horizon) = (links, positions, positions.map(\.offset))
+        self.links = links
+        scanned = positions
+        horizon = positions.map(\.offset)
         arrivals = links.map { _ in [] }
     }
 

@@ -52,10 +52,8 @@ final class Source {
         /// The one of these positions that lies in this server's history, if any.
         func position(among known: [ImportState.Position]) throws -> ImportState.Position? {
             let info = try connection.info("replication")
-            let (offset, forkedAt) = (
-                info["master_repl_offset"].flatMap { Int($0) } ?? 0,
-                info["second_repl_offset"].flatMap { Int($0) } ?? 0
-            )
+            let offset = info["master_repl_offset"].flatMap { Int($0) } ?? 0
+            let forkedAt = info["second_repl_offset"].flatMap { Int($0) } ?? 0
             return known.first {
                 $0.replicationID == info["master_replid"] && $0.offset <= offset
                     || $0.replicationID == info["master_replid2"] && $0.offset < forkedAt
@@ -76,7 +74,8 @@ final class Source {
     private(set) var knowsExpiryTimes = true
 
     init(_ url: String, _ options: Import.LiveOptions) throws {
-        (location, self.options) = (try Login.Location(url), options)
+        location = try Login.Location(url)
+        self.options = options
         let port = location.port ?? 6379
         let first = try connect(location.host, port)
         let server = try first.info("server")
@@ -156,7 +155,8 @@ final class Source {
     /// Learns where the slots of a Redis Cluster are now. Throws if it has other primaries by now.
     func refresh() throws {
         guard isCluster else { return }
-        let (connection, count) = (primaries[0].connection, primaries.count)
+        let connection = primaries[0].connection
+        let count = primaries.count
         try readSlots(through: connection)
         guard primaries.count == count,
             Set(try Self.primaries(listedBy: connection).map(\.address)) == members

@@ -41,7 +41,8 @@ struct StreamBatch {
         var parser = RequestParser(
             limits: RESPLimits(
                 bulkBytesMax: 1 << 40, argumentsMax: 1 << 30, inlineBytesMax: 1 << 16))
-        var (cursor, transaction): (Int, [Words]?) = (0, nil)
+        var cursor = 0
+        var transaction: [Words]?
         var arrived: [[UInt8]] = []
         while commands.count < commandsMax ?? .max, largeValue == nil {
             let rest = bytes.span.extracting(droppingFirst: cursor)

@@ -24,7 +24,8 @@ struct Survey {
         defer { progress.end() }
         do {
             return try file.withBytes { bytes in
-                var (reader, count) = (try RDBReader(bytes), 0)
+                var reader = try RDBReader(bytes)
+                var count = 0
                 while let record = try reader.next(in: bytes) {
                     add(record)
                     count += 1

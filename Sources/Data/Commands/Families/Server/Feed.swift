@@ -66,7 +66,8 @@ public enum Feed {
         let verb = Verb(rawValue: request[1].text)
         func load(_ handle: KeyHandle) -> Bool {
             awaited += context.keyspace.requestValue(of: handle)
-            (bytes, keys) = (bytes + context.keyspace.bytes(of: handle), keys + 1)
+            bytes += context.keyspace.bytes(of: handle)
+            keys += 1
             return keys < 2048 && bytes < (verb == .digest ? 2 * digestBytes : 2 * pageBytes)
         }
         if let first = [.values: 3, .record: 4, Verb.update: 5][verb] {
@@ -135,7 +136,8 @@ public enum Feed {
             return .done
         }
         if !context.keyspace.isSpeculating {
-            let (database, now) = (context.database, context.now)
+            let database = context.database
+            let now = context.now
             context.retained.retain(
                 request[1], in: database, milliseconds: milliseconds, bytes: Int(bytes), now: now)
         }
@@ -153,7 +155,8 @@ public enum Feed {
             context.keyspace.ranges.contains(where: { $0.first.raw <= first && last <= $0.last.raw }
             )
         else { return context.reply.error("TRYAGAIN The slot moved") }
-        let (retained, database) = (context.retained, context.database)
+        let retained = context.retained
+        let database = context.database
         guard let until = retained.completeUntil(request[4], in: database, after: position) else {
             return context.reply.null()
         }
@@ -178,7 +181,8 @@ public enum Feed {
     }
 
     private static func largest(_ context: inout CommandContext, from cursor: Int64) {
-        var (best, examined): ([(handle: KeyHandle, bytes: Int)], Int) = ([], 0)
+        var best: [(handle: KeyHandle, bytes: Int)] = []
+        var examined = 0
         let next = page(context, in: context.database, from: cursor) {
             examined += 1
             let bytes = context.keyspace.bytes(of: $0)
@@ -244,7 +248,8 @@ public enum Feed {
     }
 
     private static func digest(_ context: inout CommandContext, from cursor: Int64) {
-        var (sum, effort): (UInt64, Int) = (0, 0)
+        var sum: UInt64 = 0
+        var effort = 0
         let next = page(context, in: context.database, from: cursor) {
             context.keyspace.withoutWarming($0) { handle in
                 effort += 16 + context.keyspace.copyingEffort(handle)

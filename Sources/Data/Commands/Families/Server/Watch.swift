@@ -21,7 +21,8 @@ enum Watch {
             context.reply.error("TRYAGAIN The keys cannot be watched here")
             return .done
         }
-        (mark.database, mark.anyKeyExists) = (context.database, false)
+        mark.database = context.database
+        mark.anyKeyExists = false
         for position in 1..<request.count {
             guard let handle = context.keyspace.locate(request[position], in: context.database),
                 context.isAlive(handle)

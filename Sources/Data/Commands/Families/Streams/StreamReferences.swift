@@ -96,7 +96,8 @@ extension CommandContext {
     fileprivate mutating func deletionOptions(_ request: borrowing Request, from start: Int) -> (
         StreamReferences, Range<Int>
     )? {
-        var (references, ids): (StreamReferences?, Range<Int>?) = (nil, nil)
+        var references: StreamReferences?
+        var ids: Range<Int>?
         var position = start
         while position < request.count {
             if references == nil, let given = StreamReferences(request, at: position) {

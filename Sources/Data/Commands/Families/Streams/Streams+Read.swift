@@ -209,7 +209,8 @@ extension Streams {
             if isNew {
                 let ids = context.reply.deliver(stream, after: group.lastID, limit: limit)
                 var group = group
-                let (head, now) = (stream.head, context.now)
+                let head = stream.head
+                let now = context.now
                 for id in ids {
                     head.advance(&group, to: id)
                     guard !options.needsNoAck else { continue }

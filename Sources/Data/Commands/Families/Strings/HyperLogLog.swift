@@ -101,7 +101,8 @@ struct HyperLogLog {
             for i in 0..<registerCount { registers[i] = max(registers[i], register(i, of: string)) }
             return true
         }
-        var (at, register) = (headerBytes, 0)
+        var at = headerBytes
+        var register = 0
         while at < string.count {
             let run = Run(string, at)
             guard register + run.count <= registerCount else { return false }
@@ -145,7 +146,8 @@ struct HyperLogLog {
 
     /// Raises a register. The runs become the same as in Redis.
     private mutating func raiseSparse(_ register: Int, to value: UInt8) -> SparseResult {
-        var (at, first) = (Self.headerBytes, 0)
+        var at = Self.headerBytes
+        var first = 0
         var previous: Int?
         var run = Run(value: 0, count: 0)
         while at < bytes.count {

@@ -186,7 +186,9 @@ extension Strings {
             context.reply.error("ERR wrong number of key-value pairs")
             return .done
         }
-        var (mustExist, option, keepsExpiry): (Bool?, ExpiryOption?, Bool) = (nil, nil, false)
+        var mustExist: Bool?
+        var option: ExpiryOption?
+        var keepsExpiry = false
         var position = end
         while position < request.count {
             if request.matches(position, "nx"), mustExist != true {

@@ -41,9 +41,8 @@ enum ClusterReport {
 
     static func nodeList(_ engine: borrowing Engine, secure: Bool) -> [Line] {
         var lines: [Line] = []
-        let (health, reached) = (
-            ClusterHealth(engine.groups.replicas, engine.context), engine.context.reachedNodes()
-        )
+        let health = ClusterHealth(engine.groups.replicas, engine.context)
+        let reached = engine.context.reachedNodes()
         let conditions = engine.membership.conditions(
             engine.groups.replicas, engine.peers, engine.context)
         let recipients =
@@ -127,10 +126,9 @@ enum ClusterReport {
     /// whose keys should not be split apart.
     static func plan(_ engine: borrowing Engine) -> [Line] {
         guard let map = engine.membership.map else { return [] }
-        let (conditions, most) = (
-            engine.membership.conditions(engine.groups.replicas, engine.peers, engine.context),
-            EngineLimits.plannedMovesMax
-        )
+        let conditions = engine.membership.conditions(
+            engine.groups.replicas, engine.peers, engine.context)
+        let most = EngineLimits.plannedMovesMax
         func names(_ nodes: [UInt16]) -> String { nodes.map { "\($0)" }.joined(separator: ",") }
         var lines: [Line] = []
         func add(_ what: String, _ group: UInt32, from: [UInt16], to: [UInt16], _ reason: String) {

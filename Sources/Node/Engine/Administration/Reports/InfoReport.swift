@@ -121,7 +121,8 @@ enum InfoReport {
     private static func memory(_ engine: borrowing Engine) -> [String] {
         let host = engine.context.diagnostics.host
         let resident = host.residentBytes
-        let (keys, held) = (engine.groups.keyBytes(), engine.groups.imageBytes)
+        let keys = engine.groups.keyBytes()
+        let held = engine.groups.imageBytes
         let log = engine.groups.replicas.ids.reduce(0) {
             $0 + engine.groups.replicas[$1].core.log.memoryBytes
         }
@@ -152,7 +153,8 @@ enum InfoReport {
     private static func storage(_ engine: borrowing Engine) -> [String] {
         let directives = engine.context.configuration.storage
         guard let tier = engine.context.tier else { return ["storage_engine:memory"] }
-        let (counts, host) = (tier.statistics, engine.context.diagnostics.host)
+        let counts = tier.statistics
+        let host = engine.context.diagnostics.host
         let uses = counts.hits + counts.misses
         return [
             "storage_engine:\(directives.engine.rawValue)",
@@ -223,7 +225,8 @@ enum InfoReport {
         let (current, before) = (
             engine.groups.replicaCounts, engine.context.diagnostics.replicasBefore
         )
-        let (counts, turns) = (engine.context.diagnostics.counts, engine.context.diagnostics.turns)
+        let counts = engine.context.diagnostics.counts
+        let turns = engine.context.diagnostics.turns
         return [
             "total_connections_received:\(counts[.connectionsReceived])",
             "total_commands_processed:\(engine.context.diagnostics.commands.calls)",

@@ -120,9 +120,8 @@ enum StatusReport {
     private static func replicaLine(
         _ group: GroupID, _ engine: borrowing Engine, reached: Set<NodeID>
     ) -> Line {
-        let (commit, members) = (
-            engine.groups.replicas[group].core.commit, engine.groups.replicas[group].core.members
-        )
+        let commit = engine.groups.replicas[group].core.commit
+        let members = engine.groups.replicas[group].core.members
         let state =
             if engine.groups.replicas[group].isLoading {
                 "loading"
