@@ -167,17 +167,17 @@ REQUIRED = {
         GEOPOS <z> <place>{0,4}
         GEOHASH <z> <place>{0,4}
         GEODIST <z> <place> <place>
-        4 GEORADIUS <geokey> <lon> <lat> <radius> <unit> (WITHDIST|WITHHASH|WITHCOORD|ASC|DESC|COUNT <count>|ANY|LIMIT)*
-        GEORADIUS <geokey> <lon> <lat> <radius> <unit> (ASC|COUNT <count>|STORE <geokey>|STOREDIST <distkey>){1,2}
-        GEORADIUS_RO <geokey> <lon> <lat> <radius> <unit> (WITHDIST|WITHHASH|WITHCOORD|ASC|COUNT <count>|STORE <geokey>)*
+        4 GEORADIUS <geokey> <inner_lon> <inner_lat> <radius> <unit> (WITHDIST|WITHHASH|WITHCOORD|ASC|DESC|COUNT <count>|ANY|LIMIT)*
+        GEORADIUS <geokey> <inner_lon> <inner_lat> <radius> <unit> (ASC|COUNT <count>|STORE <geokey>|STOREDIST <distkey>){1,2}
+        GEORADIUS_RO <geokey> <inner_lon> <inner_lat> <radius> <unit> (WITHDIST|WITHHASH|WITHCOORD|ASC|COUNT <count>|STORE <geokey>)*
         3 GEORADIUSBYMEMBER <geokey> <place> <radius> <unit> (WITHDIST|WITHCOORD|DESC|COUNT <count> ANY|LIMIT)*
         GEORADIUSBYMEMBER <geokey> <place> <radius> <unit> (STORE <geokey>|STOREDIST <distkey>|DESC|COUNT <count>){1,2}
         GEORADIUSBYMEMBER_RO <geokey> <place> <radius> <unit> (WITHDIST|WITHHASH|WITHCOORD|DESC|COUNT <count>)*
-        6 GEOSEARCH <geokey> (FROMLONLAT <lon> <lat>|FROMMEMBER <place>) (BYRADIUS <radius> <unit>|BYBOX <radius> <radius> <unit>) (WITHDIST|WITHHASH|WITHCOORD|ASC|DESC|COUNT <count>|COUNT <count> ANY)*
-        1 GEOSEARCH <geokey> (FROMLONLAT <lon> <lat>|FROMMEMBER <place>|BYRADIUS <radius> <unit>|BYBOX <radius> <radius> <unit>|ANY|STOREDIST|<option>){2,4}
-        1 GEOSEARCH <k> FROMLONLAT <lon> <lat> BYRADIUS <radius> <unit>
-        3 GEOSEARCHSTORE <geokey> <geokey> (FROMLONLAT <lon> <lat>|FROMMEMBER <place>) (BYRADIUS <radius> <unit>|BYBOX <radius> <radius> <unit>) (ASC|DESC|COUNT <count>|WITHDIST)*
-        GEOSEARCHSTORE <distkey> <geokey> (FROMLONLAT <lon> <lat>|FROMMEMBER <place>) BYRADIUS <radius> <unit> STOREDIST (COUNT <count>){0,1}
+        6 GEOSEARCH <geokey> (FROMLONLAT <inner_lon> <inner_lat>|FROMMEMBER <place>) (BYRADIUS <radius> <unit>|BYBOX <radius> <radius> <unit>) (WITHDIST|WITHHASH|WITHCOORD|ASC|DESC|COUNT <count>|COUNT <count> ANY)*
+        1 GEOSEARCH <geokey> (FROMLONLAT <inner_lon> <inner_lat>|FROMMEMBER <place>|BYRADIUS <radius> <unit>|BYBOX <radius> <radius> <unit>|ANY|STOREDIST|<option>){2,4}
+        1 GEOSEARCH <k> FROMLONLAT <inner_lon> <inner_lat> BYRADIUS <radius> <unit>
+        3 GEOSEARCHSTORE <geokey> <geokey> (FROMLONLAT <inner_lon> <inner_lat>|FROMMEMBER <place>) (BYRADIUS <radius> <unit>|BYBOX <radius> <radius> <unit>) (ASC|DESC|COUNT <count>|WITHDIST)*
+        GEOSEARCHSTORE <distkey> <geokey> (FROMLONLAT <inner_lon> <inner_lat>|FROMMEMBER <place>) BYRADIUS <radius> <unit> STOREDIST (COUNT <count>){0,1}
         4 ZRANGE <geokey> 0 -1 WITHSCORES
         ZRANGE <distkey> 0 -1 WITHSCORES
         1 OBJECT ENCODING <geokey>

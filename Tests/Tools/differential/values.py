@@ -535,7 +535,7 @@ def lat(rng):
 
 
 def inner_lon(rng):
-    """For members that are searched: Redis misses some at the edges of the map and near the poles."""
+    """For searches and their members: Redis misses members if either is at an edge of the map or near a pole."""
     return coordinate(rng, 179.999, 13)
 
 
