@@ -82,6 +82,7 @@ public struct CommandContext: ~Copyable {
 
     public init(keyspace: consuming Keyspace) {
         self.keyspace = keyspace
+        self.keyspace.register(.standard)
     }
 
     /// The log time that a command sees, in milliseconds.

@@ -1,5 +1,6 @@
 internal import Bytes
 public import RESP
+internal import Store
 
 /// All commands, and the lookup of a request's command.
 ///
@@ -106,6 +107,11 @@ public enum CommandTable {
         }
         return table
     }
+}
+
+extension Extensions {
+    /// The value types and parts that the command families need.
+    static var standard: Extensions { Extensions(valueTypes: [], parts: []) }
 }
 
 /// An open-addressing index over the names, so that a lookup is one hash and about one comparison.

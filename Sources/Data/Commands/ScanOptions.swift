@@ -85,7 +85,7 @@ struct ScanOptions {
     ) -> Bool {
         guard matches(context.keyspace.key(of: handle)) else { return false }
         guard let type else { return true }
-        return request.matches(type, context.keyspace.kind(of: handle).name)
+        return request.matches(type, context.keyspace.typeName(of: handle))
     }
 
     /// Whether the name of a key or element passes MATCH.

@@ -84,7 +84,7 @@ extension Item {
         case .hashPack, .hashTree, .timedHash: .hash
         case .intset, .setTree: .set
         case .sortedSetPack, .sortedSetTrees: .sortedSet
-        case .stream: .stream
+        case .composite: compositeType.kind
         case .cold: unsafe cold.pointee.kind
         }
     }
@@ -148,21 +148,16 @@ extension Item {
         return unsafe box(of: SortedSetTrees.self)
     }
 
-    var stream: UnsafeMutablePointer<StreamTrees> {
-        invariant(form == .stream, "not a stream")
-        return unsafe box(of: StreamTrees.self)
-    }
-
     /// Whether the value is a tree, whose nodes can be shared with a frozen copy.
     var isTree: Bool {
         switch form {
         case .timedHash: timedHash.fields.isTree || timedHash.times.isTree
-        case .listTree, .hashTree, .setTree, .sortedSetTrees, .stream: true
+        case .listTree, .hashTree, .setTree, .sortedSetTrees, .composite: true
         default: false
         }
     }
 
-    /// The number of elements of a collection; 0 for a string. The records of groups count, too.
+    /// The number of elements of a collection; 0 for a string.
     var elementCount: Int {
         switch form {
         case .integer, .embedded, .buffer, .shared: 0
@@ -173,7 +168,7 @@ extension Item {
         case .hashTree, .setTree: unsafe tree.pointee.count
         case .sortedSetTrees: unsafe sortedSetTrees.pointee.byScore.count
         case .timedHash: timedHash.fields.elementCount
-        case .stream: unsafe stream.pointee.head.count + stream.pointee.records.count
+        case .composite: compositeType.elementCount(of: self)
         case .cold: unsafe cold.pointee.elementCount
         }
     }
@@ -210,10 +205,10 @@ extension Item {
             value =
                 HeapBlock.box(of: TimedHash.self)
                 + timedHash.fields.heapBytes + timedHash.times.heapBytes
-        case .stream:
+        case .composite:
             value =
-                unsafe HeapBlock.box(of: StreamTrees.self)
-                + stream.pointee.blocks.bytes + stream.pointee.records.bytes
+                compositeType.heapBytesWithoutTrees(of: self)
+                + compositeType.sumOverTrees(of: self) { $0.bytes }
         case .cold:
             value = unsafe HeapBlock.box(of: ColdValue.self) + (cold.pointee.loaded?.heapBytes ?? 0)
         }
@@ -234,7 +229,7 @@ extension Item {
             unsafe sortedSetTrees.pointee.byScore.checkInvariants()
             unsafe sortedSetTrees.pointee.byMember.checkInvariants()
         case .timedHash: timedHash.checkInvariants()
-        case .stream: unsafe stream.pointee.checkInvariants()
+        case .composite: compositeType.check(self)
         case .cold:
             guard let loaded = unsafe cold.pointee.loaded else { break }
             loaded.checkValue()
@@ -289,7 +284,7 @@ extension OpenItem {
         case .hashTree, .setTree: free(RankedTree.self)
         case .sortedSetTrees: free(SortedSetTrees.self)
         case .timedHash: destroyTimedHash()
-        case .stream: free(StreamTrees.self)
+        case .composite: item.compositeType.destroy(item)
         case .cold: free(ColdValue.self)
         }
         set(.integer, payload: 0)
@@ -351,7 +346,6 @@ extension OpenItem {
 
     /// Replaces the value with an empty collection.
     func setEmpty(_ form: Item.Form) {
-        guard form != .stream else { return setBoxed(StreamTrees(), form: .stream) }
         invariant(
             form == .listPack || form == .hashPack || form == .intset || form == .sortedSetPack,
             "an empty collection is a small one")
@@ -397,12 +391,7 @@ extension OpenItem {
             copy.byMember = unsafe trees.pointee.byMember.frozenCopy()
             setBoxed(copy, form: .sortedSetTrees)
         case .timedHash: setTimedHash(like: other) { $0.shareValue(of: $1) }
-        case .stream:
-            var copy = StreamTrees()
-            copy.blocks = unsafe other.stream.pointee.blocks.frozenCopy()
-            copy.records = unsafe other.stream.pointee.records.frozenCopy()
-            copy.head = unsafe other.stream.pointee.head
-            setBoxed(copy, form: .stream)
+        case .composite: other.compositeType.copy(other, to: self) { $0.frozenCopy() }
         case .cold: setBoxed(unsafe ColdValue(sharing: other.cold.pointee), form: .cold)
         }
         source.isRaw = wasRaw
@@ -431,10 +420,14 @@ extension OpenItem {
             let (parts, others) = (item.timedHash, source.item.timedHash)
             return OpenItem(part: parts.fields).countShared(with: OpenItem(part: others.fields))
                 + OpenItem(part: parts.times).countShared(with: OpenItem(part: others.times))
-        case .stream:
-            let (stream, other) = unsafe (item.stream, source.item.stream)
-            return unsafe stream.pointee.blocks.countBytes(of: other.pointee.blocks)
-                + stream.pointee.records.countBytes(of: other.pointee.records)
+        case .composite:
+            let type = item.compositeType
+            return (0..<type.treeCount).reduce(0) { sum, index in
+                sum
+                    + type.withTree(index, of: item) { tree in
+                        type.withTree(index, of: source.item) { tree.countBytes(of: $0) }
+                    }
+            }
         case .cold:
             // Otherwise the rollback would leave the value on disk, just before the log needs it.
             let tier = unsafe item.cold.pointee.tier
@@ -502,12 +495,15 @@ extension OpenItem {
                 OpenItem(part: hash.times).freeValue(&freed)
             else { return false }
             freed.bytes += item.heapBytes - item.blockBytes
-        case .stream:
-            let stream = unsafe item.stream
-            guard unsafe free(&stream.pointee.blocks, &stream.pointee.records, &freed) else {
-                return false
+        case .composite:
+            let type = item.compositeType
+            for index in 0..<type.treeCount {
+                let isLast = index == type.treeCount - 1
+                // Do not count the residue of an already freed tree twice.
+                guard type.withTree(index, of: item, { !isLast && $0.isFreed || free(&$0, &freed) })
+                else { return false }
             }
-            freed.bytes += HeapBlock.box(of: StreamTrees.self)
+            freed.bytes += type.heapBytesWithoutTrees(of: item)
         case .buffer, .shared:
             guard freeString(&freed) else { return false }
         default:
@@ -556,30 +552,14 @@ extension OpenItem {
     /// Bytes of nodes copied since the last call because an image owns the old ones.
     func takeCopiedBytes() -> Int {
         switch item.form {
-        case .listTree:
-            let copied = unsafe item.listTree.pointee.copiedBytes
-            unsafe item.listTree.pointee.copiedBytes = 0
-            return copied
-        case .hashTree, .setTree:
-            let copied = unsafe item.tree.pointee.copiedBytes
-            unsafe item.tree.pointee.copiedBytes = 0
-            return copied
+        case .listTree: return unsafe exchange(&item.listTree.pointee.copiedBytes, with: 0)
+        case .hashTree, .setTree: return unsafe item.tree.pointee.takeCopiedBytes()
         case .sortedSetTrees:
             let trees = unsafe item.sortedSetTrees
-            let copied =
-                unsafe trees.pointee.byScore.copiedBytes
-                + trees.pointee.byMember.copiedBytes
-            unsafe trees.pointee.byScore.copiedBytes = 0
-            unsafe trees.pointee.byMember.copiedBytes = 0
-            return copied
+            return unsafe trees.pointee.byScore.takeCopiedBytes()
+                + trees.pointee.byMember.takeCopiedBytes()
         case .timedHash: return sumOfParts { $0.takeCopiedBytes() }
-        case .stream:
-            let stream = unsafe item.stream
-            let copied =
-                unsafe stream.pointee.blocks.copiedBytes + stream.pointee.records.copiedBytes
-            unsafe stream.pointee.blocks.copiedBytes = 0
-            unsafe stream.pointee.records.copiedBytes = 0
-            return copied
+        case .composite: return item.compositeType.sumOverTrees(of: item) { $0.takeCopiedBytes() }
         default: return 0
         }
     }

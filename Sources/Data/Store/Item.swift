@@ -46,8 +46,8 @@ struct Item: Equatable {
         case listTree, hashTree, setTree, sortedSetTrees
         /// A hash with fields that expire; the address of its `TimedHash`.
         case timedHash
-        /// The address of its `StreamTrees`.
-        case stream
+        /// The address of its type, behind which a `CompositeValue` follows.
+        case composite
         /// A value of any of the types that tiering moves to disk; the address of its `ColdValue`.
         case cold
     }
@@ -327,12 +327,25 @@ struct OpenItem {
     }
 }
 
-/// The types that TYPE returns.
-public enum ValueKind: UInt8, Sendable {
-    case string
-    case list
-    case hash
-    case set
-    case sortedSet
-    case stream
+/// The types that TYPE returns. Each `CompositeValue` adds one.
+public struct ValueKind: Equatable, Sendable {
+    /// Images and digests contain this number.
+    public let rawValue: UInt8
+
+    /// The numbers for which `ImageTag` has space.
+    static let composites: ClosedRange<UInt8> = 5...23
+
+    public var isComposite: Bool { rawValue >= Self.composites.lowerBound }
+
+    @inlinable public init(_ rawValue: UInt8) { self.rawValue = rawValue }
+    @inlinable public static func == (one: Self, other: Self) -> Bool {
+        one.rawValue == other.rawValue
+    }
+
+    @inlinable public static var string: Self { Self(0) }
+    @inlinable public static var list: Self { Self(1) }
+    @inlinable public static var hash: Self { Self(2) }
+    @inlinable public static var set: Self { Self(3) }
+    @inlinable public static var sortedSet: Self { Self(4) }
+    @inlinable public static var stream: Self { Self(5) }
 }

@@ -30,6 +30,12 @@ extension Keyspace {
     /// The stream of a key whose kind is `.stream`.
     public func stream(_ handle: KeyHandle) -> StreamValue { StreamValue(place(handle, .stream)) }
 
+    /// The value of a key whose kind is that of a `CompositeValue`.
+    public func composite(_ handle: KeyHandle) -> any CompositeHandle {
+        let place = place(handle, kind(of: handle))
+        return place.item.compositeType.handle.init(place)
+    }
+
     private func place(_ handle: KeyHandle, _ kind: ValueKind) -> CollectionPlace {
         let loaded = value(of: handle)
         invariant(loaded.kind == kind, "another type of value than expected")
@@ -69,13 +75,13 @@ extension Keyspace {
         store(set.place, at: key, in: database)
     }
 
-    /// Sets `key` to a stream, replacing any value and removing the expiry. All other handles are
+    /// Sets `key` to a composite value, replacing any value and removing the expiry. All other handles are
     /// stale afterwards.
     @discardableResult
-    public mutating func set(_ key: Span<UInt8>, in database: Int, to stream: StreamValue)
+    public mutating func set(_ key: Span<UInt8>, in database: Int, to value: some CompositeHandle)
         -> KeyHandle
     {
-        store(stream.place, at: key, in: database)
+        store(value.place, at: key, in: database)
     }
 
     private mutating func store(

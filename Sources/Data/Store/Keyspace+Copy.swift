@@ -48,7 +48,7 @@ extension ListValue { public var logicalBytes: Int { place.item.logicalBytes } }
 extension HashValue { public var logicalBytes: Int { place.item.logicalBytes } }
 extension SetValue { public var logicalBytes: Int { place.item.logicalBytes } }
 extension SortedSetValue { public var logicalBytes: Int { place.item.logicalBytes } }
-extension StreamValue { public var logicalBytes: Int { place.item.logicalBytes } }
+extension CompositeHandle { public var logicalBytes: Int { place.item.logicalBytes } }
 
 extension Item {
     fileprivate var logicalBytes: Int {
@@ -82,23 +82,25 @@ extension Item {
                 bytes += $0.count
                 return true
             }
-        case .hashTree, .setTree:
-            unsafe tree.pointee.forEach(in: 0..<elementCount) { _, key, value in
-                bytes += key.count + value.count
-                return true
-            }
+        case .hashTree, .setTree: bytes = unsafe tree.pointee.contentBytes
         case .timedHash: bytes = timedHash.fields.treeBytes + timedHash.times.elementCount * 64
-        case .stream:
-            // Not the bytes of the nodes, which depend on the tree's history.
-            func add(_ tree: borrowing RankedTree) {
-                tree.forEach(in: 0..<tree.count) { _, key, value in
-                    bytes += key.count + value.count
-                    return true
-                }
-            }
-            unsafe add(stream.pointee.blocks)
-            unsafe add(stream.pointee.records)
+        case .composite:
+            bytes =
+                compositeType.headBytes(of: self)
+                + compositeType.sumOverTrees(of: self) { $0.contentBytes }
         default: break
+        }
+        return bytes
+    }
+}
+
+extension RankedTree {
+    /// The bytes of keys and values. Unlike those of the nodes, they do not depend on the tree's history.
+    fileprivate var contentBytes: Int {
+        var bytes = 0
+        forEach(in: 0..<count) { _, key, value in
+            bytes += key.count + value.count
+            return true
         }
         return bytes
     }
@@ -133,12 +135,7 @@ extension OpenItem {
             trees.byMember = unsafe Self.copy(source.sortedSetTrees.pointee.byMember)
             setBoxed(trees, form: .sortedSetTrees)
         case .timedHash: setTimedHash(like: source) { $0.copyValue(of: $1.item) }
-        case .stream:
-            var copy = StreamTrees()
-            copy.blocks = unsafe Self.copy(source.stream.pointee.blocks)
-            copy.records = unsafe Self.copy(source.stream.pointee.records)
-            copy.head = unsafe source.stream.pointee.head
-            setBoxed(copy, form: .stream)
+        case .composite: source.compositeType.copy(source, to: self) { Self.copy($0) }
         case .cold: setBoxed(unsafe ColdValue(sharing: source.cold.pointee), form: .cold)
         }
         isRaw = source.isRaw

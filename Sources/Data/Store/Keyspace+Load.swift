@@ -4,7 +4,7 @@ internal import Cluster
 extension Keyspace {
     /// Bytes of the keys and values of a block, with their indexes, in memory and in the cold tier.
     public func bytes(inBlock block: Int) -> Int {
-        var bytes = 0
+        var bytes = extensions.parts.reduce(0) { $0 + $1.byteCount(inBlock: block) }
         for database in 0..<Self.databaseCount {
             bytes += core.state.databases[database].bytes(inBlock: block)
         }

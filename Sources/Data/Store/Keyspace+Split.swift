@@ -3,7 +3,8 @@ public import Cluster
 
 extension Keyspace {
     /// Takes out the keys of all slots from `slot` on, which must be the first of a block and not the first of this
-    /// keyspace. All handles are stale afterwards. An image in progress is given up.
+    /// keyspace. All handles are stale afterwards. An image in progress is given up. The new keyspace has empty
+    /// parts (`Extensions`).
     ///
     /// What this takes does not depend on the number of keys. `reclaim` divides the index of names afterwards.
     public mutating func split(at slot: HashSlot) -> Keyspace {
@@ -16,6 +17,7 @@ extension Keyspace {
             ranges: [SlotRange(slot, range.last)], hash: order, limits: limits, isOrdered: isOrdered
         )
         ranges = [SlotRange(range.first, HashSlot(slot.raw - 1))]
+        upper.register(extensions)
         upper.tier = tier
         upper.time = time
         upper.ahead = ahead

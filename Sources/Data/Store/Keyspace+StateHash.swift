@@ -129,7 +129,7 @@ extension Item {
                 hash.feed(Score.fromSortKey(key, isNegativeZero: mark.count > 0))
                 return true
             }
-        case .stream: unsafe stream.pointee.feed(&hash)
+        case .composite: compositeType.feed(self, into: &hash)
         case .integer, .embedded, .buffer, .shared, .timedHash, .cold:
             invariantFailed("a value of form \(form) has no elements")
         }
@@ -144,7 +144,7 @@ extension Item {
         case .intset: "intset"
         case .sortedSetTrees: "skiplist"
         case .timedHash: timedHash.fields.form == .hashPack ? "listpackex" : "hashtable"
-        case .stream: "stream"
+        case .composite: compositeType.name
         case .integer, .embedded, .buffer, .shared, .cold:
             invariantFailed("a value of form \(form) has no elements")
         }

@@ -247,8 +247,8 @@ public struct Keyspace: ~Copyable {
     /// Whether `reclaim` has something to free.
     public var hasGarbage: Bool { !core.state.dropQueue.isEmpty }
 
-    /// Heap bytes of keys, values, tables and indexes, as the allocator rounds them, including what
-    /// `reclaim` has not freed yet. O(1).
+    /// Heap bytes of keys, values, tables, indexes and parts, as the allocator rounds them, including
+    /// what `reclaim` has not freed yet. O(1).
     public var memoryBytes: Int { core.heapBytes }
 
     /// The part of `memoryBytes` that `reclaim` can free.

@@ -23,6 +23,7 @@ struct KeyspaceState: ~Copyable {
     var usageRandom = SeededGenerator(seed: 0)
     /// For each block of slots, how often a key was looked up or set.
     var accesses = InlineArray<128, UInt32>(repeating: 0)
+    var extensions = Extensions()
     var tiering = TieringState()
     /// Nil unless an export follows some values.
     var editLogs: EditLogs?
@@ -63,6 +64,7 @@ struct KeyspaceCore {
         for database in 0..<Keyspace.databaseCount {
             sum += state.databases[database].heapBytes
         }
+        for part in state.extensions.parts { sum += part.byteCount }
         return sum
     }
 }

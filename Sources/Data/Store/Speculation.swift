@@ -17,6 +17,7 @@ struct Speculation: ~Copyable {
     fileprivate var time: Int64 = 0
     fileprivate var ahead: Int64 = 0
     fileprivate var expired: UInt64 = 0
+    fileprivate var parts: [any StatePart] = []
 
     var isActive: Bool { kept.isActive }
     /// Heap bytes in use only because of the speculative execution.
@@ -56,6 +57,7 @@ extension Keyspace {
         core.state.speculation.time = time
         core.state.speculation.ahead = ahead
         core.state.speculation.expired = expired
+        core.state.speculation.parts = extensions.parts
         core.state.isKeeping = true
     }
 
@@ -72,6 +74,7 @@ extension KeyspaceCore {
     fileprivate func endSpeculation() {
         state.version &+= 1
         state.expired = state.speculation.expired
+        state.extensions.parts = exchange(&state.speculation.parts, with: [])
         state.speculation.undoLog.rollBack()
         for place in 0..<Keyspace.databaseCount {
             while state.speculation.kept.numbers[place] != place {

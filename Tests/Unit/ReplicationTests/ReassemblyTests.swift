@@ -79,8 +79,8 @@ import Testing
         image.append(littleEndian: UInt32(0))
         image.append(littleEndian: Int64(5))
         var reader = ByteReader(image.readable)
-        let (_, missing) = try Reassembly.decode(&reader)
-        #expect(missing == [count])
+        let reassembly = try Reassembly(decoding: &reader)
+        #expect(reassembly.isLoading)
         #expect(reader.remaining == 0)
     }
 

@@ -1,5 +1,6 @@
-internal import Bytes
-internal import Cluster
+public import Bytes
+public import Cluster
+public import Store
 
 /// Where a split would separate keys that are used together.
 ///
@@ -40,7 +41,7 @@ public struct KeyAffinity: Equatable {
     /// Keys that explain them.
     private var examples: [KeyPair] = []
 
-    init() {}
+    public init() {}
 
     private mutating func makeBuckets() {
         guard credits.isEmpty else { return }
@@ -104,8 +105,13 @@ public struct KeyAffinity: Equatable {
 // In an entry of kind `affinity`, behind the version, and in an image:
 //
 //     count | (u8 protected boundary | credits | life) ... | count | (u8 low block | u8 high block | length | names) ...
-extension KeyAffinity {
-    func encode(into bytes: inout ByteBuffer) {
+extension KeyAffinity: StatePart {
+    public var isUnused: Bool { protected.isEmpty }
+    public func split(at slot: HashSlot) -> Self { self }
+    public static func merging(_ sources: [Source], into slots: SlotRange) -> Self { Self() }
+    public func feed(_ slice: CheckedSlice, into hash: inout StateHash) {}
+
+    public func encode(into bytes: inout ByteBuffer) {
         bytes.append(varint: UInt64(protected.count))
         for boundary in protected.sorted() {
             bytes.append(UInt8(boundary))
@@ -121,7 +127,7 @@ extension KeyAffinity {
         }
     }
 
-    init(decoding reader: inout ByteReader) throws(DecodeError) {
+    public init(decoding reader: inout ByteReader) throws(DecodeError) {
         self.init()
         for _ in 0..<(try reader.readCount()) {
             let boundary = Int(try reader.read(UInt8.self))

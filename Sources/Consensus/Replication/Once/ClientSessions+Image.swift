@@ -1,6 +1,6 @@
-internal import Bytes
+public import Bytes
 internal import DequeModule
-internal import Store
+public import Store
 
 // The replicated part of the table, as bytes and as a digest:
 //
@@ -11,8 +11,8 @@ internal import Store
 //
 // Numbers without a type are LEB128. The order of the sessions is part of the state, because it
 // determines which session is evicted next.
-extension ClientSessions {
-    func encode(into image: inout ByteBuffer) {
+extension ClientSessions: StatePart {
+    public func encode(into image: inout ByteBuffer) {
         image.append(varint: UInt64(limits.bytes))
         image.append(varint: UInt64(limits.idleMilliseconds))
         image.append(varint: lastOpened)
@@ -41,7 +41,7 @@ extension ClientSessions {
         }
     }
 
-    init(decoding reader: inout ByteReader) throws(DecodeError) {
+    public init(decoding reader: inout ByteReader) throws(DecodeError) {
         let limits = Limits(
             bytes: try reader.readCount(), idleMilliseconds: Int64(try reader.readCount()))
         let lastOpened = try reader.readVarint()
@@ -91,7 +91,7 @@ extension ClientSessions {
         return entry
     }
 
-    func feed(into hash: inout StateHash) {
+    public func feed(into hash: inout StateHash) {
         feedSummary(into: &hash)
         hash.feed(limits.bytes)
         hash.feed(limits.idleMilliseconds)
@@ -113,9 +113,12 @@ extension ClientSessions {
         }
     }
 
-    /// A cheap substitute for `feed`, for consistency checks, which must be quick. The chain covers every reply
-    /// that was ever recorded.
-    func feedSummary(into hash: inout StateHash) {
+    public func feed(_ slice: CheckedSlice, into hash: inout StateHash) {
+        if slice.isFirst { feedSummary(into: &hash) }
+    }
+
+    /// The chain covers every reply that was ever recorded.
+    private func feedSummary(into hash: inout StateHash) {
         hash.feed(chain)
         hash.feed(lastOpened)
         hash.feed(count)

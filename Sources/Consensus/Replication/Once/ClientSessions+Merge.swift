@@ -1,6 +1,18 @@
+public import Cluster
 internal import DequeModule
+public import Store
 
 extension ClientSessions {
+    public func split(at slot: HashSlot) -> Self { self }
+
+    public static func merging(_ sources: [Source], into slots: SlotRange) -> Self {
+        let inherited = sources.filter {
+            $0.slots.first <= slots.last && slots.first <= $0.slots.last
+        }
+        return Self(
+            merging: inherited.map(\.part), lastOpened: sources.map(\.part.lastOpened).max() ?? 0)
+    }
+
     /// The table of a group that takes over keys from the groups of `tables`. No request that one of them has executed is
     /// admitted again. So a session that any of them may have removed is expired.
     ///

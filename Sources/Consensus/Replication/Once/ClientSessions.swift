@@ -147,7 +147,7 @@ public struct ClientSessions {
     public private(set) var repeated: Int64 = 0
     public private(set) var refused: Int64 = 0
 
-    init() {}
+    public init() {}
 
     public var count: Int { places.count }
 
@@ -420,7 +420,7 @@ public struct ClientSessions {
 
     // MARK: Invariants
 
-    func checkInvariants() {
+    public func checkInvariants() {
         var (total, found, last) = (0, 0, -1)
         var at = oldest
         while at >= 0 {

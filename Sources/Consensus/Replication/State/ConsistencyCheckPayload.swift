@@ -40,18 +40,16 @@ extension ReplicatedState {
     /// bytes are compared when one replica writes a snapshot and another one loads it.
     static let checkedElementsMax = 1000
 
-    /// The digest of some slots. With the group's first slot it includes all state that is not a
-    /// key.
+    /// The digest of some slots, and of what each part contributes to them.
     func consistencyCheck(_ payload: ConsistencyCheckPayload) -> UInt64 {
         var hash = StateHash(seed: UInt64(group.raw))
         hash.feed(context.keyspace.logTime)
         hash.feed(context.keyspace.ahead)
-        if payload.firstSlot == slots?.first.raw ?? 0 {
-            deduplication.feed(into: &hash)
-            reassembly.feed(into: &hash)
-            sessions.feedSummary(into: &hash)
-        }
-        for slot in payload.firstSlot..<payload.firstSlot + payload.slots {
+        let slice = CheckedSlice(
+            slots: payload.firstSlot..<payload.firstSlot + payload.slots,
+            isFirst: payload.firstSlot == slots?.first.raw ?? 0)
+        for part in parts where !part.isUnused { part.feed(slice, into: &hash) }
+        for slot in slice.slots {
             hash.feed(
                 context.keyspace.stateHash(slot: slot, elementsMax: Self.checkedElementsMax))
         }

@@ -28,7 +28,7 @@ enum Arrival: Equatable {
 ///    `ReplicationLimits.keptBytesPerOriginMax`. Their commands stay finished.
 /// 5. The table is a function of the applied log, so neither the encoding nor the digest may depend
 ///    on when memory was freed.
-struct DeduplicationTable {
+struct DeduplicationTable: UninheritedPart {
     private struct Record {
         var origin: Origin
         var finished = NumberSet()

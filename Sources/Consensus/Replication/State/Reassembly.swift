@@ -8,7 +8,7 @@ internal import Store
 /// Part of the group's state. A fragment counts only if it continues the previous ones; repeated
 /// fragments are ignored. Bytes and idle log time are limited, so that an origin that died leaves
 /// nothing behind.
-struct Reassembly {
+struct Reassembly: UninheritedPart {
     /// A command of which some fragments have arrived.
     fileprivate final class PartialCommand {
         let origin: Origin
@@ -18,6 +18,8 @@ struct Reassembly {
         var taken: SharedBytes?
         var checksum: UInt32 = 0
         var lastTime: Int64
+        /// The bytes that the image being loaded has yet to deliver.
+        var missing = 0
 
         init(origin: Origin, command: UInt64, time: Int64) {
             self.origin = origin
@@ -29,6 +31,8 @@ struct Reassembly {
     /// In order of their first fragment.
     private var partials: [PartialCommand] = []
     private(set) var byteCount = 0
+
+    init() {}
 
     /// Adds a fragment. Returns how many bytes of the command have arrived.
     mutating func add(
@@ -158,36 +162,29 @@ struct Reassembly {
 
     // MARK: Images
 
-    /// The part of an image for one large command: the bytes that had arrived when the image began.
-    struct Part {
-        private let partial: PartialCommand
-        let count: Int
-
-        fileprivate init(_ partial: PartialCommand) {
-            self.partial = partial
-            count = partial.bytes.count
-        }
-
-        /// Appends at most `limit` bytes from `offset` on to the image. Returns how many.
-        func copy(from offset: Int, limit: Int, into image: inout ByteBuffer) -> Int {
-            let end = min(count, offset + limit)
-            if let taken = partial.taken {
-                image.append(taken.span.extracting(offset..<end))
-            } else {
-                Self.copy(partial.bytes, offset..<end, into: &image)
+    /// Writes the bytes that have arrived so far. They are only ever appended to, so they need no copy.
+    func makeBodyWriter() -> BodyWriter? {
+        var left = partials.map { (partial: $0, range: 0..<$0.bytes.count) }[...]
+        return { image, end in
+            while image.count < end, let (partial, range) = left.first {
+                let piece = range.prefix(end - image.count)
+                if let taken = partial.taken {
+                    image.append(taken.span.extracting(piece))
+                } else {
+                    Self.copy(partial.bytes, piece, into: &image)
+                }
+                left[left.startIndex].range = piece.upperBound..<range.upperBound
+                if piece == range { left.removeFirst() }
             }
-            return end - offset
-        }
-
-        private static func copy(
-            _ bytes: borrowing ByteBuffer, _ range: Range<Int>, into image: inout ByteBuffer
-        ) {
-            image.append(bytes.readable.extracting(range))
+            return left.isEmpty
         }
     }
 
-    /// The parts of an image, in order. Their bytes are only ever appended to.
-    var parts: [Part] { partials.map { Part($0) } }
+    private static func copy(
+        _ bytes: borrowing ByteBuffer, _ range: Range<Int>, into image: inout ByteBuffer
+    ) {
+        image.append(bytes.readable.extracting(range))
+    }
 
     /// Everything but the bytes.
     func encode(into image: inout ByteBuffer) {
@@ -202,14 +199,9 @@ struct Reassembly {
         }
     }
 
-    /// Decodes everything but the bytes, and returns how many bytes each command lacks. That number
-    /// has no limit, since `add` keeps the newest command whatever its length. Memory is only
-    /// allocated as bytes arrive, and an image without them is incomplete.
-    static func decode(
-        _ reader: inout ByteReader
-    ) throws(DecodeError) -> (reassembly: Reassembly, missing: [Int]) {
-        var decoded = Reassembly()
-        var missing: [Int] = []
+    /// Decodes everything but the bytes. Their number has no limit, since `add` keeps the newest command whatever its
+    /// length. Memory is only allocated as bytes arrive, and an image without them is incomplete.
+    init(decoding reader: inout ByteReader) throws(DecodeError) {
         for _ in 0..<(try reader.readCount()) {
             guard let node = UInt16(exactly: try reader.readVarint()) else {
                 throw .invalid("origin")
@@ -224,16 +216,23 @@ struct Reassembly {
                 origin: Origin(node: node, boot: boot), command: command,
                 time: try reader.read())
             partial.checksum = checksum
-            decoded.partials.append(partial)
-            missing.append(count)
+            partial.missing = count
+            partials.append(partial)
         }
-        return (decoded, missing)
     }
 
-    /// Appends bytes of the image to the command at a position.
-    mutating func restore(_ piece: Span<UInt8>, at position: Int) {
-        partials[position].bytes.append(piece)
-        byteCount += piece.count
+    var isLoading: Bool { partials.contains { $0.missing > 0 } }
+
+    mutating func loadBody(_ bytes: Span<UInt8>) -> Int {
+        var used = 0
+        for partial in partials {
+            let count = min(partial.missing, bytes.count - used)
+            partial.bytes.append(bytes.extracting(used..<used + count))
+            partial.missing -= count
+            used += count
+        }
+        byteCount += used
+        return used
     }
 
     /// Hashes everything that replicas must agree on.

@@ -8,17 +8,16 @@ public import Tiering
 /// Turns the images of a backup's groups into images of groups with other slots. It holds all keys in memory, and
 /// without a tier all values, too.
 ///
-/// Keys, scripts and client sessions carry over. What concerns the old nodes' commands does not: deduplication, reassembly
+/// Keys carry over, and what each part keeps in `merging`: scripts and client sessions. What concerns the old nodes' commands does not: deduplication, reassembly
 /// and transactions, of which none is half done in a backup (`BackupMark`). Key affinity is learned anew.
 public final class Redivision {
     private let seed: SipHash
     private let sources: [ClusterMap.Group]
     /// The source that is being loaded. Its keyspace has the keys of the earlier ones, too.
-    private var state: ReplicatedState
+    var state: ReplicatedState
     private var loader = StateImageLoader(merges: true)
-    /// The sessions of each source that is loaded.
-    private var sessions: [ClientSessions] = []
-    private var scripts = ScriptRegistry()
+    /// The parts of each source that is loaded.
+    private var loaded: [[any StatePart]] = []
     /// The size of the keyspace at which its values are next spilled.
     private var spillAt = spilledBytesMin
     private static let spilledBytesMin = 16 << 20
@@ -52,12 +51,12 @@ public final class Redivision {
     /// Advances to the next source. Throws if the image is incomplete, or has other slots than its group.
     public func endSource() throws(SnapshotContentError) {
         guard loader.isComplete else { throw SnapshotContentError("it ends in the middle") }
-        guard state.slots == sources[sessions.count].slots else {
+        guard state.slots == sources[loaded.count].slots else {
             throw SnapshotContentError("it has other slots than the cluster map says")
         }
-        sessions.append(state.sessions)
-        scripts.merge(state.context.scripts)
-        guard let source = sources.dropFirst(sessions.count).first else {
+        loaded.append(state.parts)
+        state.resetParts()
+        guard let source = sources.dropFirst(loaded.count).first else {
             return state.own(.all)
         }
         var next = Self.emptyState(GroupID(source.id), source.slotsAtBirth, seed)
@@ -76,7 +75,7 @@ public final class Redivision {
         of group: GroupID, slots: SlotRange, chunkBytes: Int,
         _ body: (consuming ByteBuffer) throws -> Void
     ) throws {
-        invariant(sessions.count == sources.count, "groups are divided before all are loaded")
+        invariant(loaded.count == sources.count, "groups are divided before all are loaded")
         var part = Self.emptyState(group, slots, seed)
         if slots.first.raw == 0 {
             swap(&part.context.keyspace, &state.context.keyspace)
@@ -84,12 +83,9 @@ public final class Redivision {
             part.context.keyspace = state.context.keyspace.split(at: slots.first)
         }
         invariant(part.context.keyspace.ranges == [slots], "groups are taken out of order")
-        let inherited = zip(sources, sessions).filter { source, _ in
-            source.slots.first <= slots.last && slots.first <= source.slots.last
+        for (position, first) in loaded[0].enumerated() {
+            part.replace(merging(first, at: position, into: slots))
         }
-        part.sessions = ClientSessions(
-            merging: inherited.map(\.1), lastOpened: sessions.map(\.lastOpened).max() ?? 0)
-        part.context.scripts.restore(scripts)
         var image = StateImage(of: &part)
         var stream = ByteBuffer()
         var isOver = false
@@ -102,6 +98,13 @@ public final class Redivision {
                 stream.consume(count)
             }
         }
+    }
+
+    /// Merges all sources' parts at a position in `ReplicatedState.parts`. The first argument only gives their type.
+    private func merging<Part: StatePart>(_: Part, at position: Int, into slots: SlotRange)
+        -> any StatePart
+    {
+        Part.merging(zip(sources, loaded).map { ($0.slots, $1[position] as! Part) }, into: slots)
     }
 
     private static func emptyState(

@@ -15,7 +15,7 @@ extension ReplicatedState {
         bytes.append(littleEndian: UInt32(0))
         bytes.append(Self.outlineVersion)
         bytes.append(varint: UInt64(group.raw))
-        if wasSplit { encode(.slots, into: &bytes) }
+        if !ownedSlots.isUnused { ownedSlots.encode(into: &bytes) }
         bytes.overwrite(littleEndian: UInt32(bytes.count - 4), at: 0)
         return bytes
     }
@@ -29,7 +29,7 @@ extension ReplicatedState {
                 try reader.read(UInt8.self) == Self.outlineVersion,
                 try reader.readVarint() == UInt64(group.raw)
             else { throw .invalid("head") }
-            if reader.remaining > 0 { _ = try decode(.slots, &reader) }
+            if reader.remaining > 0 { try restore(OwnedSlots(decoding: &reader)) }
             guard reader.remaining == 0 else { throw .invalid("length") }
         } catch {
             throw SnapshotContentError("it is not a witness's snapshot: \(error)")

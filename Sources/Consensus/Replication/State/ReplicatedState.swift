@@ -9,8 +9,7 @@ internal import Store
 /// Everything that the replicas of a group must agree on. Only `apply` changes it, entry by entry
 /// in log order, with the same result on every replica.
 ///
-/// Each new component gets a case in `Part`. The compiler then asks for its encoding, digest and
-/// reset.
+/// It consists of the keys and of `parts`, each of which declares how it is written, loaded, split and hashed.
 public struct ReplicatedState: ~Copyable {
     public let group: GroupID
     /// The slots that the group owns; nil for the system group.
@@ -69,105 +68,16 @@ public struct ReplicatedState: ~Copyable {
         self.context = context
     }
 
-    /// The components of the state, in the order of a snapshot.
-    enum Part: CaseIterable {
-        case map, deduplication, reassembly, sessions, scripts, slots, transactions, affinity,
-            retained, keyspace
-    }
-
     /// Bytes of commands that are logged and not executed yet: large ones in reassembly, and prepared writes.
     public var pendingCommandBytes: Int { reassembly.byteCount + transactions.byteCount }
-
-    /// Whether the group was split since its birth.
-    var wasSplit: Bool { slots != slotsAtBirth }
-
-    /// Whether cross-group transactions have left anything in the state.
-    var knowsTransactions: Bool { !transactions.isEmpty || !lockQueue.isEmpty || !returned.isEmpty }
 
     /// A digest of the whole state, for comparing replicas at equal `applied`.
     func hash() -> UInt64 {
         var hash = StateHash(seed: UInt64(group.raw))
-        for part in Part.allCases { feed(part, into: &hash) }
+        for part in parts where !part.isUnused { part.feed(into: &hash) }
+        hash.feed(context.keyspace.stateHash())
+        if context.allocation.count > 0 { hash.feed(context.allocation.count) }
         return hash.value
-    }
-
-    private func feed(_ part: Part, into hash: inout StateHash) {
-        switch part {
-        case .map: if let map { hash.feed(map.span) }
-        case .deduplication: deduplication.feed(into: &hash)
-        case .reassembly: reassembly.feed(into: &hash)
-        case .sessions: sessions.feed(into: &hash)
-        // Replicas that know no scripts must get the same digest.
-        case .scripts: if !context.scripts.isEmpty { context.scripts.feed(into: &hash) }
-        case .slots: if wasSplit { hash.feed(slots.map { Int($0.last.raw) } ?? -1) }
-        case .transactions, .affinity:
-            guard part == .affinity ? !affinity.protected.isEmpty : knowsTransactions else { break }
-            var bytes = ByteBuffer()
-            encode(part, into: &bytes)
-            hash.feed(bytes.readable)
-        case .retained:
-            guard context.retained.revision > 0 else { break }
-            var bytes = ByteBuffer()
-            encode(part, into: &bytes)
-            hash.feed(bytes.readable)
-        case .keyspace:
-            hash.feed(context.keyspace.stateHash())
-            if context.allocation.count > 0 { hash.feed(context.allocation.count) }
-        }
-    }
-
-    /// Appends a part in the snapshot format. The bytes of unfinished large commands and the
-    /// keyspace follow separately, in slices: see `StateImage`.
-    func encode(_ part: Part, into image: inout ByteBuffer) {
-        switch part {
-        case .map:
-            let map = map ?? []
-            image.append(lengthPrefixed: map.span)
-        case .deduplication: deduplication.encode(into: &image)
-        case .reassembly: reassembly.encode(into: &image)
-        case .sessions: sessions.encode(into: &image)
-        case .scripts: context.scripts.encode(into: &image)
-        case .slots: image.append(littleEndian: slots?.last.raw ?? 0)
-        case .transactions:
-            transactions.encode(into: &image)
-            lockQueue.encode(into: &image)
-            returned.encode(into: &image)
-        case .affinity: affinity.encode(into: &image)
-        case .retained: context.retained.encode(into: &image)
-        case .keyspace: break
-        }
-    }
-
-    /// Decodes a part.
-    ///
-    /// - Returns: for `reassembly`, how many bytes each unfinished large command still lacks.
-    mutating func decode(_ part: Part, _ reader: inout ByteReader) throws(DecodeError) -> [Int] {
-        switch part {
-        case .map:
-            let map = try reader.readLengthPrefixed().copied
-            self.map = map.isEmpty ? nil : map
-        case .deduplication: deduplication = try DeduplicationTable(decoding: &reader)
-        case .reassembly:
-            let (reassembly, missing) = try Reassembly.decode(&reader)
-            self.reassembly = reassembly
-            return missing
-        case .sessions: sessions = try ClientSessions(decoding: &reader)
-        case .scripts: context.scripts.restore(try ScriptRegistry(decoding: &reader))
-        case .slots:
-            let last: UInt16 = try reader.read()
-            guard let slots = slotsAtBirth, slots.first.raw <= last, last <= slots.last.raw else {
-                throw .invalid("slots")
-            }
-            own(SlotRange(slots.first, HashSlot(last)))
-        case .transactions:
-            transactions = try TransactionTable(decoding: &reader)
-            lockQueue = try LockQueue(decoding: &reader)
-            returned = try ReturnedCommands(decoding: &reader)
-        case .affinity: affinity = try KeyAffinity(decoding: &reader)
-        case .retained: context.retained = try RetainedChanges(decoding: &reader)
-        case .keyspace: break
-        }
-        return []
     }
 
     /// Drops all keys, for a reader of snapshots that only looks at them.
@@ -181,7 +91,7 @@ public struct ReplicatedState: ~Copyable {
         converter.drain(&context.keyspace)
     }
 
-    /// - Parameter walksKeys: whether to check every key.
+    /// - Parameter walksKeys: whether to check every key and script.
     func checkInvariants(walksKeys: Bool) {
         invariant((map != nil) == (mapVersion > 0) || map == nil, "a map without a version")
         invariant(slots != nil || group == .system, "a group without slots")
@@ -192,50 +102,20 @@ public struct ReplicatedState: ~Copyable {
         invariant(
             context.keyspace.ahead == 0 || context.keyspace.logTime > 0,
             "a date offset without a log time")
-        for part in Part.allCases { checkInvariants(of: part, walksKeys: walksKeys) }
-    }
-
-    private func checkInvariants(of part: Part, walksKeys: Bool) {
-        switch part {
-        case .map, .affinity, .retained: break
-        case .deduplication: deduplication.checkInvariants()
-        case .reassembly: reassembly.checkInvariants()
-        case .sessions: sessions.checkInvariants()
-        case .scripts: if walksKeys { context.scripts.checkInvariants() }
-        case .slots:
-            invariant(context.keyspace.ranges == (slots.map { [$0] } ?? []), "keys of other slots")
-        case .transactions:
-            transactions.checkInvariants()
-            lockQueue.checkInvariants()
-        case .keyspace: if walksKeys { context.keyspace.checkInvariants() }
+        invariant(context.keyspace.ranges == (slots.map { [$0] } ?? []), "keys of other slots")
+        for part in parts where walksKeys || type(of: part) != ScriptRegistry.self {
+            part.checkInvariants()
         }
+        if walksKeys { context.keyspace.checkInvariants() }
     }
 
     /// Clears the state before a snapshot is loaded.
     mutating func reset() {
-        for part in Part.allCases { reset(part) }
+        resetParts()
+        if context.keyspace.isImaging { context.keyspace.abandonImage() }
+        context.keyspace.reset()
+        context.allocation = AllocationBudget()
+        (context.watched, context.history, context.journal) = (nil, nil, nil)
         applied = 0
-    }
-
-    private mutating func reset(_ part: Part) {
-        switch part {
-        case .map: map = nil
-        case .deduplication: deduplication = DeduplicationTable()
-        case .reassembly: reassembly = Reassembly()
-        case .sessions: sessions = ClientSessions()
-        case .scripts: context.scripts.restore(ScriptRegistry())
-        case .slots: if let slotsAtBirth { own(slotsAtBirth) }
-        case .transactions:
-            (transactions, lockQueue, returned) = (
-                TransactionTable(), LockQueue(), ReturnedCommands()
-            )
-        case .affinity: affinity = KeyAffinity()
-        case .retained: context.retained = RetainedChanges()
-        case .keyspace:
-            if context.keyspace.isImaging { context.keyspace.abandonImage() }
-            context.keyspace.reset()
-            context.allocation = AllocationBudget()
-            (context.watched, context.history, context.journal) = (nil, nil, nil)
-        }
     }
 }

@@ -26,7 +26,7 @@ public final class SplitChild {
 extension ReplicatedState {
     /// Gives the upper slots to a new group. Does nothing if they have gone already, because two leaders have proposed it.
     ///
-    /// The new group gets what concerns its keys: client sessions, scripts, retained changes and the time. Nodes number their commands to it
+    /// The new group gets what concerns its keys: the time, and its share of each part. Nodes number their commands to it
     /// from the beginning, so it needs no deduplication table, and whatever is in flight to the old group gets its reply there.
     mutating func applySplit(
         _ payload: Span<UInt8>, _ delivery: inout Delivery
@@ -39,12 +39,12 @@ extension ReplicatedState {
             context: CommandContext(keyspace: context.keyspace.split(at: split.slot)))
         invariant(!transactions.isClosed || !hasLocks, "a group is split while keys are locked")
         transactions.isClosed = false
-        upper.sessions = sessions
-        upper.affinity = affinity
-        upper.context.retained = context.retained
-        upper.context.scripts.restore(context.scripts)
-        upper.applied = applied
         self.slots = context.keyspace.ranges.first
+        for var part in parts {
+            upper.replace(part.split(at: split.slot))
+            replace(part)
+        }
+        upper.applied = applied
         delivery.splitChild = SplitChild(upper)
     }
 

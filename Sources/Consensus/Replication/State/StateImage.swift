@@ -6,66 +6,36 @@ public import Store
 /// A group's whole state at one index as bytes, produced in slices. At the same index all replicas
 /// produce the same bytes, regardless of slicing and of entries that are applied meanwhile.
 ///
-///     u32 length of the head | head | bytes of unfinished large commands | image of the keyspace
-///     head: u8 version | varint group | cluster map, length first | deduplication table |
-///           large commands | client sessions | scripts | u16 last slot | transactions | lock queue | returned commands |
-///           key affinity | retained changes | [term | count, of the `AllocationBudget`, unless that count is 0]
+///     u32 length of the head | head | bodies of the parts | image of the keyspace
+///     head: u8 version | varint group | heads of the parts | [term | count, of the `AllocationBudget`, unless that count is 0]
+///
+/// The version is the position in `ReplicatedState.parts` of the last part that is in use. Later ones are left out.
 ///
 /// The head is small enough to be copied at once: its size is limited by
 /// `ReplicationLimits.keptBytesPerOriginMax` per node, by `once-max-size`, `watch-history-size` and `preparedBytesMax`.
 public struct StateImage: ~Copyable {
-    /// Says which parts the head has: trailing ones that are empty are left out.
-    enum Version: UInt8 {
-        case plain = 3
-        case withScripts = 4
-        case withSlots = 5
-        case withTransactions = 6
-        case withAffinity = 7
-        case withRetained = 8
-
-        func has(_ part: ReplicatedState.Part) -> Bool {
-            switch part {
-            case .scripts: self != .plain
-            case .slots: rawValue >= Self.withSlots.rawValue
-            case .transactions: rawValue >= Self.withTransactions.rawValue
-            case .affinity: rawValue >= Self.withAffinity.rawValue
-            case .retained: self == .withRetained
-            default: true
-            }
-        }
-    }
+    /// Every image has the parts up to the client sessions.
+    fileprivate static let versionMin = 3
 
     private var head = ByteBuffer()
-    private var parts: [Reassembly.Part]
-    private var partOffset = 0
+    private var bodies: [BodyWriter] = []
     private var isOutline = false
 
     /// What a witness writes instead.
     init(outlineOf state: borrowing ReplicatedState) {
-        parts = []
         head = state.outline()
         isOutline = true
     }
 
     /// Starts the image. From here on the keyspace retains old values that the image still needs.
     init(of state: inout ReplicatedState) {
-        parts = state.reassembly.parts
+        let parts = state.parts
+        let version = parts.lastIndex { !$0.isUnused } ?? Self.versionMin
         head.append(littleEndian: UInt32(0))
-        let version: Version =
-            if state.context.retained.revision > 0 {
-                .withRetained
-            } else if !state.affinity.protected.isEmpty {
-                .withAffinity
-            } else if state.knowsTransactions {
-                .withTransactions
-            } else if state.wasSplit {
-                .withSlots
-            } else { state.context.scripts.isEmpty ? .plain : .withScripts }
-        head.append(version.rawValue)
+        head.append(UInt8(version))
         head.append(varint: UInt64(state.group.raw))
-        for part in ReplicatedState.Part.allCases where version.has(part) {
-            state.encode(part, into: &head)
-        }
+        for part in parts[...version] { part.encode(into: &head) }
+        bodies = parts[...version].compactMap { $0.makeBodyWriter() }
         if state.context.allocation.count > 0 {
             head.append(varint: state.context.allocation.term)
             head.append(varint: UInt64(state.context.allocation.count))
@@ -85,13 +55,10 @@ public struct StateImage: ~Copyable {
             bytes.append(head.readable.extracting(0..<count))
             head.consume(count)
         }
-        while bytes.count < end, head.isEmpty, let part = parts.first {
-            partOffset += part.copy(from: partOffset, limit: end - bytes.count, into: &bytes)
-            guard partOffset == part.count else { break }
-            parts.removeFirst()
-            partOffset = 0
+        while bytes.count < end, head.isEmpty, let write = bodies.first, write(&bytes, end) {
+            bodies.removeFirst()
         }
-        guard bytes.count < end, head.isEmpty, parts.isEmpty else { return false }
+        guard bytes.count < end, head.isEmpty, bodies.isEmpty else { return false }
         if isOutline { return true }
         return keyspace.continueImage(into: &bytes, budget: end - bytes.count)
     }
@@ -104,9 +71,8 @@ public struct StateImageLoader: ~Copyable {
 
     private var head = ByteBuffer()
     private var hasHead = false
-    /// How many bytes each large command still lacks.
-    private var missing: [Int] = []
-    private var position = 0
+    /// The parts whose bodies are incomplete. They enter the state when they are whole.
+    private var loading: [any StatePart] = []
     private var keys: KeyspaceLoader
 
     /// - Parameter merges: whether to add to the keys of lower slots that the state has already.
@@ -128,14 +94,14 @@ public struct StateImageLoader: ~Copyable {
             guard let used = try readHead(bytes, into: &state) else { return }
             from = used
         }
-        while from < bytes.count, position < missing.count {
-            let count = min(missing[position], bytes.count - from)
-            state.reassembly.restore(bytes.extracting(from..<from + count), at: position)
-            missing[position] -= count
-            from += count
-            if missing[position] == 0 { position += 1 }
+        do throws(DecodeError) {
+            while from < bytes.count, !loading.isEmpty {
+                from += try loading[0].loadBody(bytes.extracting(from..<bytes.count))
+                if !loading[0].isLoading { try state.restore(loading.removeFirst()) }
+            }
+        } catch {
+            throw SnapshotContentError("the body of a part: \(error)")
         }
-        while position < missing.count, missing[position] == 0 { position += 1 }
         guard from < bytes.count else { return }
         do throws(ImageError) {
             try keys.load(
@@ -176,12 +142,15 @@ public struct StateImageLoader: ~Copyable {
     private mutating func decodeHead(
         _ reader: inout ByteReader, into state: inout ReplicatedState
     ) throws(DecodeError) {
-        guard let version = StateImage.Version(rawValue: try reader.read()) else {
+        let types = state.parts.map { type(of: $0) }
+        let version = Int(try reader.read(UInt8.self))
+        guard version >= StateImage.versionMin, version < types.count else {
             throw .invalid("version")
         }
         guard try reader.readVarint() == UInt64(state.group.raw) else { throw .invalid("group") }
-        for part in ReplicatedState.Part.allCases where version.has(part) {
-            missing += try state.decode(part, &reader)
+        for type in types[...version] {
+            let part = try type.init(decoding: &reader)
+            if part.isLoading { loading.append(part) } else { try state.restore(part) }
         }
         if reader.remaining > 0 {
             let (term, count) = (try reader.readVarint(), try reader.readVarint())

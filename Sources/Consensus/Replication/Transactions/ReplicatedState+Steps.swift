@@ -194,7 +194,7 @@ extension ReplicatedState {
             case .hash: context.keyspace.hash(handle).count
             case .set: context.keyspace.set(handle).count
             case .sortedSet: context.keyspace.sortedSet(handle).count
-            case .stream: .max
+            default: .max
             }
         return !context.keyspace.isMortal(handle) && elements <= effortMax
             && context.keyspace.copyingEffort(handle) <= effortMax

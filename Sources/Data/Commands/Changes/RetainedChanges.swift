@@ -1,5 +1,6 @@
 public import Bytes
-internal import Cluster
+public import Cluster
+public import Store
 
 /// A group's recent changes of watched keys, in order: what `SKEIN.CHANGES` reads.
 ///
@@ -75,7 +76,7 @@ public struct RetainedChanges: Sendable {
     public private(set) var isOn = false
     private var interests: [Interest] = []
     private var chunks: [Chunk] = []
-    private var byteCount = 0
+    public private(set) var byteCount = 0
     /// The latest revision whose record was dropped.
     private var dropped: UInt64 = 0
     /// As of the latest renewal.
@@ -285,4 +286,13 @@ public struct RetainedChanges: Sendable {
         }
         isOn = !interests.isEmpty
     }
+}
+
+extension RetainedChanges: StatePart {
+    public var isUnused: Bool { revision == 0 }
+    public func split(at slot: HashSlot) -> Self { self }
+    /// Revisions of different groups cannot be compared.
+    public static func merging(_ sources: [Source], into slots: SlotRange) -> Self { Self() }
+    /// Too large for a consistency check.
+    public func feed(_ slice: CheckedSlice, into hash: inout StateHash) {}
 }

@@ -27,6 +27,8 @@ enum DumpFormat {
         case hash = 4
         /// Scores as eight bytes.
         case sortedSet = 5
+        /// A module's id, and tagged fields.
+        case module = 7
         case listZiplist = 10
         case intset = 11
         case sortedSetZiplist = 12

@@ -10,16 +10,43 @@ internal import Store
 //     pending = count | (id 16 | time 8 | deliveries) ...
 //     ids = count | (id 16) ...
 
-extension StreamValue {
-    func dump() -> ByteBuffer {
-        var writer = DumpWriter(.stream)
+extension StreamValue: DumpableValue {
+    static var dumpType: DumpFormat.ValueType { .stream }
+
+    static func recognizes(_ type: DumpFormat.ValueType, _ reader: DumpReader) -> Bool {
+        [.stream, .streamUncounted, .streamWithActivity, .streamWithProducers, .streamWithUnowned]
+            .contains(type)
+    }
+
+    func dump(to writer: inout DumpWriter, bytesMax: Int) {
         writer.append(length: blockCount)
         forEachBlock { id, block in
             writer.append(block: block, id)
-            return writer.bytes.count <= Strings.bytesMax
+            return writer.bytes.count <= bytesMax
         }
         appendHeadAndGroups(to: &writer)
-        return writer.finish()
+    }
+
+    func feedContent(into digest: inout StateHash) {
+        func feed(_ id: StreamID) {
+            digest.feed(id.milliseconds)
+            digest.feed(id.sequence)
+        }
+        feed(head.lastID)
+        forEach { entry in
+            feed(entry.id)
+            entry.forEach { digest.feed($0) }
+            return true
+        }
+        forEachGroup { name, group in
+            digest.feed(name)
+            feed(group.lastID)
+            forEachPending(in: group, of: nil) { entry in
+                feed(entry.id)
+                withName(ofConsumer: entry) { digest.feed($0) }
+            }
+            return true
+        }
     }
 
     /// Appends all that follows the blocks.

@@ -45,7 +45,10 @@ private struct Pieces {
                 return emit(
                     words("HPEXPIREAT") + [key] + words("\(time)", "FIELDS", "1") + [field.copied])
             }
-        case .stream(let stream): add(stream)
+        case .composite(let stream as StreamValue): add(stream)
+        case .composite(let value):
+            emit(
+                words("RESTORE") + [key] + words("0") + [value.payload(bytesMax: .max).copyBytes()])
         }
     }
 

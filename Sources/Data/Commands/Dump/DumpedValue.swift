@@ -1,6 +1,6 @@
 public import Bytes
 internal import RESP
-public import Store
+internal import Store
 
 /// A value of Redis, Valkey or Skein outside any keyspace, for `skein import`.
 public struct DumpedValue {
@@ -24,7 +24,8 @@ public struct DumpedValue {
             dialect, from: &reader, order: Self.order, limits: EncodingLimits(), ahead: 0)
     }
 
-    public var kind: ValueKind { value.kind }
+    /// The name for TYPE.
+    public var typeName: String { Extensions.standard.name(of: value.kind).description }
     /// About the memory that it takes in a node, in bytes.
     public var logicalBytes: Int { value.logicalBytes }
     /// The bytes of a string; nil for other types.

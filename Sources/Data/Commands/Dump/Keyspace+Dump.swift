@@ -48,7 +48,7 @@ extension Keyspace {
                 return writer.appendScore(score)
             }
             return writer.finish()
-        case .stream: return stream(handle).dump()
+        default: return dumpable(handle).payload(bytesMax: Strings.bytesMax)
         }
     }
 

@@ -56,8 +56,6 @@ public struct RDBReader {
     /// The auxiliary field `repl-stream-db`: the database in which a replication stream begins.
     public private(set) var streamDatabase = 0
 
-    private static let moduleType: UInt8 = 7
-
     /// Reads the header.
     public init(_ file: Span<UInt8>) throws(Failure) {
         let header = file.extracting(first: 9).text
@@ -169,7 +167,9 @@ public struct RDBReader {
     private func readKey(
         _ name: [UInt8], _ byte: UInt8, _ expiry: Int64?, _ reader: inout DumpReader
     ) throws(DecodeError) -> Result<Record?, Failure> {
-        if byte == Self.moduleType {
+        if byte == DumpFormat.ValueType.module.rawValue,
+            Extensions.standard.dumpable(.module, reader) == nil
+        {
             let module = Self.name(ofModule: try reader.readNumber())
             try reader.skipModuleData()
             return .success(.unsupported(name: name, reason: "module type \(module)"))

@@ -82,7 +82,7 @@ extension DumpWriter {
 }
 
 extension DumpFormat.ValueType {
-    /// The type that Skein writes, unless fields expire.
+    /// The type that Skein writes for a string or a collection, unless fields expire.
     init(_ kind: ValueKind) {
         self =
             switch kind {
@@ -91,7 +91,7 @@ extension DumpFormat.ValueType {
             case .hash: .hash
             case .set: .set
             case .sortedSet: .sortedSet
-            case .stream: .stream
+            default: invariantFailed("a composite value has its own type")
             }
     }
 }

@@ -11,7 +11,7 @@ extension RestoredValue {
             case .hash: .hash(keyspace.hash(handle))
             case .set: .set(keyspace.set(handle))
             case .sortedSet: .sortedSet(keyspace.sortedSet(handle))
-            case .stream: .stream(keyspace.stream(handle))
+            default: .composite(keyspace.dumpable(handle))
             }
     }
 
@@ -22,7 +22,7 @@ extension RestoredValue {
         case .hash: .hash
         case .set: .set
         case .sortedSet: .sortedSet
-        case .stream: .stream
+        case .composite(let value): value.type.kind
         }
     }
 
@@ -76,9 +76,9 @@ extension RestoredValue {
                 digest.feed(score + 0)
                 return true
             }
-        case .stream(let stream):
-            digest.feed(5)
-            Self.feed(stream, into: &digest)
+        case .composite(let value):
+            digest.feed(Int(kind.rawValue))
+            value.feedContent(into: &digest)
         }
         digest.feed(sum)
         return digest.value
@@ -94,28 +94,6 @@ extension RestoredValue {
         }
         digest.feed(0)
         return digest.value
-    }
-
-    private static func feed(_ stream: StreamValue, into digest: inout StateHash) {
-        func feed(_ id: StreamID) {
-            digest.feed(id.milliseconds)
-            digest.feed(id.sequence)
-        }
-        feed(stream.head.lastID)
-        stream.forEach { entry in
-            feed(entry.id)
-            entry.forEach { digest.feed($0) }
-            return true
-        }
-        stream.forEachGroup { name, group in
-            digest.feed(name)
-            feed(group.lastID)
-            stream.forEachPending(in: group, of: nil) { entry in
-                feed(entry.id)
-                stream.withName(ofConsumer: entry) { digest.feed($0) }
-            }
-            return true
-        }
     }
 }
 

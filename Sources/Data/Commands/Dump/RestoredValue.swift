@@ -9,7 +9,7 @@ enum RestoredValue {
     case hash(HashValue)
     case set(SetValue)
     case sortedSet(SortedSetValue)
-    case stream(StreamValue)
+    case composite(any DumpableValue)
 
     static let emptyError = DecodeError.invalid("empty value")
 
@@ -18,8 +18,7 @@ enum RestoredValue {
     /// - Parameter ahead: how far log time is ahead of the time of day.
     init(
         _ type: DumpFormat.ValueType, _ dialect: DumpDialect, from reader: inout DumpReader,
-        order: SipHash,
-        limits: EncodingLimits, ahead: Int64
+        order: SipHash, limits: EncodingLimits, ahead: Int64, _ extensions: Extensions = .standard
     ) throws(DecodeError) {
         switch type {
         case .string:
@@ -46,9 +45,9 @@ enum RestoredValue {
             self = .hash(try Self.timedHash(type, &reader, order, limits, ahead: ahead))
         case .sortedSet, .sortedSetOfTexts, .sortedSetZiplist, .sortedSetListpack:
             self = .sortedSet(try Self.sortedSet(type, &reader, order, limits))
-        case .stream, .streamUncounted, .streamWithActivity, .streamWithProducers,
-            .streamWithUnowned:
-            self = .stream(try StreamValue(&reader, type))
+        default:
+            guard let handle = extensions.dumpable(type, reader) else { throw .invalid("type") }
+            self = .composite(try handle.init(&reader, type))
         }
         guard !isEmpty else { throw Self.emptyError }
     }
@@ -56,12 +55,13 @@ enum RestoredValue {
     /// Reads the type and the value in a payload.
     init(
         _ dialect: DumpDialect, from reader: inout DumpReader, order: SipHash,
-        limits: EncodingLimits, ahead: Int64
+        limits: EncodingLimits, ahead: Int64, _ extensions: Extensions = .standard
     ) throws(DecodeError) {
         guard let type = DumpFormat.ValueType(try reader.readByte(), dialect) else {
             throw .invalid("type")
         }
-        try self.init(type, dialect, from: &reader, order: order, limits: limits, ahead: ahead)
+        try self.init(
+            type, dialect, from: &reader, order: order, limits: limits, ahead: ahead, extensions)
     }
 
     var logicalBytes: Int {
@@ -71,13 +71,13 @@ enum RestoredValue {
         case .hash(let hash): hash.logicalBytes
         case .set(let set): set.logicalBytes
         case .sortedSet(let set): set.logicalBytes
-        case .stream(let stream): stream.logicalBytes
+        case .composite(let value): value.logicalBytes
         }
     }
 
     private var isEmpty: Bool {
         switch self {
-        case .string, .stream: false
+        case .string, .composite: false
         case .list(let list): list.count == 0
         case .hash(let hash): hash.isEmpty
         case .set(let set): set.isEmpty
@@ -92,10 +92,7 @@ enum RestoredValue {
             .earlyTimedHashListpack, .timedHashListpack:
             .listpack
         case .listZiplist, .hashZiplist, .sortedSetZiplist, .quicklist: .ziplist
-        case .string, .list, .set, .hash, .sortedSet, .sortedSetOfTexts, .earlyTimedHash,
-            .timedHash, .stream, .streamUncounted, .streamWithActivity, .streamWithProducers,
-            .streamWithUnowned:
-            nil
+        default: nil
         }
     }
 

@@ -6,7 +6,7 @@ internal import Store
 /// A record begins with its number of elements, and a file cannot take anything back. So later edits must be undone. For strings,
 /// hashes, sets and sorted sets the `EditLog` has the old contents. Lists and streams change at their ends, so both ends are taken
 /// at the beginning: the front as the first piece, and the back as the `tail`, which the caller writes last. An edit of what is
-/// left between them ends the record.
+/// left between them ends the record. Other composite values are written as one piece.
 struct RecordPieces: ~Copyable {
     enum Failure: Error {
         case changed
@@ -51,7 +51,8 @@ struct RecordPieces: ~Copyable {
     /// Writes the first piece and the tail.
     mutating func begin(_ handle: KeyHandle, _ keyspace: borrowing Keyspace) throws(Failure) {
         let kind = keyspace.kind(of: handle)
-        var type = DumpFormat.ValueType(kind)
+        let composite = kind.isComposite ? keyspace.dumpable(handle) : nil
+        var type = composite.map { Swift.type(of: $0).dumpType } ?? DumpFormat.ValueType(kind)
         if kind == .hash, let dialect, let first = keyspace.hash(handle).nextTime {
             type = dialect == .redis ? .timedHash : .earlyTimedHash
             position.firstExpiry = first
@@ -69,6 +70,9 @@ struct RecordPieces: ~Copyable {
         case .set: piece.append(length: keyspace.set(handle).count)
         case .sortedSet: piece.append(length: keyspace.sortedSet(handle).count)
         case .stream: try setTailAside(keyspace.stream(handle))
+        default:
+            guard keyspace.exportBytes(handle) <= elementBytesMax else { throw .oversized }
+            composite?.dump(to: &piece, bytesMax: .max)
         }
         try add(handle, keyspace, undoing: [], upTo: Self.endBytes)
     }
@@ -114,6 +118,7 @@ struct RecordPieces: ~Copyable {
                 return true
             }
             position.isComplete = position.next >= position.end
+        default: position.isComplete = true
         }
         if isOversized { throw .oversized }
     }

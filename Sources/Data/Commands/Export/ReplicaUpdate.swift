@@ -144,6 +144,11 @@ struct ReplicaUpdate: ~Copyable {
                 sendCounters(of: stream)
                 position.isComplete = true
             }
+        default:
+            // No edits describe other composite values, so they are sent whole after each change.
+            isOversized = keyspace.exportBytes(handle) > elementBytesMax
+            if !isOversized { restore(handle, keyspace, nil) }
+            position.isComplete = true
         }
         guard position.isComplete else { return }
         send("RENAME", key)

@@ -1,4 +1,5 @@
 public import Bytes
+public import Cluster
 public import RESP
 public import Store
 
@@ -7,7 +8,7 @@ public import Store
 /// SCRIPT LOAD and FUNCTION LOAD put theirs into every group. EVAL leaves its script in the group that
 /// ran it; of those, only the newest `evaluatedMax` stay, as in Redis 7.4. A client whose script is gone
 /// gets NOSCRIPT, and sends the script again.
-public struct ScriptRegistry {
+public struct ScriptRegistry: StatePart {
     private struct Script {
         var body: [UInt8]
         /// By SCRIPT LOAD, so that only SCRIPT FLUSH removes it.
@@ -207,12 +208,23 @@ public struct ScriptRegistry {
         }
     }
 
-    /// Adds the libraries and scripts of another group, as far as the limits allow. A library that is here already stays.
-    public mutating func merge(_ other: ScriptRegistry) {
-        for library in other.libraries where refusal(of: library, replaces: false) == nil {
-            add(library)
+    public func split(at slot: HashSlot) -> Self { self }
+
+    /// Takes the libraries and scripts of all groups, as far as the limits allow. Of libraries with one name, the first stays.
+    public static func merging(_ sources: [Source], into slots: SlotRange) -> Self {
+        var merged = Self()
+        for (_, source) in sources {
+            for library in source.libraries
+            where merged.refusal(of: library, replaces: false) == nil {
+                merged.add(library)
+            }
+            // Most scripts are in every group, and need not be hashed again.
+            for (digest, script) in source.scripts.sorted(by: { $0.value.serial < $1.value.serial })
+            where merged.scripts[digest]?.isLoaded != script.isLoaded {
+                merged.add(script.body, isLoaded: script.isLoaded)
+            }
         }
-        for script in other.ordered { add(script.body, isLoaded: script.isLoaded) }
+        return merged
     }
 
     /// Returns to an earlier state, after a speculative execution.
@@ -247,12 +259,10 @@ public struct ScriptRegistry {
         for _ in 0..<(try reader.readCount()) { add(try ScriptLibrary(from: &reader)) }
     }
 
-    /// Hashes everything that replicas must agree on.
-    public func feed(into hash: inout StateHash) {
-        var bytes = ByteBuffer()
-        encode(into: &bytes)
-        hash.feed(bytes.readable)
-    }
+    public var isUnused: Bool { isEmpty }
+
+    /// Too large for a consistency check.
+    public func feed(_ slice: CheckedSlice, into hash: inout StateHash) {}
 
     public func checkInvariants() {
         var bytes = 0

@@ -1,11 +1,11 @@
 internal import Bytes
 
-/// The location of the collection behind a `ListValue`, `HashValue`, `SetValue` or
-/// `SortedSetValue`: a key's item, or an item of its own until a key gets the collection.
+/// The location of the collection behind a `ListValue`, `HashValue`, `SetValue`, `SortedSetValue` or
+/// `CompositeHandle`: a key's item, or an item of its own until a key gets the collection.
 ///
 /// Every change goes through `change`, so that the current image and the memory accounting notice
 /// it.
-struct CollectionPlace {
+public struct CollectionPlace {
     /// The item of a key.
     struct Home {
         let core: KeyspaceCore
@@ -19,11 +19,7 @@ struct CollectionPlace {
         var home: Home?
         var own: OpenItem?
 
-        init(_ form: Item.Form) {
-            let open = OpenItem(key: Span(), headroom: 0, hasExpiry: false)
-            open.setEmpty(form)
-            own = open
-        }
+        init(_ own: OpenItem) { self.own = own }
 
         deinit { own?.destroy() }
     }
@@ -47,8 +43,14 @@ struct CollectionPlace {
 
     /// An empty collection without a key.
     init(empty form: Item.Form) {
+        let open = OpenItem(key: Span(), headroom: 0, hasExpiry: false)
+        open.setEmpty(form)
+        self.init(own: open)
+    }
+
+    init(own: OpenItem) {
         home = nil
-        newborn = Newborn(form)
+        newborn = Newborn(own)
         part = nil
     }
 

@@ -16,12 +16,12 @@ internal import Bytes
 /// Invariants: entries ascend strictly; every branch stores its children's sizes and first
 /// prefixes; no node is empty; a root branch has at least two children. Small neighbours are merged
 /// when they fit into three quarters of a node, so at least about a third of the space is used.
-struct RankedTree: ~Copyable {
+public struct RankedTree: ~Copyable {
     private var root: TreeNode?
     /// Levels of branches above the leaves.
     private var height = 0
     /// The number of entries.
-    private(set) var count = 0
+    public private(set) var count = 0
     /// Heap bytes of the nodes, including those shared with a frozen copy. A frozen copy starts at
     /// 0 and goes negative when it frees nodes as their last owner, so the sum over both is always
     /// right.
@@ -30,7 +30,7 @@ struct RankedTree: ~Copyable {
     /// them to the image and resets this.
     var copiedBytes = 0
 
-    init() {}
+    public init() {}
 
     deinit {
         var all = Int.max
@@ -60,6 +60,9 @@ struct RankedTree: ~Copyable {
         if let root, Self.free(root, height, &budget, &bytes) { self.root = nil }
         return root == nil
     }
+
+    /// Returns `copiedBytes`, and resets it.
+    mutating func takeCopiedBytes() -> Int { exchange(&copiedBytes, with: 0) }
 
     var isFreed: Bool { root == nil }
 
@@ -98,7 +101,7 @@ struct RankedTree: ~Copyable {
     // MARK: Lookup
 
     /// Calls `body` with the value of (prefix, key); nil if there is no such entry.
-    func withValue<R>(
+    public func withValue<R>(
         _ prefix: UInt64, _ key: Span<UInt8>, _ body: (Span<UInt8>) -> R
     ) -> R? {
         guard var node = root else { return nil }
@@ -116,7 +119,7 @@ struct RankedTree: ~Copyable {
     }
 
     /// The number of entries before (prefix, key), and whether that entry exists.
-    func rank(_ prefix: UInt64, _ key: Span<UInt8>) -> (rank: Int, found: Bool) {
+    public func rank(_ prefix: UInt64, _ key: Span<UInt8>) -> (rank: Int, found: Bool) {
         guard var node = root else { return (0, false) }
         var before = 0
         for level in stride(from: height, to: 0, by: -1) {
@@ -159,7 +162,7 @@ struct RankedTree: ~Copyable {
     // MARK: By rank
 
     /// Calls `body` with the entry at `rank`.
-    func withEntry<R>(
+    public func withEntry<R>(
         at rank: Int, _ body: (_ prefix: UInt64, _ key: Span<UInt8>, _ value: Span<UInt8>) -> R
     ) -> R {
         invariant(rank >= 0 && rank < count, "rank out of range")
@@ -176,7 +179,7 @@ struct RankedTree: ~Copyable {
     }
 
     /// Calls `body` with the entries in `ranks`, in either direction, until it returns false.
-    func forEach(
+    public func forEach(
         in ranks: Range<Int>, descending: Bool = false,
         _ body: (_ prefix: UInt64, _ key: Span<UInt8>, _ value: Span<UInt8>) -> Bool
     ) {
@@ -248,7 +251,8 @@ struct RankedTree: ~Copyable {
     // MARK: Insertion
 
     /// Inserts an entry, or replaces the value of an existing one. Returns true if it is new.
-    mutating func insert(_ prefix: UInt64, _ key: Span<UInt8>, _ value: Span<UInt8>) -> Bool {
+    public mutating func insert(_ prefix: UInt64, _ key: Span<UInt8>, _ value: Span<UInt8>) -> Bool
+    {
         guard let root else {
             let leaf = TreeLeaf.empty(reserving: TreeLeaf.entrySize(key, value))
                 .inserting(prefix, key, value, at: 0)
@@ -339,14 +343,14 @@ struct RankedTree: ~Copyable {
     // MARK: Removal
 
     /// Removes (prefix, key). Returns false if it does not exist.
-    mutating func remove(_ prefix: UInt64, _ key: Span<UInt8>) -> Bool {
+    public mutating func remove(_ prefix: UInt64, _ key: Span<UInt8>) -> Bool {
         let place = rank(prefix, key)
         if place.found { remove(at: place.rank) }
         return place.found
     }
 
     /// Removes the entry at `rank`.
-    mutating func remove(at rank: Int) {
+    public mutating func remove(at rank: Int) {
         invariant(rank >= 0 && rank < count, "rank out of range")
         root = remove(root!, height, rank)
         count -= 1
@@ -458,7 +462,7 @@ struct RankedTree: ~Copyable {
     // MARK: Invariants
 
     /// Checks the whole tree. O(n), for tests and the simulator.
-    func checkInvariants() {
+    public func checkInvariants() {
         guard let root else {
             invariant(count == 0 && height == 0, "an empty tree has a count or a height")
             invariant(bytes == 0, "an empty tree has bytes")

@@ -38,11 +38,11 @@ extension OpenItem {
                 unsafe $1 == 0
                     ? trees.pointee.byScore.defragment(&$0) : trees.pointee.byMember.defragment(&$0)
             }
-        case .stream:
-            let trees = unsafe moveBox(StreamTrees.self, &pass)
-            return pass.each(2) {
-                unsafe $1 == 0
-                    ? trees.pointee.blocks.defragment(&$0) : trees.pointee.records.defragment(&$0)
+        case .composite:
+            let type = item.compositeType
+            unsafe moveBox(CompositeType.self, bytes: type.boxBytes, &pass)
+            return pass.each(type.treeCount) { pass, index in
+                type.withTree(index, of: item) { $0.defragment(&pass) }
             }
         case .timedHash:
             let hash = item.timedHash
@@ -54,10 +54,10 @@ extension OpenItem {
     }
 
     @discardableResult
-    func moveBox<T: ~Copyable>(_: T.Type, _ pass: inout Defragmentation) -> UnsafeMutablePointer<T>
-    {
-        let box = unsafe pass.move(
-            UnsafeMutableRawPointer(item.box(of: T.self)), bytes: MemoryLayout<T>.size)
+    func moveBox<T: ~Copyable>(
+        _: T.Type, bytes: Int = MemoryLayout<T>.size, _ pass: inout Defragmentation
+    ) -> UnsafeMutablePointer<T> {
+        let box = unsafe pass.move(UnsafeMutableRawPointer(item.box(of: T.self)), bytes: bytes)
         replacePayload(UInt64(UInt(bitPattern: box)))
         return unsafe box.assumingMemoryBound(to: T.self)
     }

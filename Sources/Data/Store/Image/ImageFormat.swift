@@ -24,8 +24,8 @@
 ///                     count:varint (score bits:8 member:string) x count, ascending
 ///     timedHash, timedHashPack
 ///                     a hash, then a sorted set: its fields that expire, by their times
-///     stream          count:varint head:varint x 9 (tree:1 prefix:8 key:string value:string) x count;
-///                     the entries of both of its trees (`StreamTrees`), each ascending
+///     composite       count:varint head (tree:1 prefix:8 key:string value:string) x count;
+///                     the entries of all its trees (`CompositeValue`), each ascending
 ///
 /// Invariant: the bytes depend only on content: keys, values, encodings, expiries, limits, log time
 /// and how far that is ahead. Equal keyspaces have equal images, whatever their history and the
@@ -61,7 +61,19 @@ enum ImageTag: UInt8 {
     case sortedSet
     case timedHashPack
     case timedHash
-    case stream
+    /// The first of a range of tags, one for each of `ValueKind.composites`.
+    case composite
+
+    init?(byte: UInt8) { self.init(rawValue: min(byte, Self.composite.rawValue)) }
+}
+
+extension ValueKind {
+    /// The tag of a composite type in an image.
+    var compositeTag: UInt8 { rawValue - Self.composites.lowerBound + ImageTag.composite.rawValue }
+
+    init(compositeTag tag: UInt8) {
+        self.init(tag - ImageTag.composite.rawValue + Self.composites.lowerBound)
+    }
 }
 
 /// Why bytes cannot be loaded as an image. This is never a programming error: the caller drops the

@@ -66,7 +66,7 @@ struct ImageWriter: ~Copyable {
     /// Whether the item's value is partly written. It must not be spilled then.
     func isWithin(_ item: Item) -> Bool { partial == item }
 
-    /// Appends a whole value, without its count.
+    /// Appends a whole value, without the count of its bytes or elements.
     static func writeWhole(_ item: Item, _ bytes: inout ByteBuffer) {
         var writer = ImageWriter()
         let isWhole = writer.writeValue(item, &bytes, .max)
@@ -81,18 +81,17 @@ struct ImageWriter: ~Copyable {
             bytes.append(ImageFormat.database)
             bytes.append(varint: UInt64(database))
         }
-        var tag = item.imageTag.rawValue
+        var tag = item.imageTagByte
         if item.hasExpiry { tag |= ImageFormat.expiryFlag }
         if item.isRaw, item.imageTag == .bytes { tag |= ImageFormat.rawFlag }
         bytes.append(tag)
         if item.hasExpiry { bytes.append(littleEndian: item.expiry) }
         bytes.append(lengthPrefixed: item.key)
         switch item.imageTag {
-        case .integer: break
+        case .integer, .composite: break
         case .bytes:
             let count = item.form == .cold ? item.coldBytes : item.stringBytes.count
             bytes.append(varint: UInt64(count))
-        case .stream: unsafe item.stream.pointee.writeHead(&bytes)
         default: bytes.append(varint: UInt64(item.elementCount))
         }
     }
@@ -158,8 +157,7 @@ struct ImageWriter: ~Copyable {
             guard writeValue(hash.times, &bytes, limit) else { return false }
             isInTimes = false
             return true
-        case .stream:
-            return unsafe writeStream(item.stream.pointee, &bytes, limit)
+        case .composite: return writeComposite(item, &bytes, limit)
         case .cold:
             // In one piece, because a loaded copy may be gone by the next slice.
             invariant(position == 0, "a value was spilled while it was partly written")
@@ -215,17 +213,37 @@ struct ImageWriter: ~Copyable {
         return true
     }
 
-    private mutating func writeStream(
-        _ stream: borrowing StreamTrees, _ bytes: inout ByteBuffer, _ limit: Int
-    ) -> Bool {
-        let blocks = stream.blocks.count
-        if position < blocks {
-            guard writeTree(stream.blocks, &bytes, limit, { StreamTrees.write(0, $0, $1, $2, &$3) })
-            else { return false }
+    private mutating func writeComposite(_ item: Item, _ bytes: inout ByteBuffer, _ limit: Int)
+        -> Bool
+    {
+        let type = item.compositeType
+        if position == 0 { type.encodeHead(of: item, into: &bytes) }
+        // Meanwhile `position` is relative to the current tree.
+        var passed = 0
+        defer { position += passed }
+        for index in 0..<type.treeCount {
+            let isWritten = type.withTree(index, of: item) { tree in
+                if position < tree.count {
+                    guard writeTree(tree, &bytes, limit, { Self.write(index, $0, $1, $2, &$3) })
+                    else { return false }
+                }
+                position -= tree.count
+                passed += tree.count
+                return true
+            }
+            guard isWritten else { return false }
         }
-        position -= blocks
-        defer { position += blocks }
-        return writeTree(stream.records, &bytes, limit) { StreamTrees.write(1, $0, $1, $2, &$3) }
+        return true
+    }
+
+    private static func write(
+        _ tree: Int, _ prefix: UInt64, _ key: Span<UInt8>, _ value: Span<UInt8>,
+        _ bytes: inout ByteBuffer
+    ) {
+        bytes.append(UInt8(tree))
+        bytes.append(littleEndian: prefix)
+        bytes.append(lengthPrefixed: key)
+        bytes.append(lengthPrefixed: value)
     }
 
     private mutating func writeTree(
@@ -244,6 +262,8 @@ struct ImageWriter: ~Copyable {
 }
 
 extension Item {
+    var imageTagByte: UInt8 { imageTag == .composite ? kind.compositeTag : imageTag.rawValue }
+
     var imageTag: ImageTag {
         switch form {
         case .integer: .integer
@@ -256,7 +276,7 @@ extension Item {
         case .sortedSetPack: .sortedSetPack
         case .sortedSetTrees: .sortedSet
         case .timedHash: timedHash.fields.form == .hashPack ? .timedHashPack : .timedHash
-        case .stream: .stream
+        case .composite: .composite
         case .cold: unsafe cold.pointee.tag
         }
     }

@@ -45,6 +45,8 @@ public struct KeyspaceLoader: ~Copyable {
     private var lastPrefix: UInt64 = 0
     private var last = ByteBuffer()
     private var isFirst = true
+    /// The tree of a composite value that is being filled.
+    private var treeIndex: UInt8 = 0
 
     /// The previous key, for checking the order.
     private var previous = Keyspace.Site(database: 0, slot: -1, hash: 0)
@@ -190,7 +192,7 @@ public struct KeyspaceLoader: ~Copyable {
         let expires = tag & ImageFormat.expiryFlag != 0
         let raw = tag & ImageFormat.rawFlag != 0
         tag &= ImageFormat.tagMask
-        guard let form = ImageTag(rawValue: tag), !raw || form == .bytes else {
+        guard let form = ImageTag(byte: tag), !raw || form == .bytes else {
             throw ImageError.damaged(field: "tag")
         }
         let expiry = expires ? try reader.read(Int64.self) : nil
@@ -198,7 +200,10 @@ public struct KeyspaceLoader: ~Copyable {
         let number = form == .integer ? try reader.read(Int64.self) : 0
         let count = form == .integer ? 0 : try reader.readCount()
         guard count <= ImageFormat.stringBytesMax else { throw ImageError.damaged(field: "count") }
-        let head = form == .stream ? try StreamHead(&reader) : StreamHead()
+        let head =
+            form == .composite
+            ? try Self.readHead(ValueKind(compositeTag: tag), &reader, keyspace.extensions) : nil
+        defer { head?.destroy() }
         let isEmbedded = form == .bytes && count <= Item.embeddedBytesMax
         let text = isEmbedded ? try reader.readBytes(count) : Span()
         // All fields needed here were read, so the key can begin.
@@ -218,6 +223,7 @@ public struct KeyspaceLoader: ~Copyable {
         isRaw = raw
         left = count
         isFirst = true
+        treeIndex = 0
         switch form {
         case .integer: open.setInteger(number)
         case .bytes where isEmbedded: open.setEmbedded(text)
@@ -228,9 +234,7 @@ public struct KeyspaceLoader: ~Copyable {
         case .list, .hashPack, .timedHashPack, .hash, .timedHash, .intset, .set, .sortedSetPack,
             .sortedSet:
             Self.begin(form, in: open)
-        case .stream:
-            open.setEmpty(.stream)
-            unsafe open.item.stream.pointee.head = head
+        case .composite: if let head { open.takeValue(of: head) }
         }
         isTimed = form == .timedHash || form == .timedHashPack
         if form == .integer || form == .bytes || left == 0 {
@@ -239,6 +243,15 @@ public struct KeyspaceLoader: ~Copyable {
         } else {
             phase = .elements
         }
+    }
+
+    private static func readHead(
+        _ kind: ValueKind, _ reader: inout ByteReader, _ extensions: Extensions
+    ) throws -> OpenItem {
+        guard let type = extensions.valueType(of: kind) else {
+            throw ImageError.damaged(field: "tag")
+        }
+        return try type.decodeHead(&reader)
     }
 
     @_lifetime(copy reader)
@@ -291,19 +304,27 @@ public struct KeyspaceLoader: ~Copyable {
     /// Decodes a cold value, whose checksum was right, into an item without a key.
     ///
     /// A string becomes a buffer even if it is short: it can then move into its key without moving the key's item.
-    static func value(_ tag: ImageTag, count: Int, from bytes: Span<UInt8>, order: SipHash)
-        -> OpenItem
-    {
+    static func value(
+        of stub: Item, from bytes: Span<UInt8>, order: SipHash, _ extensions: Extensions
+    ) -> OpenItem {
         let open = OpenItem(key: Span(), headroom: 0, hasExpiry: false)
-        guard tag != .bytes else {
+        guard stub.imageTag != .bytes else {
             open.setBoxed(ByteBuffer(copying: bytes), form: .buffer)
             return open
         }
-        begin(tag, in: open)
         var loader = KeyspaceLoader()
         var reader = ByteReader(bytes)
+        var count = stub.elementCount
         loader.open = open
         do {
+            if stub.imageTag == .composite {
+                count = try reader.readCount()
+                let head = try readHead(stub.kind, &reader, extensions)
+                open.takeValue(of: head)
+                head.destroy()
+            } else {
+                begin(stub.imageTag, in: open)
+            }
             for _ in 0..<count { try loader.readElement(&reader, order) }
         } catch { invariantFailed("a cold value cannot be decoded: \(error)") }
         invariant(reader.remaining == 0, "bytes behind a cold value")
@@ -322,7 +343,7 @@ public struct KeyspaceLoader: ~Copyable {
         case .set: open.setBoxed(RankedTree(), form: .setTree)
         case .sortedSetPack: open.setEmpty(.sortedSetPack)
         case .sortedSet: open.setBoxed(SortedSetTrees(), form: .sortedSetTrees)
-        case .integer, .bytes, .stream: invariantFailed("\(tag) has a head of its own")
+        case .integer, .bytes, .composite: invariantFailed("\(tag) has a head of its own")
         }
     }
 
@@ -359,7 +380,7 @@ public struct KeyspaceLoader: ~Copyable {
         case .sortedSetPack, .sortedSetTrees:
             try readScored(&reader, order, open)
         case .timedHash: try readTime(&reader, order, item.timedHash)
-        case .stream: try readStream(&reader, open)
+        case .composite: try readEntry(&reader, of: item)
         case .integer, .embedded, .buffer, .shared, .listPack, .cold:
             invariantFailed("a value of form \(item.form) has no elements")
         }
@@ -419,22 +440,19 @@ public struct KeyspaceLoader: ~Copyable {
         guard isNew else { throw ImageError.damaged(field: "member") }
     }
 
-    private mutating func readStream(_ reader: inout ByteReader, _ open: OpenItem) throws {
-        let tree = try reader.read(UInt8.self)
+    private mutating func readEntry(_ reader: inout ByteReader, of item: Item) throws {
+        let index = try reader.read(UInt8.self)
         let prefix = try reader.read(UInt64.self)
         let key = try Self.readString(&reader)
         let value = try Self.readString(&reader)
-        let stream = unsafe open.item.stream
-        if tree == 0 {
-            guard key.count == 8, StreamBlock.isValid(value) else {
-                throw ImageError.damaged(field: "block of a stream")
-            }
-            unsafe try append(prefix, key, value, to: &stream.pointee.blocks)
-        } else {
-            // The records begin anew.
-            if unsafe stream.pointee.records.count == 0 { isFirst = true }
-            unsafe try append(prefix, key, value, to: &stream.pointee.records)
-        }
+        let type = item.compositeType
+        guard index >= treeIndex, index < type.treeCount,
+            type.isValid(key: key, value: value, inTree: Int(index))
+        else { throw ImageError.damaged(field: "entry of a tree") }
+        if index > treeIndex { isFirst = true }
+        treeIndex = index
+        try checkAscent(prefix, key)
+        _ = type.withTree(Int(index), of: item) { $0.insert(prefix, key, value) }
     }
 
     private mutating func append(

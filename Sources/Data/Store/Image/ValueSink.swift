@@ -1,5 +1,5 @@
 /// Takes strings and collections from a `KeyspaceLoader` piece by piece, in place of the keyspace, so that none of them is in
-/// memory as a whole. Compact values, streams and hashes with fields that expire still go to the keyspace.
+/// memory as a whole. Compact and composite values, and hashes with fields that expire still go to the keyspace.
 public protocol ValueSink: AnyObject {
     /// Begins a key that is alive. Its pieces follow before any other key.
     ///

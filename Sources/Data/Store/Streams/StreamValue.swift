@@ -2,27 +2,28 @@ internal import Bytes
 
 /// A stream: entries with ascending ids, and consumer groups. This is a handle to the value of a key, or
 /// to a value without a key; it is valid until the key is removed or gets another value.
-public struct StreamValue {
-    let place: CollectionPlace
+public struct StreamValue: CompositeHandle {
+    public let place: CollectionPlace
 
     /// An empty stream.
-    public init() { place = CollectionPlace(empty: .stream) }
+    public init() { place = CollectionPlace(StreamTrees()) }
 
-    init(_ place: CollectionPlace) { self.place = place }
+    public init(_ place: CollectionPlace) { self.place = place }
 
-    private var trees: UnsafeMutablePointer<StreamTrees> { unsafe place.item.stream }
+    private var trees: UnsafeMutablePointer<StreamTrees> {
+        unsafe StreamTrees.value(of: place.item)
+    }
 
     /// For a change that no `StreamEdit` describes.
     private func change<R>(_ body: (inout StreamTrees) -> R) -> R {
-        place.closeEditLogs()
-        return place.change { unsafe body(&$0.item.stream.pointee) }
+        place.change(as: StreamTrees.self, body)
     }
 
     /// - Parameter edit: describes the change after it is made, in about `size` bytes; nil if there was none.
     private func change<R>(
         size: Int = 0, _ body: (inout StreamTrees) -> R, as edit: (R) -> StreamEdit?
     ) -> R {
-        let result = place.change { unsafe body(&$0.item.stream.pointee) }
+        let result = place.change { unsafe body(&StreamTrees.value(of: $0.item).pointee) }
         guard place.hasEditLog else { return result }
         if size > EditLogs.bytesMax {
             place.closeEditLogs()
@@ -117,7 +118,7 @@ public struct StreamValue {
     ) -> Int {
         var ids: [StreamID]? = place.hasEditLog ? [] : nil
         let removed = place.change {
-            unsafe $0.item.stream.pointee.trim(
+            unsafe StreamTrees.value(of: $0.item).pointee.trim(
                 trimming, references, limit: limit, effort: &effort, noting: &ids)
         }
         guard let ids, !ids.isEmpty else { return removed }

@@ -26,7 +26,7 @@ struct ColdValue: ~Copyable {
         id = stored.id
         length = UInt32(stored.length)
         digest = item.valueDigest
-        shape = UInt32(item.elementCount << 8) | UInt32(item.imageTag.rawValue)
+        shape = UInt32(item.elementCount << 8) | UInt32(item.imageTagByte)
     }
 
     /// Another owner of the same stored value.
@@ -48,7 +48,7 @@ struct ColdValue: ~Copyable {
     }
 
     var stored: StoredValue { StoredValue(id: id, length: Int(length)) }
-    var tag: ImageTag { ImageTag(rawValue: UInt8(truncatingIfNeeded: shape))! }
+    var tag: ImageTag { ImageTag(byte: UInt8(truncatingIfNeeded: shape))! }
     /// 0 for a string.
     var elementCount: Int { Int(shape >> 8) }
 
@@ -59,7 +59,7 @@ struct ColdValue: ~Copyable {
         case .hashPack, .hash, .timedHashPack, .timedHash: .hash
         case .intset, .set: .set
         case .sortedSetPack, .sortedSet: .sortedSet
-        case .stream: .stream
+        case .composite: ValueKind(compositeTag: UInt8(truncatingIfNeeded: shape))
         }
     }
 
@@ -99,11 +99,13 @@ extension Item {
         return loaded
     }
 
-    /// Whether the value may move to the cold tier. Streams and hashes with field expiries never do: background work
-    /// changes them, and the index of expiries points into the hashes.
+    /// Whether the value may move to the cold tier. Hashes with field expiries never do: background work
+    /// changes them, and the index of expiries points into them.
     func isSpillable(within bytes: ClosedRange<Int>) -> Bool {
         switch form {
-        case .integer, .timedHash, .stream, .cold: false
+        case .integer, .timedHash, .cold: false
+        // A stub has 24 bits for the count.
+        case .composite where !compositeType.isSpillable || elementCount >= 1 << 24: false
         case .embedded, .buffer, .shared: bytes.contains(stringBytes.count)
         default: bytes.contains(heapBytes - blockBytes)
         }

@@ -117,11 +117,9 @@ extension KeyspaceCore {
     @inline(never)
     func load(_ item: Item, at site: Keyspace.Site, order: SipHash) -> Item {
         if let loaded = unsafe item.cold.pointee.loaded { return loaded }
-        let (tier, tag, count) = unsafe (
-            item.cold.pointee.tier, item.cold.pointee.tag, item.cold.pointee.elementCount
-        )
+        let tier = unsafe item.cold.pointee.tier
         let value = unsafe tier.withBytes(of: item.cold.pointee.stored) {
-            KeyspaceLoader.value(tag, count: count, from: $0, order: order)
+            KeyspaceLoader.value(of: item, from: $0, order: order, state.extensions)
         }
         value.isRaw = item.isRaw
         unsafe item.cold.pointee.cache(value)

@@ -1,6 +1,5 @@
 import Bytes
 import Commands
-import Store
 
 /// What some RDB files contain, found by reading them completely before anything is written.
 struct Survey {
@@ -49,15 +48,7 @@ struct Survey {
             unsupported[reason, default: (0, String(decoding: name.prefix(80), as: UTF8.self))]
                 .keys += 1
         case .key(let key):
-            let type =
-                switch key.value.kind {
-                case .string: "string"
-                case .list: "list"
-                case .hash: "hash"
-                case .set: "set"
-                case .sortedSet: "zset"
-                case .stream: "stream"
-                }
+            let type = key.value.typeName
             let (keys, bytes) = types[type] ?? (0, 0)
             types[type] = (
                 keys + 1, bytes + Self.keyOverhead + key.name.count + key.value.logicalBytes

@@ -52,7 +52,7 @@ extension Keys {
             try RestoredValue(
                 dialect, from: &reader, order: context.keyspace.order,
                 limits: context.keyspace.limits,
-                ahead: context.keyspace.ahead)
+                ahead: context.keyspace.ahead, context.keyspace.extensions)
         }
         context.lookedAt += 4 * (most - max(0, reader.elementsLeft))
         guard case .success(let value) = result else {
@@ -171,7 +171,7 @@ extension CommandContext {
         case .hash(let hash): keyspace.set(key, in: database, to: hash)
         case .set(let set): keyspace.set(key, in: database, to: set)
         case .sortedSet(let set): keyspace.set(key, in: database, to: set)
-        case .stream(let stream): keyspace.set(key, in: database, to: stream)
+        case .composite(let value): keyspace.set(key, in: database, to: value)
         }
     }
 }

@@ -43,7 +43,7 @@ enum Keys {
     @Sendable
     static func type(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
         let handle = context.peek(request[1])
-        context.reply.simple(handle.map { context.keyspace.kind(of: $0).name } ?? "none")
+        context.reply.simple(handle.map { context.keyspace.typeName(of: $0) } ?? "none")
         return .done
     }
 
@@ -177,16 +177,20 @@ extension CommandContext {
     }
 }
 
-extension ValueKind {
+extension Keyspace {
+    func typeName(of handle: KeyHandle) -> StaticString { extensions.name(of: kind(of: handle)) }
+}
+
+extension Extensions {
     /// The name for TYPE.
-    var name: StaticString {
-        switch self {
+    func name(of kind: ValueKind) -> StaticString {
+        switch kind {
         case .string: "string"
         case .list: "list"
         case .hash: "hash"
         case .set: "set"
         case .sortedSet: "zset"
-        case .stream: "stream"
+        default: valueType(of: kind)?.name ?? "none"
         }
     }
 }

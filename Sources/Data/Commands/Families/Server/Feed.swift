@@ -201,7 +201,7 @@ public enum Feed {
             context.reply.array(3)
             let name = context.keyspace.key(of: handle).copied
             context.reply.bulk(name.span)
-            context.reply.bulk(context.keyspace.kind(of: handle).name)
+            context.reply.bulk(context.keyspace.typeName(of: handle))
             context.reply.integer(Int64(bytes))
         }
     }

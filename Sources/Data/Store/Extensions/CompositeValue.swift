@@ -1,0 +1,67 @@
+public import Bytes
+
+/// A value type that consists of a small *head* and a fixed number of trees. Streams are one; strings and the four
+/// collections, which are on the hot path, have forms of their own in `Item`.
+///
+/// The head is copied and written at once, so it holds a few kilobytes at most. Whatever grows belongs in the trees.
+/// The store shares their nodes with images and speculative executions, and writes, loads, hashes and frees them in
+/// slices. Everything but memory addresses must be equal on all replicas.
+public protocol CompositeValue: ~Copyable {
+    static var kind: ValueKind { get }
+    /// The name for TYPE and OBJECT ENCODING.
+    static var name: StaticString { get }
+    /// The type through which commands use a value.
+    static var handle: any CompositeHandle.Type { get }
+    /// Whether tiering may move values to disk.
+    static var isSpillable: Bool { get }
+
+    static var treeCount: Int { get }
+    mutating func withTree<R>(_ index: Int, _ body: (inout RankedTree) -> R) -> R
+    /// Whether an entry from an image is well formed.
+    static func isValid(key: Span<UInt8>, value: Span<UInt8>, inTree index: Int) -> Bool
+
+    /// A value with the same head and empty trees.
+    func copyHead() -> Self
+    func encodeHead(into bytes: inout ByteBuffer)
+    /// Reads the head of a value whose trees are still empty.
+    init(head reader: inout ByteReader) throws(DecodeError)
+    func feedHead(into hash: inout StateHash)
+
+    /// The bytes that the head owns outside of this struct. O(1).
+    var headBytes: Int { get }
+    /// The size in elements, which bounds the work of commands and consistency checks. O(1).
+    var elementCount: Int { get }
+    func checkInvariants()
+}
+
+public typealias CompositeType = any (CompositeValue & ~Copyable).Type
+
+/// Refers to the composite value of a key, or to one without a key. Valid until the key is removed or gets another value.
+public protocol CompositeHandle {
+    var place: CollectionPlace { get }
+    init(_ place: CollectionPlace)
+}
+
+extension CompositeHandle {
+    public var type: CompositeType { place.item.compositeType }
+}
+
+extension CollectionPlace {
+    /// A value without a key.
+    public init(_ value: consuming some CompositeValue & ~Copyable) {
+        self.init(own: OpenItem(composite: value))
+    }
+
+    public func read<T: CompositeValue & ~Copyable, R>(as _: T.Type, _ body: (borrowing T) -> R)
+        -> R
+    {
+        unsafe body(T.value(of: item).pointee)
+    }
+
+    /// Changes the value in place. An export that follows the key sends all of it again.
+    public func change<T: CompositeValue & ~Copyable, R>(as _: T.Type, _ body: (inout T) -> R) -> R
+    {
+        closeEditLogs()
+        return change { unsafe body(&T.value(of: $0.item).pointee) }
+    }
+}

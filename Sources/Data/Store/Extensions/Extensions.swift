@@ -1,0 +1,64 @@
+internal import Bytes
+
+/// What a keyspace can hold besides strings and collections: value types, and parts of the state that commands change.
+///
+/// The keyspace holds those parts so that they share its speculative executions and its memory accounting.
+public struct Extensions {
+    public var valueTypes: [CompositeType]
+    /// In the order of an image, so a new one goes last.
+    public var parts: [any StatePart]
+
+    /// Streams are always included.
+    public init(valueTypes: [CompositeType] = [], parts: [any StatePart] = []) {
+        self.valueTypes = [StreamTrees.self] + valueTypes
+        self.parts = parts
+    }
+
+    public func valueType(of kind: ValueKind) -> CompositeType? {
+        valueTypes.first { $0.kind == kind }
+    }
+
+    fileprivate func position(of part: any StatePart.Type) -> Int? {
+        parts.firstIndex { type(of: $0) == part }
+    }
+}
+
+extension Keyspace {
+    /// The registered value types, and the parts as they are now.
+    public var extensions: Extensions { core.state.extensions }
+
+    /// Adds the value types, and empty parts of the types, that the keyspace lacks.
+    public mutating func register(_ added: Extensions) {
+        for type in added.valueTypes {
+            invariant(ValueKind.composites.contains(type.kind.rawValue), "a kind without a tag")
+            if let known = extensions.valueType(of: type.kind) {
+                invariant(known.handle == type.handle, "two value types of one kind")
+            } else {
+                core.state.extensions.valueTypes.append(type)
+            }
+        }
+        for part in added.parts where extensions.position(of: type(of: part)) == nil {
+            core.state.extensions.parts.append(type(of: part).init())
+        }
+    }
+
+    /// A registered part. Changes happen in place.
+    public subscript<Part: StatePart>(_: Part.Type) -> Part {
+        get { extensions.parts[extensions.position(of: Part.self)!] as! Part }
+        _modify {
+            var part = self[Part.self]
+            // A second reference to its storage would force a copy.
+            replace(Part())
+            defer { replace(part) }
+            yield &part
+        }
+    }
+
+    /// Replaces the registered part of the same type.
+    public mutating func replace(_ part: any StatePart) {
+        guard let at = extensions.position(of: type(of: part)) else {
+            invariantFailed("\(type(of: part)) is not registered")
+        }
+        core.state.extensions.parts[at] = part
+    }
+}

@@ -1,0 +1,70 @@
+public import Bytes
+public import Cluster
+
+/// A part of a group's replicated state other than its keys. Only logged commands and entries change it.
+///
+/// In an image a part has a *head*, which is written at once, and if it can be large, a *body*, which is written in
+/// slices. A speculative execution keeps a copy of each part in `Extensions` for the rollback, so these must have value
+/// semantics, and large ones must share most of their storage with a copy.
+public protocol StatePart {
+    /// The part of a group in a backup.
+    typealias Source = (slots: SlotRange, part: Self)
+
+    init()
+    /// Whether `init` would do in its place. Digests and, if possible, images then leave it out, so a new part changes
+    /// neither until it is used. By default false.
+    var isUnused: Bool { get }
+
+    /// Appends the head.
+    func encode(into image: inout ByteBuffer)
+    init(decoding reader: inout ByteReader) throws(DecodeError)
+    /// Returns a writer of the body as it is now, whatever changes later. By default there is no body.
+    func makeBodyWriter() -> BodyWriter?
+    /// Whether the head was decoded, and the body is incomplete.
+    var isLoading: Bool { get }
+    /// Takes the next bytes of an image. Returns how many belong to the body: all, unless it ends among them.
+    mutating func loadBody(_ bytes: Span<UInt8>) throws(DecodeError) -> Int
+
+    /// Returns the part of a new group that takes over the slots from `slot` on.
+    mutating func split(at slot: HashSlot) -> Self
+    /// The part of a group that is restored from a backup, given those of all groups in the backup.
+    static func merging(_ sources: [Source], into slots: SlotRange) -> Self
+
+    /// Hashes everything that replicas must agree on. By default, the head.
+    func feed(into hash: inout StateHash)
+    /// Hashes what one consistency check covers, in a few milliseconds. By default, everything at the start of a pass.
+    func feed(_ slice: CheckedSlice, into hash: inout StateHash)
+
+    /// Its size in memory. O(1). That of a part in `Extensions` counts towards `maxmemory`; the others have limits of their own.
+    var byteCount: Int { get }
+    /// The bytes that belong to a block of slots, by which groups are split and placed. By default 0.
+    func byteCount(inBlock block: Int) -> Int
+    func checkInvariants()
+}
+
+/// Appends to an image until it has about `end` bytes. Returns true when the body is complete.
+public typealias BodyWriter = (_ image: inout ByteBuffer, _ end: Int) -> Bool
+
+/// The slots that one consistency check covers, and whether they begin a pass over the group.
+public typealias CheckedSlice = (slots: Range<Int>, isFirst: Bool)
+
+extension StatePart {
+    public var isUnused: Bool { false }
+    public func makeBodyWriter() -> BodyWriter? { nil }
+    public var isLoading: Bool { false }
+    public mutating func loadBody(_ bytes: Span<UInt8>) throws(DecodeError) -> Int { 0 }
+
+    public func feed(into hash: inout StateHash) {
+        var head = ByteBuffer()
+        encode(into: &head)
+        hash.feed(head.readable)
+    }
+
+    public func feed(_ slice: CheckedSlice, into hash: inout StateHash) {
+        if slice.isFirst { feed(into: &hash) }
+    }
+
+    public var byteCount: Int { 0 }
+    public func byteCount(inBlock block: Int) -> Int { 0 }
+    public func checkInvariants() {}
+}
