@@ -239,7 +239,7 @@ let targets: [Target] = [
     tests("Unit/WALTests", ["WAL", "Simulator"]),
     tests("Unit/SnapshotTests", ["Snapshot", "Simulator"]),
     tests("Unit/PeerProtocolTests", ["PeerProtocol"]),
-    tests("Unit/ReplicationTests", ["Replication"]),
+    tests("Unit/ReplicationTests", ["Replication", "Simulator"]),
     tests("Unit/PeersTests", ["Peers"]),
     tests("Unit/GroupsTests", ["Groups"]),
     tests("Unit/MembershipTests", ["Membership"]),
