@@ -75,7 +75,6 @@ let packages: [(url: String, from: Version)] = [
     ("https://github.com/apple/swift-argument-parser", "1.8.0"),
     ("https://github.com/apple/swift-nio", "2.80.0"),
     ("https://github.com/apple/swift-nio-ssl", "2.37.0"),
-    ("https://github.com/vapor/jwt-kit", "5.7.0"),
     ("https://github.com/apple/swift-metrics", "2.7.0"),
     ("https://github.com/apple/swift-distributed-tracing", "1.3.0"),
     ("https://github.com/swift-server/swift-service-lifecycle", "2.8.0"),
@@ -216,7 +215,7 @@ let targets: [Target] = [
             "Skein", "Administration", "JSONValue", "CConsole", tracing,
             .product(name: "NIOHTTP1", package: "swift-nio"), hummingbird,
             .product(name: "NIOSSL", package: "swift-nio-ssl"),
-            .product(name: "JWTKit", package: "jwt-kit"), arguments,
+            "COpenSSL", arguments,
         ],
         path: "Sources/Programs/skein-gateway",
         swiftSettings: [

@@ -6,6 +6,8 @@
 #include <openssl/ssl.h>
 #include <openssl/x509v3.h>
 
+#include "keys.h"
+
 // Macros that Swift cannot import.
 static inline void skein_bio_retry_read(BIO *bio, int retries) {
     BIO_clear_retry_flags(bio);

@@ -1,10 +1,10 @@
 import ArgumentParser
+import COpenSSL
 import HTTPTypes
 import Hummingbird
 import Logging
 import NIOSSL
 import Skein
-import X509
 
 /// The options for TLS, most of them from the node's `tls-` directives.
 struct TLSOptions: ParsableArguments {
@@ -118,11 +118,21 @@ struct ClientCertificates: RouterMiddleware {
 
     /// The user that the caller's certificate names, if any. Like the node, it takes the first common name.
     func user(of caller: Caller?) async -> [UInt8]? {
-        guard nameUsers, let encoded = try? await certificate(of: caller)?.toDERBytes(),
-            let subject = try? X509.Certificate(derEncoded: encoded).subject,
-            let name = subject.joined().first(where: { $0.type == .RDNAttributeType.commonName })
-        else { return nil }
-        return String(name.value).map { Array($0.utf8) }
+        guard nameUsers, let encoded = try? await certificate(of: caller)?.toDERBytes() else {
+            return nil
+        }
+        let parsed = encoded.withUnsafeBufferPointer { bytes in
+            var start = bytes.baseAddress
+            return d2i_X509(nil, &start, bytes.count)
+        }
+        guard let parsed else { return nil }
+        var text: UnsafeMutablePointer<UInt8>?
+        defer {
+            CRYPTO_free(text, nil, 0)
+            X509_free(parsed)
+        }
+        let count = skein_common_name(parsed, &text)
+        return count < 0 ? nil : Array(UnsafeBufferPointer(start: text, count: Int(count)))
     }
 
     private func certificate(of caller: Caller?) async -> NIOSSLCertificate? {

@@ -166,9 +166,9 @@ final class Clients: Service, Sendable {
             guard let tokens, Tokens.isToken(text) else {
                 return (Login(user: Login.defaultUser, password: text), {})
             }
-            let verified = try await tokens.verify(text)
+            let verified = try tokens.verify(text)
             return (
-                Login(user: verified.user, proof: .token), { try await tokens.recheck(verified) }
+                Login(user: verified.user, proof: .token), { try tokens.recheck(verified) }
             )
         }
     }

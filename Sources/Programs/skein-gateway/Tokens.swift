@@ -1,7 +1,6 @@
 import ArgumentParser
 import Foundation
 import JSONValue
-import JWTKit
 import Logging
 
 /// The options for JSON Web Tokens.
@@ -29,9 +28,6 @@ struct TokenOptions: ParsableArguments {
 }
 
 /// Verifies JSON Web Tokens, following RFC 8725: one fixed algorithm, and issuer, audience and expiry are all required.
-///
-/// JWTKit provides only the keys and the signature check. Its parser traps on large numbers, takes seconds for nested headers, and
-/// compares names as strings.
 struct Tokens: Sendable {
     /// A token whose signature and claims were accepted.
     struct Verified {
@@ -39,7 +35,7 @@ struct Tokens: Sendable {
         fileprivate let text: [UInt8]
         /// In seconds since 1970.
         fileprivate let expiry: Double
-        fileprivate let keys: Task<JWTKeyCollection, any Error>
+        fileprivate let keys: TokenKeys
     }
 
     /// The issuer's clock may be ahead by this much, in seconds.
@@ -49,7 +45,7 @@ struct Tokens: Sendable {
     private static let headerBytesMax = 8 << 10
 
     private let algorithm, issuer, audience, userClaim: String
-    private let keys: WatchedFiles<Task<JWTKeyCollection, any Error>>
+    private let keys: WatchedFiles<TokenKeys>
 
     /// Nil if tokens are not configured. Throws if the key cannot be used.
     init?(_ options: TokenOptions, _ logger: Logger) throws {
@@ -62,50 +58,9 @@ struct Tokens: Sendable {
         audience = options.jwtAudience
         userClaim = options.jwtUserClaim
         let isSet = options.jwtKeyFile == nil
-        keys = try WatchedFiles([path], logger) {
-            let add = try Self.parse(
-                String(contentsOfFile: path, encoding: .utf8), isSet: isSet, algorithm)
-            return Task { try await add(JWTKeyCollection()) }
-        }
-    }
-
-    /// Returns a function that adds the keys in `text` to a collection.
-    private static func parse(_ text: String, isSet: Bool, _ algorithm: String) throws
-        -> @Sendable (JWTKeyCollection) async throws -> JWTKeyCollection
-    {
-        if isSet {
-            let set = try JSONDecoder().decode(JWKS.self, from: Data(text.utf8))
-            return { try await $0.add(jwks: set) }
-        }
-        let digest: DigestAlgorithm =
-            algorithm.hasSuffix("384") ? .sha384 : algorithm.hasSuffix("512") ? .sha512 : .sha256
-        switch algorithm {
-        case "HS256", "HS384", "HS512":
-            let secret = text.trimmingCharacters(in: .newlines)
-            // Anybody who has one token can guess offline. And a public key is no secret.
-            guard secret.utf8.count >= 32, !secret.contains("-----BEGIN") else {
-                throw ValidationError("\(algorithm) needs a random secret of at least 32 bytes")
-            }
-            return { await $0.add(hmac: HMACKey(from: secret), digestAlgorithm: digest) }
-        case "RS256", "RS384", "RS512":
-            let key = try Insecure.RSA.PublicKey(pem: text)
-            return { await $0.add(rsa: key, digestAlgorithm: digest) }
-        case "PS256":
-            let key = try Insecure.RSA.PublicKey(pem: text)
-            return { await $0.add(pss: key, digestAlgorithm: digest) }
-        case "ES256":
-            let key = try ES256PublicKey(pem: text)
-            return { await $0.add(ecdsa: key) }
-        case "ES384":
-            let key = try ES384PublicKey(pem: text)
-            return { await $0.add(ecdsa: key) }
-        case "ES512":
-            let key = try ES512PublicKey(pem: text)
-            return { await $0.add(ecdsa: key) }
-        case "EDDSA":
-            let key = try EdDSA.PublicKey(pem: text)
-            return { await $0.add(eddsa: key) }
-        default: throw ValidationError("\(algorithm) is no algorithm for JWT")
+        keys = try WatchedFiles([path], logger) { [algorithm = self.algorithm] in
+            try TokenKeys(
+                String(contentsOfFile: path, encoding: .utf8), isSet: isSet, algorithm: algorithm)
         }
     }
 
@@ -115,9 +70,9 @@ struct Tokens: Sendable {
     }
 
     /// Throws 401 unless the token is valid.
-    func verify(_ token: [UInt8]) async throws -> Verified {
+    func verify(_ token: [UInt8]) throws -> Verified {
         let keys = keys.value
-        let claims = try await signedClaims(in: token, keys)
+        let claims = try signedClaims(in: token, keys)
         let now = Date().timeIntervalSince1970
         guard case .number(let expiry) = claims["exp"], now < expiry else { throw Self.expired }
         switch claims["nbf"] {
@@ -137,14 +92,12 @@ struct Tokens: Sendable {
     }
 
     /// Throws 401 if the token has expired, or its key has been removed.
-    func recheck(_ token: Verified) async throws {
+    func recheck(_ token: Verified) throws {
         guard Date().timeIntervalSince1970 < token.expiry else { throw Self.expired }
-        if keys.value != token.keys { _ = try await verify(token.text) }
+        if keys.value !== token.keys { _ = try verify(token.text) }
     }
 
-    private func signedClaims(in token: [UInt8], _ keys: Task<JWTKeyCollection, any Error>)
-        async throws -> JSON
-    {
+    private func signedClaims(in token: [UInt8], _ keys: TokenKeys) throws -> JSON {
         guard token.count <= Self.bytesMax else { throw Self.refusal("it is too long") }
         let parts = token.split(separator: UInt8(ascii: "."), omittingEmptySubsequences: false)
         guard parts.count == 3, parts[0].count <= Self.headerBytesMax,
@@ -155,10 +108,9 @@ struct Tokens: Sendable {
             throw Self.refusal("its algorithm is not \(algorithm)")
         }
         guard case .null = header["crit"] else { throw Self.refusal("it demands an extension") }
-        let id: JWKIdentifier? =
-            if case .string(let text) = header["kid"] { JWKIdentifier(string: text) } else { nil }
-        guard let key = try? await keys.value.getKey(for: id, alg: algorithm),
-            (try? key.verify(signature, signs: Array(token[..<parts[1].endIndex]))) == true
+        guard
+            keys.verify(
+                signature, of: Array(token[..<parts[1].endIndex]), keyID: header["kid"].plain)
         else { throw Self.refusal("its signature is wrong") }
         guard let claims = Self.decode(parts[1]).flatMap(JSONReader.object) else {
             throw Self.refusal("its claims cannot be read")
@@ -167,7 +119,7 @@ struct Tokens: Sendable {
     }
 
     /// Decodes base64url.
-    private static func decode(_ text: ArraySlice<UInt8>) -> [UInt8]? {
+    static func decode(_ text: some Collection<UInt8>) -> [UInt8]? {
         let standard = text.map {
             $0 == UInt8(ascii: "-")
                 ? UInt8(ascii: "+") : $0 == UInt8(ascii: "_") ? UInt8(ascii: "/") : $0

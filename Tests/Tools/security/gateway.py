@@ -107,18 +107,39 @@ def tokens(site):
 
 @trial
 def tokens_of_each_algorithm(site):
-    def ecdsa(key, data):
-        """Returns the two integers that OpenSSL wraps in DER."""
-        der = subprocess.check_output(["openssl", "dgst", "-sha256", "-sign", key], input=data)
-        return b"".join(part[-32:].rjust(32, b"\0") for part in (der[4:4 + der[3]], der[6 + der[3]:]))
+    """With the key as PEM, and in a key set behind keys that do not suit."""
+    def sign(algorithm, key, data):
+        if algorithm == "EdDSA":
+            return subprocess.check_output(["openssl", "pkeyutl", "-sign", "-rawin", "-inkey", key, "-in", site.file("data", data.decode())])
+        padding = ["-sigopt", "rsa_padding_mode:pss", "-sigopt", "rsa_pss_saltlen:digest"] if algorithm == "PS256" else []
+        signature = subprocess.check_output(["openssl", "dgst", "-sha" + algorithm[2:], *padding, "-sign", key], input=data)
+        if algorithm not in curves:
+            return signature
+        listing = subprocess.check_output(["openssl", "asn1parse", "-inform", "der"], input=signature).decode()
+        return b"".join(int(line.split(":")[-1], 16).to_bytes(curves[algorithm][1], "big") for line in listing.splitlines()[1:])
 
-    def eddsa(key, data):
-        return subprocess.check_output(["openssl", "pkeyutl", "-sign", "-rawin", "-inkey", key, "-in", site.file("data", data.decode())])
-    for algorithm, kind, sign in ("ES256", ["ec", "-pkeyopt", "ec_paramgen_curve:P-256"], ecdsa), ("EdDSA", ["ed25519"], eddsa):
-        right, wrong = (site.file(name, run("openssl", "genpkey", "-algorithm", *kind)) for name in ("right", "wrong"))
-        _, status = start_with_tokens(site, "http-jwt-algorithm " + algorithm.lower(),
-                                      "http-jwt-key-file " + site.file(algorithm, run("openssl", "pkey", "-pubout", "-in", right)))
-        same([status(token(lambda data: sign(key, data), algorithm, {"x": 1e19}, exp=1e300, other=[{"a": "\U0001f600"}])) for key in (right, wrong)], [200, 401])
+    def as_jwk(algorithm, key):
+        der = subprocess.check_output(["openssl", "pkey", "-pubout", "-outform", "der", "-in", key])
+        if algorithm in curves:
+            curve, size = curves[algorithm]
+            return {"kty": "EC", "crv": curve, "x": encode(der[-2 * size:-size]), "y": encode(der[-size:])}
+        if algorithm == "EdDSA":
+            return {"kty": "OKP", "crv": "Ed25519", "x": encode(der[-32:])}
+        return {"kty": "RSA", "n": encode(der[-261:-5]), "e": "AQAB"}
+
+    curves = {"ES256": ("P-256", 32), "ES384": ("P-384", 48), "ES512": ("P-521", 66)}
+    for algorithm in "RS384", "RS512", "PS256", "EdDSA", *curves:
+        kind = ["ec", "-pkeyopt", "ec_paramgen_curve:" + curves[algorithm][0]] if algorithm in curves else ["ed25519" if algorithm == "EdDSA" else "rsa"]
+        right, wrong = (site.file(name, run("openssl", "genpkey", "-quiet", "-algorithm", *kind)) for name in ("right", "wrong"))
+        unsuitable = [{**as_jwk(algorithm, wrong), "use": "enc"}, {**as_jwk(algorithm, wrong), "alg": "other"}, {"kty": "RSA", "n": "AQ", "e": "AQAB"}]
+        for source in ("key-file " + site.file(algorithm, run("openssl", "pkey", "-pubout", "-in", right)),
+                       "jwks-file " + site.file(algorithm + ".json", json.dumps({"keys": unsuitable + [as_jwk(algorithm, right)]}))):
+            node, status = start_with_tokens(site, "http-jwt-algorithm " + algorithm.lower(), "http-jwt-" + source)
+            good, forged = (token(lambda data: sign(algorithm, key, data), algorithm, {"x": 1e19}, exp=1e300, other=[{"a": "\U0001f600"}])
+                            for key in (right, wrong))
+            unsigned = [token(lambda _: bytes(size), algorithm) for size in (0, 64, 96, 132, 256)]
+            same([status(each) for each in (good, forged, good[:-4], *unsigned)], [200] + [401] * 7, (algorithm, source))
+            node.stop()
 
 
 @trial

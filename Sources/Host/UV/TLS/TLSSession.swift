@@ -98,12 +98,8 @@ public final class TLSSession {
     /// The common name of the other end's verified certificate; nil if there is none.
     public var peerName: [UInt8]? {
         guard let certificate = SSL_get0_peer_certificate(raw) else { return nil }
-        let subject = X509_get_subject_name(certificate)
-        let at = X509_NAME_get_index_by_NID(subject, NID_commonName, -1)
         var text: UnsafeMutablePointer<UInt8>?
-        guard at >= 0 else { return nil }
-        let count = ASN1_STRING_to_UTF8(
-            &text, X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at)))
+        let count = skein_common_name(certificate, &text)
         defer { CRYPTO_free(text, nil, 0) }
         return count < 0 ? nil : Array(UnsafeBufferPointer(start: text, count: Int(count)))
     }
