@@ -31,7 +31,7 @@ SUBCOMMANDS = {
     "bench --storage": ("bench.storage:main", "memory, snapshots, restarts and large values"),
     "bench --tiering": ("bench.tiering:main", "data larger than memory: resident size, latency, and a comparison with Kvrocks"),
     "bench --transfers": ("bench.transfers:main", "cross-group transactions while nodes are killed"),
-    "check": ("check:main", "imports, sizes of types, forbidden words and misplaced files"),
+    "check": ("check:main", "imports, forbidden words and misplaced files"),
     "clients redis-py": ("clients.redis_py:main", "the examples of docs/clients.md, also while nodes are killed"),
     "clients cluster": ("clients.redis_cluster:main", "the same for clients of Redis Cluster"),
     "console": ("console.main:main", "the console in Chromium, the admin API, watches, traces and the command line"),

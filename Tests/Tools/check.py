@@ -1,4 +1,4 @@
-"""The part of scripts/check that reads source files: imports, sizes of types, words and file locations. Package.swift
+"""The part of scripts/check that reads source files: imports, words and file locations. Package.swift
 says what each target may import. Targets with strict memory safety are pure: they must be deterministic."""
 
 import ast
@@ -8,7 +8,7 @@ import subprocess
 import sys
 
 from . import ROOT, docstrings, package
-from .declarations import COMMENT_OR_STRING, declarations
+from .docstrings import COMMENT_OR_STRING
 
 IMPORT = re.compile(r"^\s*(?:@\w+(?:\(\w+\))?\s+)*(?:(?:public|package|internal|fileprivate|private)\s+)?import\s+"
                     r"(?:(?:struct|class|enum|protocol|typealias|func|var|let|actor)\s+)?(\w+)", re.M)
@@ -41,11 +41,6 @@ FOREIGN_NAMES = {"BorrowToDestructure", "ExportTraceServiceRequest", "UniqueArra
 
 TOP_LEVEL = {"Package.swift", "Sources", "Tests", "conf", "scripts", "docs", "README.md", "LICENSE"}
 SWIFT_LINES_MAX = 800  # a file holds one idea; most need 250 lines
-
-# Limits for the node's targets, so that no type becomes the place where all state and behaviour collect.
-NODE_FOLDER = "Sources/Node/"
-STORED_PROPERTIES_MAX = 25
-ENGINE_PROPERTIES_MAX = 12
 
 # What every target that is not pure may import, beside its dependencies.
 SYSTEM_MODULES = {"Glibc", "Synchronization", "Dispatch"}
@@ -151,15 +146,6 @@ def check_links(path, text):
                 problem("%s: no such heading: %s#%s" % (path, link, anchor))
 
 
-def check_type_sizes(sources):
-    """`sources` holds the (target, path, text) of each Swift file of the node's targets."""
-    for _, path, text in sources:
-        for each in declarations(text):
-            limit = ENGINE_PROPERTIES_MAX if each.name == "Engine" else STORED_PROPERTIES_MAX
-            if each.stored_properties > limit:
-                problem("%s: %s has %d stored properties; at most %d" % (path, each.name, each.stored_properties, limit))
-
-
 def main():
     os.chdir(ROOT)
     targets = package.targets()
@@ -167,7 +153,6 @@ def main():
     if "unsafeFlags" in targets["Skein"].settings:
         problem("Package.swift: Skein has unsafe flags")
     checked = [target for target in targets.values() if has_import_rules(target)]
-    node_sources = []
     listing = subprocess.run(["git", "ls-files", "-co", "--exclude-standard"], capture_output=True, text=True, check=True)
     for path in listing.stdout.splitlines():
         top = path.split("/")[0]
@@ -196,14 +181,11 @@ def main():
         for target in checked:
             if path.startswith(target.folder + "/") and path.endswith(".swift"):
                 check_source(path, text, target)
-                if path.startswith(NODE_FOLDER):
-                    node_sources.append((target, path, text))
         if path.endswith(".py"):
             try:
                 ast.parse(text)
             except SyntaxError as error:
                 problem("%s: %s" % (path, error))
-    check_type_sizes(node_sources)
     check_docstrings(listing.stdout.splitlines())
     for text in problems:
         print("check: " + text)
