@@ -164,12 +164,22 @@ let targets: [Target] = [
         "Sources/Node/Groups", belowNode + ["Peers", "WAL", "Snapshot", "Tiering", "Cryptography"]),
     pure("Sources/Node/Membership", belowNode + ["Peers"]),
     pure("Sources/Node/Routing", belowNode + ["Peers", "Coordination"]),
-    pure("Sources/Node/Clients", belowNode + ["Routing", "Peers", "Coordination", "Cryptography"]),
+    pure("Sources/Node/AccessControl", belowNode + ["Cryptography"]),
+    pure("Sources/Node/PubSub", belowNode + ["Peers"]),
+    pure("Sources/Node/ClusterMode", belowNode + ["Routing", "Peers"]),
+    pure("Sources/Node/ClientTasks", belowNode + ["Routing"]),
+    pure("Sources/Node/ChangeConsumers", belowNode + ["ClientTasks", "PubSub", "Routing"]),
+    pure(
+        "Sources/Node/Clients",
+        belowNode + [
+            "AccessControl", "PubSub", "ClusterMode", "ClientTasks", "ChangeConsumers", "Routing",
+            "Peers", "Coordination", "Cryptography",
+        ]),
     pure(
         "Sources/Node/Engine",
         belowNode + [
-            "Clients", "Routing", "Membership", "Groups", "Peers", "Coordination", "WAL",
-            "Snapshot", "Tiering",
+            "Clients", "AccessControl", "PubSub", "ClusterMode", "Routing", "Membership", "Groups",
+            "Peers", "Coordination", "WAL", "Snapshot", "Tiering",
         ]),
 
     library("Sources/Host/UV", ["CLibuv", "COpenSSL", "Bytes"]),

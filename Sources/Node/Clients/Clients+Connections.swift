@@ -1,7 +1,10 @@
+internal import AccessControl
 public import Bytes
+internal import ChangeConsumers
 internal import Commands
 internal import Configuration
 public import NodeCore
+internal import PubSub
 internal import RESP
 internal import Replication
 public import Routing
@@ -30,9 +33,7 @@ extension Clients {
             invariantFailed("a new session is gone")
         }
         sessions[index].info.isSecure = isSecure
-        dispatcher.gate.anonymousCount += 1
-        forgetLogin(index, context)
-        if sessions[index].login.user == nil { dispatcher.gate.anonymous.append(session) }
+        dispatcher.gate.reset(&sessions[index].login, isNew: true, context)
         return session
     }
 
@@ -52,11 +53,10 @@ extension Clients {
             }
             sessions[index].isClosing = true
             if sessions[index].tracking != nil {
-                dispatcher.feeds.tracker.end(&sessions[index], isLost: true)
+                dispatcher.consumers.tracker.end(&sessions[index].tracking, isLost: true)
                 context.hasMoreWork = true
             }
-            if sessions[index].login.user == nil { dispatcher.gate.anonymousCount -= 1 }
-            dispatcher.gate.anonymousBytes -= sessions[index].login.countedBytes
+            dispatcher.gate.unauthenticated.remove(&sessions[index].login)
             if let transaction = sessions[index].pipeline.completing,
                 !transaction.announcements.isEmpty
             {
@@ -178,7 +178,7 @@ extension Clients {
             sessions[index].output.removeAll(keepingCapacityUpTo: EngineLimits.idleBufferBytes)
         }
         outputShrank(index, &context)
-        if sessions[index].input.isUnauthenticated { boundAnonymous(index, &context) }
+        if sessions[index].isUnauthenticated { boundAnonymous(index, &context) }
         closeIfDone(index, &context)
     }
 
@@ -276,10 +276,10 @@ extension Clients {
         let isFull =
             waits && !sessions[index].input.parser.isBig
             && sessions[index].input.bytes.count
-                > (sessions[index].input.isUnauthenticated
+                > (sessions[index].isUnauthenticated
                     ? EngineLimits.unauthenticatedBytesMax : EngineLimits.heldInputBytesMax)
             && !waitsForElement(index, router)
-            && (!sessions[index].input.isPostponed || sessions[index].input.isUnauthenticated)
+            && (!sessions[index].input.isPostponed || sessions[index].isUnauthenticated)
         guard isFull != sessions[index].input.isPaused, !sessions[index].input.hasEnded else {
             return
         }
@@ -342,6 +342,14 @@ extension Clients {
             }
             guard let largest else { return }
             dispatcher.drop(&sessions[largest], reason: .clientMemory, &context)
+        }
+    }
+
+    /// Applies a changed configuration to the sessions' parsers and to the command log.
+    public mutating func configurationChanged(_ context: inout NodeContext) {
+        context.diagnostics.commandLog.configure(context.configuration.commandLog)
+        for index in sessions.openIndices {
+            sessions[index].input.parser.limits = context.respLimits
         }
     }
 }

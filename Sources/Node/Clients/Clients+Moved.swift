@@ -1,5 +1,6 @@
 internal import Bytes
 internal import Cluster
+internal import ClusterMode
 internal import Configuration
 public import NodeCore
 internal import RESP
@@ -128,12 +129,12 @@ extension Clients {
         _ moved: MovedCommands.Command, _ index: Int, _ router: inout Router,
         _ context: inout NodeContext
     ) {
-        let (item, maySpan) = (moved.item, dispatcher.maySpanGroups(sessions[index], context))
+        let (item, maySpan) = (moved.item, sessions[index].maySpanGroups(context))
         // SCAN and the like name no keys that could be in different slots.
         let hasNoKeys = moved.withCommand { $0.kind == .command && $0.slotsEnd > 0 }
         guard maySpan || moved.isReturned || hasNoKeys else {
             return refuse(
-                item.session, item.ticket, of: .undetermined, "\(Dispatcher.crossSlot)",
+                item.session, item.ticket, of: .undetermined, "\(Redirects.crossSlot)",
                 command: item.command, since: item.queuedAt, &context)
         }
         var slots = SlotRange.all
@@ -261,7 +262,7 @@ extension Clients {
             {
                 return
             }
-            return refuseAgain(index, Dispatcher.crossSlot.description, &context)
+            return refuseAgain(index, Redirects.crossSlot.description, &context)
         }
         if question.isWrite, let map = context.map {
             let (rest, groups) = gather.remainder(by: map)
@@ -269,7 +270,7 @@ extension Clients {
                 index, groups, question.request, question.flags, isWrite: true, rest, &router,
                 context)
         }
-        let groups = Redirects.groupsAsked(by: sessions[index], router, replicas, context)
+        let groups = sessions[index].groupsAsked(router, replicas, context)
         ask(
             index, groups, question.request, question.flags, isWrite: false,
             Gather(

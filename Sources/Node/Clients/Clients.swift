@@ -1,14 +1,19 @@
 internal import Access
+internal import AccessControl
 public import Bytes
+internal import ChangeConsumers
+internal import ClusterMode
 public import Configuration
 public import NodeCore
 public import PeerProtocol
 public import Peers
+public import PubSub
 public import RESP
 public import Raft
 public import Routing
 
-/// Client connections: parsing, authentication, MULTI queues, reply ordering, subscriptions, cluster mode and Sentinel.
+/// Client connections: their sessions, the dispatch, MULTI queues and reply ordering. The features that sessions use are
+/// in `AccessControl`, `PubSub`, `ChangeConsumers`, `ClientTasks` and `ClusterMode`.
 ///
 /// A command goes through `execute` and `Dispatcher.executeOne`, and is then either served in place or queued in the
 /// `Router`. A queued command's reply comes back through `deliver`. Sessions are identified by their index in
@@ -16,10 +21,9 @@ public import Routing
 public struct Clients: ~Copyable {
     public internal(set) var sessions = SessionTable()
     var dispatcher: Dispatcher
-    var begunScans = BegunScans()
-    public var inquiries = Inquiries()
-    /// The master as of the last `announceMaster`.
-    var announcedMaster: SentinelView.Place?
+    var clusterScans = ClusterScans()
+    /// As of the last `announceMaster`.
+    var announcedView: SentinelView?
     /// When the node last resumed after a long stall: the process or the machine may have been suspended.
     public var resumedAt = Instant(nanoseconds: .min)
     /// See `dismissClients`.
@@ -98,7 +102,7 @@ public struct Clients: ~Copyable {
         if !sessions[index].output.isEmpty || sessions[index].isClosing {
             sessions.markFlushing(index)
         }
-        if sessions[index].input.isUnauthenticated { boundAnonymous(index, &context) }
+        if sessions[index].isUnauthenticated { boundAnonymous(index, &context) }
         context.clientMemory.account(&sessions[index])
         pauseOrResume(index, router)
         closeIfDone(index, &context)
@@ -150,9 +154,7 @@ public struct Clients: ~Copyable {
 
     /// Whether the reads of any group may be `keymiss` events, so that quiescent groups need `beforeApplying`, too.
     public func notesMisses(_ context: borrowing NodeContext) -> Bool {
-        (dispatcher.bus.pubsub.eventListeners > 0
-            || dispatcher.bus.pubsub.hasEventListenersElsewhere)
-            && context.configuration.notifiedEvents.notesMisses
+        dispatcher.bus.pubsub.hasEventListeners && context.configuration.notifiedEvents.notesMisses
     }
 
     /// Publishes the keyspace events of the entries that the group has just applied.
@@ -166,16 +168,9 @@ public struct Clients: ~Copyable {
     public mutating func feedChanges(
         _ router: inout Router, _ replicas: borrowing LocalReplicas, _ context: inout NodeContext
     ) {
-        guard dispatcher.feeds.isActive else { return }
-        dispatcher.feeds.endTurn(&sessions, &dispatcher.bus.pushes, &router, replicas, &context)
-    }
-
-    /// For INFO.
-    public var trackingCounts: (clients: Int, keys: Int, readers: Int, prefixes: Int) {
-        (
-            dispatcher.feeds.tracker.clients.count, dispatcher.feeds.tracker.keyCount,
-            dispatcher.feeds.tracker.readerCount, dispatcher.feeds.tracker.prefixCount
-        )
+        guard dispatcher.consumers.isActive else { return }
+        dispatcher.passChanges(&sessions, &router, replicas, context)
+        advanceExports(&router, &context)
     }
 
     /// For INFO: the clients that are subscribed, those that watch keys, and the keys that each of them watches.
@@ -189,17 +184,6 @@ public struct Clients: ~Copyable {
         return counts
     }
 
-    /// For INFO: a line for each replica of Redis that follows this node.
-    public func exportSummaries(now: Instant) -> [String] {
-        var lines: [String] = []
-        for export in dispatcher.feeds.exports {
-            guard let index = sessions.index(of: export.session) else { continue }
-            let summary = export.summary(freshAt: dispatcher.feeds.follower.establishedAt, now: now)
-            lines.append("addr=\(sessions[index].info.address),\(summary)")
-        }
-        return lines
-    }
-
     /// Call about once a second.
     public mutating func secondPassed(_ context: inout NodeContext) {
         // Exports and tracking grow without any input or output of their own connection.
@@ -208,7 +192,6 @@ public struct Clients: ~Copyable {
             context.clientMemory.account(&sessions[index])
         }
         dispatcher.hotKeys.decay(now: context.now.boot)
-        inquiries.expire(now: context.now.boot)
         context.diagnostics.commandLog.forgetIdleTracers(now: context.now.boot)
     }
 
@@ -298,11 +281,7 @@ public struct Clients: ~Copyable {
         if !hostRequests.isEmpty {
             (outbox.hostRequests, hostRequests) = (outbox.hostRequests + hostRequests, [])
         }
-        if dispatcher.gate.audit.isOn { dispatcher.gate.audit.summarize(context) }
-        if !dispatcher.gate.audit.lines.isEmpty {
-            outbox.auditLines += dispatcher.gate.audit.lines
-            dispatcher.gate.audit.lines = []
-        }
+        dispatcher.gate.audit.flush(into: &outbox, context)
         dispatcher.bus.flush(&peers)
     }
 
@@ -335,7 +314,9 @@ public struct Clients: ~Copyable {
     public func nextDeadline(_ context: borrowing NodeContext) -> Instant {
         min(
             min(dispatcher.waiting.deadline, dispatcher.bus.nextDeadline(context)),
-            min(dispatcher.pause.deadline, min(dispatcher.feeds.deadline, usersDeadline(context))))
+            min(
+                dispatcher.pause.deadline,
+                min(dispatcher.consumers.deadline, dispatcher.gate.nextDeadline(context))))
     }
 
     /// - Parameter isExporting: whether the host is reading a piece of a snapshot for a session.
@@ -344,13 +325,17 @@ public struct Clients: ~Copyable {
         isExporting: (SessionID) -> Bool
     ) {
         sessions.checkInvariants()
-        dispatcher.bus.pushes.checkInvariants()
-        dispatcher.bus.pubsub.checkInvariants(sessions)
+        invariant(dispatcher.bus.pushes.isEmpty, "a push that no turn has delivered")
+
         dispatcher.monitors.checkInvariants(sessions)
         dispatcher.waiting.checkInvariants(sessions, isServed: isExporting)
         let awaited = router.awaitedCounts
         var held = 0
+        var subscribers: [SessionID: ClientSubscriptions] = [:]
         for index in sessions.openIndices {
+            if let subscriptions = sessions[index].subscriptions {
+                subscribers[sessions[index].id] = subscriptions
+            }
             invariant(sessions[index].flow.countedBytes >= 0, "a client holds less than nothing")
             held += sessions[index].flow.countedBytes
             guard !sessions[index].isClosing else { continue }
@@ -361,6 +346,7 @@ public struct Clients: ~Copyable {
                 awaited[sessions[index].id] ?? 0 == owed,
                 "a client waits for a reply that nobody owes")
         }
+        dispatcher.bus.pubsub.checkInvariants(subscribers)
         invariant(
             held == context.clientMemory.bytes,
             "clients hold \(held) bytes and \(context.clientMemory.bytes) are accounted for")

@@ -1,3 +1,4 @@
+internal import AccessControl
 internal import Bytes
 internal import Clients
 internal import Cluster
@@ -6,6 +7,7 @@ internal import Configuration
 internal import Groups
 internal import Membership
 internal import NodeCore
+internal import PubSub
 internal import RESP
 internal import Raft
 
@@ -65,7 +67,7 @@ extension Engine {
         case .openSession: return clients.openOnceSession(index, request, spec, &router, &context)
         case .sessionHelp:
             return reply(index) {
-                NodeReplies.help(["SKEIN.SESSION <subcommand>:", "OPEN [WINDOW <n>]"], to: &$0)
+                $0.help(["SKEIN.SESSION <subcommand>:", "OPEN [WINDOW <n>]"])
             }
         case .client(let command): return clients.client(index, command, request, &router, &context)
         case .command(let command):
@@ -90,11 +92,17 @@ extension Engine {
         case .debug: return debug(index, request)
         case .backgroundSave: return backgroundSave(index, request)
         case .monitor: return clients.monitor(index, &context)
-        case .subscribe(let kind): return clients.subscribe(index, kind, request, spec, &context)
-        case .unsubscribe(let kind): return clients.unsubscribe(index, kind, request, spec, context)
+        case .subscribe(let kind):
+            return clients.changeSubscriptions(
+                index, kind, subscribes: true, request, spec, &context)
+        case .unsubscribe(let kind):
+            return clients.changeSubscriptions(
+                index, kind, subscribes: false, request, spec, &context)
         case .publish(let kind):
             return clients.publishQueued(index, kind, request, &context)
-        case .pubsub(let command): return clients.pubsub(index, command, request, &context)
+        case .pubsub(let command):
+            let subscriptions = clients.subscriptions
+            return reply(index) { subscriptions.write(command, request, to: &$0) }
         case .lastSave:
             let saved = groups.snapshots.lastSaved
             return reply(index) { $0.integer(saved) }
@@ -148,18 +156,16 @@ extension Engine {
         case .snapshot(let command): return snapshot(index, command, request, spec)
         case .snapshotHelp:
             return reply(index) {
-                NodeReplies.help(
-                    [
-                        "SKEIN.SNAPSHOT <subcommand>:", "SYNC <group>", "TAKE <group> [<index>]",
-                        "READ <group> <index> <term> <offset> <count>", "EXPECT <group> <name>",
-                        "MARK <name>", "MARKED <group> <name>",
-                    ], to: &$0)
+                $0.help([
+                    "SKEIN.SNAPSHOT <subcommand>:", "SYNC <group>", "TAKE <group> [<index>]",
+                    "READ <group> <index> <term> <offset> <count>", "EXPECT <group> <name>",
+                    "MARK <name>", "MARKED <group> <name>",
+                ])
             }
-        case .role: return clients.role(index, groups.replicas, &context)
-        case .sentinel(let command):
-            return clients.sentinel(index, command, request, groups.replicas, &context)
-        case .scriptHelp: return reply(index) { NodeReplies.help(ScriptHelp.script, to: &$0) }
-        case .functionHelp: return reply(index) { NodeReplies.help(ScriptHelp.function, to: &$0) }
+        case .role: return role(index)
+        case .sentinel(let command): return sentinel(index, command, request)
+        case .scriptHelp: return reply(index) { $0.help(ScriptHelp.script) }
+        case .functionHelp: return reply(index) { $0.help(ScriptHelp.function) }
         case .scriptDebug:
             // There is no debugger, as if nobody were connected to it.
             return reply(
@@ -179,9 +185,7 @@ extension Engine {
         case .module(.change): return reply(index, "ERR Skein has no modules")
         case .module(.help):
             return reply(index) {
-                NodeReplies.help(
-                    ["MODULE <subcommand>:", "LIST", "    Always empty: Skein has no modules."],
-                    to: &$0)
+                $0.help(["MODULE <subcommand>:", "LIST", "    Always empty: Skein has no modules."])
             }
         case .save: return save(index)
         case .rewriteLog:
@@ -221,117 +225,6 @@ extension Engine {
     /// Replies with the error, or with `+OK` if there is none.
     mutating func reply(_ index: Int, _ error: String?) -> NodeCommandStep? {
         clients.reply(index, error, &context)
-    }
-
-    // MARK: Other nodes
-
-    /// `SKEIN.ASK node | ALL command ...`: a map from each node's number to its reply.
-    private mutating func ask(_ index: Int, _ request: NodeRequest, isGrant: Bool = false)
-        -> NodeCommandStep?
-    {
-        _ = clients.takeRefusal(index)
-        let session = clients.sessions[index].id
-        let version = clients.sessions[index].resp
-        if !clients.inquiries.hasBegun(request, of: session) {
-            let user = clients.userName(index)
-            let inner = NodeRequest(arguments: Array(request.arguments[2...]))
-            guard
-                request.arguments.reduce(user.count, { $0 + $1.count + 4 })
-                    <= Inquiries.requestBytesMax
-            else { return reply(index, "ERR The command is too large") }
-            guard let command = Self.commandAboutSelf(inner) else {
-                return reply(index, Self.notAboutSelf)
-            }
-            if case .proxy = command, !isGrant { return reply(index, Self.notAboutSelf) }
-            if command.needsCurrentUsers, !context.access.isCurrent {
-                return reply(index, "TRYAGAIN This node's users may be outdated")
-            }
-            let members = membership.map?.members.map { NodeID($0.id) } ?? [membership.id]
-            let nodes = members.filter {
-                request.word(1) == "all" || request.integer(1) == Int64($0.raw)
-            }
-            guard !nodes.isEmpty else {
-                return reply(index, "ERR Unknown node \(request.shown(1))")
-            }
-            let own = nodes.contains(context.id) ? replyAboutSelf(inner, user: user, version) : []
-            clients.inquiries.begin(
-                request, of: session, user: user, version: version, to: nodes, own: own, &peers,
-                context)
-        }
-        guard let replies = clients.inquiries.finish(of: session, now: context.now.boot) else {
-            return clients.retryLater(index, context)
-        }
-        return reply(index) { writer in
-            writer.map(replies.count)
-            for (node, bytes) in replies {
-                writer.integer(Int64(node.raw))
-                writer.raw(bytes.span)
-            }
-        }
-    }
-
-    private static let notAboutSelf =
-        "ERR SKEIN.ASK takes SKEIN.STATUS, SKEIN.NODES, SKEIN.METRICS, SKEIN.EVENTS, SKEIN.HOTKEYS, INFO, SLOWLOG GET, CONFIG GET or CONFIG SET"
-
-    /// The command, if it is one that needs no session.
-    private static func commandAboutSelf(_ request: NodeRequest) -> NodeCommand? {
-        let packed = PackedRequest(request.arguments)
-        guard case .found(let spec) = CommandTable.resolve(packed.request),
-            case .node(let command) = spec.scope
-        else { return nil }
-        switch command {
-        case .status, .nodes, .metrics, .events, .hotKeys, .info, .commandLog(.get), .config(.get),
-            .config(.set):
-            return command
-        case .proxy: return command
-        default: return nil
-        }
-    }
-
-    /// Executes a command for SKEIN.ASK, and returns its reply in RESP.
-    mutating func replyAboutSelf(_ request: NodeRequest, user: [UInt8], _ version: RESPVersion)
-        -> [UInt8]
-    {
-        var writer = ReplyWriter(version: version)
-        let words = (1..<request.count).map { request.text($0) }
-        switch Self.commandAboutSelf(request) {
-        case .status: ClusterReport.write(StatusReport.lines(self, secure: false), to: &writer)
-        case .nodes: ClusterReport.write(ClusterReport.nodeList(self, secure: false), to: &writer)
-        case .hotKeys: clients.writeHotKeys(for: user, to: &writer, context)
-        case .metrics:
-            guard request.count <= 2, let count = request.count == 2 ? request.integer(1) : 1,
-                count > 0
-            else {
-                writer.error("ERR Use SKEIN.METRICS [seconds], with a positive number")
-                break
-            }
-            context.diagnostics.history.write(last: Int(count), now: context.now, to: &writer)
-        case .events:
-            guard request.count <= 2, let seconds = request.count == 2 ? request.integer(1) : .max,
-                seconds > 0
-            else {
-                writer.error("ERR Use SKEIN.EVENTS [seconds], with a positive number")
-                break
-            }
-            context.diagnostics.events.write(last: seconds, now: context.now.wall, to: &writer)
-        case .info:
-            let text = InfoReport.text(
-                sections: words.map { $0.asciiLowercased() }, self, inClusterMode: false)
-            writer.verbatim(Array(text.utf8).span)
-        case .commandLog(let command):
-            CommandLogReplies.write(command, request, &context.diagnostics.commandLog, to: &writer)
-        case .config(.get): writeConfiguration(matching: Array(words.dropFirst()), to: &writer)
-        case .config(.set):
-            if let error = setOwnDirectives(Array(words.dropFirst())) {
-                writer.error(text: error)
-            } else {
-                OperatorActions.logSettings(request, askedBy: user, &context)
-                writer.ok()
-            }
-        case .proxy: clients.grantLogin(request, user: user, now: context.now.boot, to: &writer)
-        default: writer.error(text: Self.notAboutSelf)
-        }
-        return writer.bytes.copyBytes()
     }
 
     // MARK: Within transactions

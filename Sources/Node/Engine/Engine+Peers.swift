@@ -103,7 +103,7 @@ extension Engine {
             Inquiries.reply(reply, to: question, of: peer, &peers)
         case .inquiryReply:
             guard let peer = try peers.sender(over: index, &context) else { return }
-            if let session = try clients.inquiries.receive(frame.body, from: peer) {
+            if let session = try inquiries.receive(frame.body, from: peer) {
                 clients.wake(session)
             }
         case .loads:

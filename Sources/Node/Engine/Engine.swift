@@ -36,6 +36,7 @@ public struct Engine: ~Copyable {
     var membership: Membership
     var router = Router()
     var clients: Clients
+    var inquiries = Inquiries()
     /// Filled by `endTurn`.
     public var outbox = Outbox()
     /// The latest time at which the host must call `tick`.
@@ -189,6 +190,7 @@ public struct Engine: ~Copyable {
         clients.closeIdle(context)
         clients.watchLogins(&context)
         clients.secondPassed(&context)
+        inquiries.expire(now: context.now.boot)
         let limit = context.keyBytesMax
         context.diagnostics.sample(
             groups.replicas, crossGroup: router.coordinated.coordinator?.counts.commands ?? 0,

@@ -24,6 +24,8 @@ public struct Router: ~Copyable {
     public var routes = GroupTable<Route>()
     /// Commands that a group did not execute because their keys have moved or are locked.
     public var moved = MovedCommands()
+    /// Commands that the node has sent on its own account.
+    public var requests = GroupRequests()
     /// Cross-group transactions that this node coordinates.
     public internal(set) var coordinated = CoordinatedCommands()
     /// What the leaders have reported of long-running scripts.

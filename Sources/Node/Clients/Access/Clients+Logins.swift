@@ -1,4 +1,5 @@
 internal import Access
+internal import AccessControl
 public import Bytes
 public import Commands
 internal import Configuration
@@ -9,23 +10,6 @@ public import RESP
 
 /// Logins, and the limits of clients that have none.
 extension Clients {
-    static let joinUser = User(
-        builtIn: HostSecrets.joinUser, commands: ["skein.meet", "skein.nodes", "info"])
-
-    /// The result of a login that may have to wait for the throttle.
-    enum Attempt {
-        case accepted, waits
-        case refused(String)
-    }
-
-    /// Gives a new or reset connection the default user, if that needs no password.
-    mutating func forgetLogin(_ index: Int, _ context: borrowing NodeContext) {
-        let user = context.access.users.anonymous
-        let isProvisional = user != nil && !(context.access.isCurrent && context.reachesMajority)
-        dispatcher.setUser(
-            user, .nothing(isProvisional: isProvisional), of: &sessions[index],
-            now: context.now.boot)
-    }
 
     /// Logs a new connection in as the user that its verified certificate names, if that user exists and is enabled.
     public mutating func logIn(
@@ -35,16 +19,12 @@ extension Clients {
         _ = logIn(index, asVerified: name, method: "certificate", context)
     }
 
-    /// Logs a client in whose identity was proven without a password. Returns false if the user is missing or disabled.
-    mutating func logIn(
+    private mutating func logIn(
         _ index: Int, asVerified name: Word, method: String, _ context: borrowing NodeContext
     ) -> Bool {
-        let user = context.access.users[name].flatMap { $0.rules.isEnabled ? $0 : nil }
-        dispatcher.gate.audit.record(
-            "login", result: user == nil ? "refused" : "ok", user: name,
-            [("method", AuditTrail.json(method.utf8))], of: sessions[index].audited, context)
-        if let user { dispatcher.setUser(user, .host, of: &sessions[index], now: context.now.boot) }
-        return user != nil
+        dispatcher.gate.logIn(
+            sessions[index].audited, asVerified: name, method: method, &sessions[index].login,
+            context)
     }
 
     /// Executes `AUTH [user] password`.
@@ -67,73 +47,28 @@ extension Clients {
         }
     }
 
+    /// Tries a password for AUTH or HELLO, which `command` names.
     mutating func attempt(
         _ index: Int, _ name: Word, _ password: Word, command: Word, _ context: inout NodeContext
-    ) -> Attempt {
-        let (now, address) = (context.now.boot, sessions[index].info.address)
-        let source = LoginThrottle.Source(
-            host: address[..<(address.lastIndex(of: ":") ?? address.endIndex)],
-            user: name)
+    ) -> Gatekeeper.Attempt {
         // The throttle's delay is not subject to `request-timeout`.
         _ = takeRefusal(index)
-        if let caller = dispatcher.gate.grants.address(user: name, password: password, now: now) {
+        if let caller = dispatcher.gate.grants.address(
+            user: name, password: password, now: context.now.boot)
+        {
             sessions[index].info.address = caller
             return logIn(index, asVerified: name, method: "gateway", context)
                 ? .accepted : .refused(Login.refused)
         }
-        guard
-            let due = sessions[index].login.attemptAt.take()
-                ?? dispatcher.gate.throttle.admit(
-                    source, delayMax: context.configuration.access.loginDelayMax, now: now)
-        else {
-            dispatcher.gate.audit.record(
-                "login", result: "throttled", user: name, of: sessions[index].audited, context)
-            return .refused(Login.throttled)
+        let attempt = dispatcher.gate.logIn(
+            sessions[index].audited, as: name, password: password, &sessions[index].login, &context)
+        if case .refused(Login.refused) = attempt {
+            let site: CallSite = sessions[index].pipeline.completing == nil ? .toplevel : .multi
+            let description = dispatcher.describe(sessions[index], context)
+            dispatcher.gate.recordFailedLogin(
+                as: name, by: command, at: site, description: description, context)
         }
-        guard due <= now else {
-            sessions[index].login.attemptAt = due
-            return .waits
-        }
-        let found = Self.authenticate(name, password, context.access)
-        dispatcher.gate.audit.record(
-            "login", result: found == nil ? "refused" : "ok", user: name,
-            [("method", "\"\(found?.method ?? "password")\"")],
-            of: sessions[index].audited, context)
-        if let found {
-            dispatcher.setUser(found.user, found.proof, of: &sessions[index], now: now)
-            return .accepted
-        }
-        context.diagnostics.count(.deniedLogins)
-        let failures = dispatcher.gate.throttle.failed(source, now: now)
-        if failures.nonzeroBitCount == 1 {
-            context.log(
-                .warning,
-                "login-failed addr=\(address) user=\(AuditTrail.json(name)) failures=\(failures)")
-        }
-        let event = DenialLog.Event(
-            reason: "auth",
-            context: sessions[index].pipeline.completing == nil ? "toplevel" : "multi",
-            object: command,
-            user: Array(name.prefix(1024)))
-        dispatcher.gate.denials.add(
-            event, client: dispatcher.describe(sessions[index], context),
-            limit: context.configuration.access.logLength, now: context.now)
-        return .refused(Login.refused)
-    }
-
-    private static func authenticate(_ name: Word, _ password: Word, _ access: AccessState)
-        -> (user: User, proof: Login.Proof, method: String)?
-    {
-        func matches(_ token: String) -> Bool {
-            !token.isEmpty && Digest.areEqual(Array(token.utf8), password)
-        }
-        if name == joinUser.name {
-            return access.secrets.joinTokens.contains(where: matches)
-                ? (joinUser, .host, "cluster secret") : nil
-        }
-        let digest = Digest.sha256(password)
-        guard let user = access.users[name], user.rules.isEnabled else { return nil }
-        return user.accepts(digest: digest) ? (user, .password(digest), "password") : nil
+        return attempt
     }
 
     /// The subcommands of ACL that change nothing in the cluster.
@@ -239,7 +174,7 @@ extension Clients {
         guard let denial = sessions[index].login.denial(of: packed.request, spec, mayBlock: false)
         else { return nil }
         let isQueued = sessions[index].pipeline.completing != nil
-        dispatcher.note(denial, in: isQueued ? "multi" : "toplevel", of: &sessions[index], &context)
+        dispatcher.note(denial, at: isQueued ? .multi : .toplevel, of: &sessions[index], &context)
         return isQueued ? denial.transactionError(for: user.name) : denial.error(for: user.name)
     }
 
@@ -266,11 +201,9 @@ extension Clients {
     /// Makes space for one more connection by closing the oldest that has no user, if those have their share of `maxclients`
     /// or no place is free. Returns whether one was closed.
     mutating func evictAnonymous(_ context: inout NodeContext) -> Bool {
-        let limit = context.configuration.maxclients
-        guard context.access.users.anonymous == nil,
-            dispatcher.gate.anonymousCount >= max(1, limit / 2) || sessions.count >= limit
-        else { return false }
-        while let id = dispatcher.gate.anonymous.popFirst() {
+        while let id = dispatcher.gate.unauthenticated.takeOldest(
+            amongConnections: sessions.count, context)
+        {
             guard let index = sessions.index(of: id), sessions[index].login.user == nil,
                 !sessions[index].isClosing
             else { continue }
@@ -283,36 +216,29 @@ extension Clients {
 
     /// Closes a client without a user that holds too much.
     mutating func boundAnonymous(_ index: Int, _ context: inout NodeContext) {
-        guard sessions[index].login.user == nil else { return }
-        let held = sessions[index].input.bytes.count + sessions[index].unsentBytes
-        dispatcher.gate.anonymousBytes += held - sessions[index].login.countedBytes
-        sessions[index].login.countedBytes = held
+        let (input, unsent) = (sessions[index].input.bytes.count, sessions[index].unsentBytes)
         guard
-            sessions[index].unsentBytes > EngineLimits.unauthenticatedBytesMax
-                || held > EngineLimits.loginBytes
-                    && dispatcher.gate.anonymousBytes > EngineLimits.unauthenticatedTotalBytesMax
+            dispatcher.gate.unauthenticated.exceedsLimits(
+                &sessions[index].login, inputBytes: input, unsentBytes: unsent)
         else { return }
         dispatcher.drop(&sessions[index], reason: .noLogin, &context)
     }
 
     /// Called once a second: enforces `auth-timeout`.
     public mutating func watchLogins(_ context: inout NodeContext) {
-        let (now, directives) = (context.now.boot, context.configuration.access)
-        dispatcher.gate.throttle.expire(now: now)
-        dispatcher.gate.anonymous = dispatcher.gate.anonymous.filter { id in
-            sessions.index(of: id).map { sessions[$0].login.user == nil } ?? false
-        }
-        let isInTouch = context.access.isCurrent && context.reachesMajority
+        dispatcher.expireLogins(&sessions, now: context.now.boot)
         for index in sessions.openIndices where !sessions[index].isClosing {
-            if sessions[index].login.user == nil {
-                guard
-                    sessions[index].login.anonymousSince + .seconds(Int64(directives.loginSeconds))
-                        < now
-                else { continue }
+            if !sessions[index].login.review(context) {
                 dispatcher.drop(&sessions[index], reason: .noLogin, &context)
-            } else if isInTouch, case .nothing(isProvisional: true) = sessions[index].login.proof {
-                sessions[index].login.proof = .nothing(isProvisional: false)
             }
+        }
+    }
+}
+
+extension Dispatcher {
+    fileprivate mutating func expireLogins(_ sessions: inout SessionTable, now: Instant) {
+        gate.secondPassed(now: now) { id in
+            sessions.index(of: id).map { sessions[$0].isUnauthenticated } ?? false
         }
     }
 }

@@ -1,8 +1,11 @@
 internal import Access
+internal import AccessControl
 internal import Bytes
+internal import ChangeConsumers
 internal import Commands
 internal import Configuration
 public import NodeCore
+internal import PubSub
 public import Routing
 
 /// Ends the streams that a user may no longer have.
@@ -13,14 +16,18 @@ extension Clients {
     /// Applies the current users to all connections.
     public mutating func usersChanged(_ router: inout Router, _ context: inout NodeContext) {
         dispatcher.gate.userChanges += 1
-        let targets = dispatcher.feeds.tracker.redirectTargets
+        let targets = dispatcher.consumers.tracker.redirectTargets
         for index in sessions.openIndices
-        where !sessions[index].isClosing && sessions[index].login.user !== Self.joinUser {
-            let former = sessions[index].login.user
-            guard renewLogin(index, context) else {
+        where !sessions[index].isClosing && !sessions[index].login.isJoining {
+            let (former, isBlocked) = (
+                sessions[index].login.user, sessions[index].pipeline.isBlocked
+            )
+            guard dispatcher.gate.renew(&sessions[index].login, isBlocked: isBlocked, context)
+            else {
                 revoke(index, context)
                 continue
             }
+            if former != nil, sessions[index].isUnauthenticated { sessions[index].endTransaction() }
             guard sessions[index].login.needsCheck else { continue }
             let user = sessions[index].login.user.flatMap { $0.rules.isEnabled ? $0 : nil }
             guard let user else {
@@ -38,7 +45,7 @@ extension Clients {
             {
                 revoke(index, context)
             } else if sessions[index].pipeline.isBlocked,
-                user.denial(of: sessions[index].login.blockedIn) != nil
+                user.denial(of: sessions[index].pipeline.blockedIn) != nil
             {
                 denyBlockedCommand(index, &router, &context)
             }
@@ -48,56 +55,15 @@ extension Clients {
 
     /// Enforces `acl-max-staleness`. Call this in every turn.
     mutating func expireUsers(_ context: inout NodeContext) {
-        let seconds = context.configuration.access.stalenessSeconds
-        let isStale = seconds > 0 && !context.hasConfirmedUsers(within: .seconds(Int64(seconds)))
-        guard exchange(&dispatcher.gate.isStale, with: isStale) != isStale, isStale else { return }
-        context.log(
-            .warning,
-            "users-stale reason=\"no majority within acl-max-staleness\" effect=\"clients are refused\""
-        )
+        guard dispatcher.gate.expireUsers(&context) else { return }
         // A blocked command is not merely failed, because only its group's leader could confirm its end.
-        let targets = dispatcher.feeds.tracker.redirectTargets
+        let targets = dispatcher.consumers.tracker.redirectTargets
         for index in sessions.openIndices
         where hasStream(index, targets) || sessions[index].pipeline.isBlocked {
             revoke(index, context)
         }
         wakeBlocked()
         context.hasMoreWork = true
-    }
-
-    /// When `expireUsers` is due, unless a majority confirms the users first.
-    func usersDeadline(_ context: borrowing NodeContext) -> Instant {
-        let seconds = context.configuration.access.stalenessSeconds
-        let deadline = context.access.confirmedAt + .seconds(Int64(seconds))
-        return seconds > 0 && deadline > context.now.boot ? deadline : .distantFuture
-    }
-
-    /// Gives the connection the current version of its user. Returns false if it must be closed.
-    private mutating func renewLogin(_ index: Int, _ context: borrowing NodeContext) -> Bool {
-        let (login, anonymous) = (sessions[index].login, context.access.users.anonymous)
-        guard let name = login.user?.name else {
-            dispatcher.setUser(anonymous, .openDoor, of: &sessions[index], now: context.now.boot)
-            return true
-        }
-        guard let user = context.access.users[name],
-            !login.isStrict || Self.stillAccepts(user, login.proof)
-        else { return false }
-        switch login.proof {
-        case .openDoor where anonymous == nil, .nothing(isProvisional: true) where anonymous == nil:
-            if sessions[index].pipeline.isBlocked { return false }
-            sessions[index].endTransaction()
-            dispatcher.setUser(nil, .openDoor, of: &sessions[index], now: context.now.boot)
-        default: sessions[index].login.set(user)
-        }
-        return true
-    }
-
-    private static func stillAccepts(_ user: User, _ proof: Login.Proof) -> Bool {
-        switch proof {
-        case .nothing, .openDoor: user.accepts(digest: [])
-        case .password(let digest): user.accepts(digest: digest)
-        case .host: user.rules.isEnabled
-        }
     }
 
     private func hasStream(_ index: Int, _ redirectTargets: Set<SessionID>) -> Bool {
@@ -108,15 +74,16 @@ extension Clients {
     private func streamCommands(_ index: Int) -> [[Word]] {
         func command(_ words: String...) -> [Word] { words.map { Array($0.utf8) } }
         let session = sessions[index].id
-        var commands = dispatcher.feeds.exports.filter { $0.session == session }.map(\.command)
+        var commands = dispatcher.consumers.exports.filter { $0.session == session }.map(\.command)
         if dispatcher.monitors.clients.contains(session) { commands.append(command("monitor")) }
         if sessions[index].tracking != nil { commands.append(command("client", "tracking", "on")) }
+        guard let subscriptions = sessions[index].subscriptions else { return commands }
         for (kind, name) in [
             (TopicKind.channel, "subscribe"), (.pattern, "psubscribe"),
             (.shardChannel, "ssubscribe"),
         ] {
-            for place in sessions[index].subscriptions?.sorted(kind) ?? [] {
-                commands.append(command(name) + [dispatcher.bus.pubsub[kind].topics[place].name])
+            commands += dispatcher.bus.pubsub.topics(of: subscriptions, kind).map {
+                command(name) + [$0]
             }
         }
         return commands
@@ -132,11 +99,7 @@ extension Clients {
     /// Closes a connection after the replies that it has. A client that is changing the users gets that reply first.
     private mutating func revoke(_ index: Int, _ context: borrowing NodeContext) {
         guard !sessions[index].isClosing else { return }
-        dispatcher.gate.audit.record(
-            "revoked", result: "closed", user: sessions[index].login.name,
-            of: sessions[index].audited, context)
-        let powerless = sessions[index].login.user?.withoutPermissions
-        sessions[index].login.set(powerless)
+        dispatcher.gate.revoke(sessions[index].audited, &sessions[index].login, context)
         sessions[index].pipeline.closesAfterCommand = sessions[index].pipeline.changesSettings
         guard !sessions[index].pipeline.changesSettings else { return }
         sessions[index].isClosing = true

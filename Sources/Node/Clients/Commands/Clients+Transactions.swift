@@ -1,9 +1,11 @@
 internal import Access
 internal import Bytes
 internal import Cluster
+internal import ClusterMode
 public import Commands
 internal import Configuration
 public import NodeCore
+internal import PubSub
 internal import RESP
 internal import Raft
 internal import Replication
@@ -44,130 +46,149 @@ extension Clients {
         guard let transaction = sessions[index].transaction else {
             return reply(index, &context) { $0.error("ERR EXEC without MULTI") }
         }
-        if let reason = sessions[index].pipeline.refusal {
-            sessions[index].pipeline.refusal = nil
-            sessions[index].endTransaction()
-            return reply(index, &context) { $0.error(text: reason) }
+        if let obstacle = check(index, transaction, isOnce: !once.isEmpty, &context) {
+            return stop(index, at: obstacle, &context)
         }
-        if transaction.crossesSlots, !context.configuration.crossSlot {
-            sessions[index].endTransaction()
-            return reply(index, &context) { $0.error(Dispatcher.crossSlot) }
-        }
-        if transaction.isSpoiled {
-            sessions[index].endTransaction()
-            return reply(index, &context) {
-                $0.error("EXECABORT Transaction discarded because of previous errors.")
-            }
-        }
-        let watched = sessions[index].watched
-        if watched.isBroken {
-            sessions[index].endTransaction()
-            return reply(index, &context) { $0.nullArray() }
-        }
-        if transaction.commands.isEmpty, watched.isEmpty {
-            sessions[index].endTransaction()
-            return reply(index, &context) { $0.emptyArray() }
-        }
-        if !context.access.isCurrent, context.cluster.muteReason == nil,
-            transaction.needsCurrentUsers
-        {
-            return retryLater(index, context)
-        }
-        dispatcher.recheck(transaction, of: &sessions[index], &context)
-        // The stored reply could not hold the error.
-        if !once.isEmpty, let error = transaction.refusals.min(by: { $0.key < $1.key })?.value {
-            sessions[index].endTransaction()
-            return reply(index, "EXECABORT Transaction discarded because of: \(error)", &context)
-        }
-        if !once.isEmpty, let command = transaction.commandOfNodeAlone {
-            sessions[index].endTransaction()
-            return reply(index, &context) {
-                $0.error(
-                    text:
-                        "EXECABORT Transaction discarded because of: SKEIN.ONCE cannot carry '\(command.name)'"
-                )
-            }
-        }
-        // Backpressure as for PUBLISH, which cannot wait once the transaction has begun.
-        if transaction.publishes,
-            dispatcher.bus.mustWaitForPeers(sessions[index], onlySlow: true, context)
-        {
-            dispatcher.waiting.block(&sessions[index], now: context.now.boot)
-            return nil
-        }
-        if once.isEmpty, transaction.isOwnAlone, watched.isEmpty {
+        if once.isEmpty, transaction.isOwnAlone, sessions[index].watched.isEmpty {
             sessions[index].endTransaction()
             return .runsLocally(transaction)
         }
         if let reason = context.cluster.muteReason {
-            sessions[index].endTransaction()
-            return reply(index, &context) { $0.error(text: "CLUSTERDOWN \(reason)") }
+            return stop(index, at: .error("CLUSTERDOWN \(reason)"), &context)
         }
-        guard router.hasDataGroups else {
-            dispatcher.waiting.block(&sessions[index], now: context.now.boot)
-            return nil
-        }
-        let arguments = Array(once) + transaction.request(after: watched.conditions)
+        guard router.hasDataGroups else { return retryLater(index, context) }
+        let arguments = Array(once) + transaction.request(after: sessions[index].watched.conditions)
         let kind: CommandKind = once.isEmpty ? .transaction : .onceTransaction
         let group = router.group(ofTransaction: arguments, kind, context)
-        if group == nil, !dispatcher.maySpanGroups(sessions[index], context) {
-            sessions[index].endTransaction()
-            // A split since WATCH may have separated the keys. A null reply makes the client retry.
-            let wasSplit = !watched.isEmpty && context.map?.revision ?? 0 > watched.revision
-            return reply(index, &context) {
-                if wasSplit { $0.nullArray() } else { $0.error(Dispatcher.crossSlot) }
-            }
+        if let obstacle = admit(
+            index, transaction, prefixCount: once.count, to: group, router, replicas, context)
+        {
+            return stop(index, at: obstacle, &context)
+        }
+        send(index, transaction, arguments, kind, to: group, &router, &context)
+        return .started
+    }
+
+    /// Why EXEC does not start its transaction.
+    private enum Obstacle {
+        case error(String)
+        /// The null reply, which makes the client start over.
+        case conflict
+        case empty
+        case backpressure
+
+        static func abort(_ reason: String) -> Obstacle {
+            .error("EXECABORT Transaction discarded because of: \(reason)")
+        }
+    }
+
+    /// Ends the transaction with the obstacle's reply, unless it only has to wait.
+    private mutating func stop(_ index: Int, at obstacle: Obstacle, _ context: inout NodeContext)
+        -> NodeCommandStep?
+    {
+        let step: NodeCommandStep?
+        switch obstacle {
+        case .backpressure: return retryLater(index, context)
+        case .error(let text): step = reply(index, text, &context)
+        case .conflict: step = reply(index, &context) { $0.nullArray() }
+        case .empty: step = reply(index, &context) { $0.emptyArray() }
+        }
+        sessions[index].endTransaction()
+        return step
+    }
+
+    /// The checks that do not depend on the transaction's group, the permissions among them.
+    private mutating func check(
+        _ index: Int, _ transaction: TransactionQueue, isOnce: Bool, _ context: inout NodeContext
+    ) -> Obstacle? {
+        if let reason = takeRefusal(index) { return .error(reason) }
+        if transaction.crossesSlots, !context.configuration.crossSlot {
+            return .error("\(Redirects.crossSlot)")
+        }
+        if transaction.isSpoiled {
+            return .error("EXECABORT Transaction discarded because of previous errors.")
+        }
+        if sessions[index].watched.isBroken { return .conflict }
+        if transaction.commands.isEmpty, sessions[index].watched.isEmpty { return .empty }
+        if !context.access.isCurrent, context.cluster.muteReason == nil,
+            transaction.needsCurrentUsers
+        {
+            return .backpressure
+        }
+        dispatcher.recheck(transaction, of: &sessions[index], &context)
+        // The stored reply could not hold the error.
+        if isOnce, let error = transaction.refusals.min(by: { $0.key < $1.key })?.value {
+            return .abort(error)
+        }
+        if isOnce, let command = transaction.commandOfNodeAlone {
+            return .abort("SKEIN.ONCE cannot carry '\(command.name)'")
+        }
+        // PUBLISH cannot wait once the transaction has begun.
+        let waited = sessions[index].pipeline.waited(now: context.now.boot)
+        if transaction.publishes,
+            dispatcher.bus.mustWaitToPublish(after: waited, inTransaction: true, context)
+        {
+            return .backpressure
+        }
+        return nil
+    }
+
+    /// Whether the group, or the coordinator if that is nil, can take the transaction now.
+    ///
+    /// - Parameter prefixCount: the number of arguments in front of EXEC.
+    private func admit(
+        _ index: Int, _ transaction: TransactionQueue, prefixCount: Int, to group: GroupID?,
+        _ router: borrowing Router, _ replicas: borrowing LocalReplicas,
+        _ context: borrowing NodeContext
+    ) -> Obstacle? {
+        let watched = sessions[index].watched
+        if group == nil, !sessions[index].maySpanGroups(context) {
+            // A split since WATCH may have separated the keys.
+            let revision = context.map?.revision ?? 0
+            return !watched.isEmpty && revision > watched.revision
+                ? .conflict : .error("\(Redirects.crossSlot)")
         }
         if let group, let script = router.busyScript(in: group, replicas, context) {
-            sessions[index].endTransaction()
-            return reply(index, &context) {
-                $0.error(
-                    text: "EXECABORT Transaction discarded because of: \(script.busyError)")
-            }
+            return .abort("\(script.busyError)")
         }
         if context.diskRefusal(adds: transaction.addsData, in: group) != nil {
-            sessions[index].endTransaction()
-            return reply(index, &context) { $0.error(text: GrowthRefusal.transactionDisk.error) }
+            return .error(GrowthRefusal.transactionDisk.error)
         }
-        // The size in RESP, which is slightly more than the sum checked when the commands were
-        // queued.
+        // The size in RESP, which is slightly more than the sum checked when the commands were queued.
         let bytes = Router.largeCommandBytes(
             of: transaction.byteCount + watched.byteCount,
-            arguments: once.count + transaction.commands.count + watched.conditions.count + 1)
+            arguments: prefixCount + transaction.commands.count + watched.conditions.count + 1)
         if bytes > router.largeCommandBytesMax(runsScript: transaction.runsScript, context) {
-            sessions[index].endTransaction()
-            return reply(index, &context) {
-                $0.error("EXECABORT Transaction discarded because of: it is too large")
-            }
+            return .abort("it is too large")
         }
         let admission =
             bytes > context.limits.inlineCommandBytes
             ? router.admission(ofLargeCommand: bytes, context) : .admitted
-        if admission == .refused {
-            sessions[index].endTransaction()
-            return reply(index, &context) { $0.error(text: GrowthRefusal.transactionMemory.error) }
-        }
+        if admission == .refused { return .error(GrowthRefusal.transactionMemory.error) }
         let mustWait =
             if let group { router.routes[group].byteCount >= context.limits.queueBytes } else {
                 router.hasUncertainWrites(sessions[index].id)
             }
-        if mustWait || admission == .mustWait {
-            dispatcher.waiting.block(&sessions[index], now: context.now.boot)
-            return nil
-        }
+        return mustWait || admission == .mustWait ? .backpressure : nil
+    }
+
+    private mutating func send(
+        _ index: Int, _ transaction: TransactionQueue, _ arguments: [[UInt8]], _ kind: CommandKind,
+        to group: GroupID?, _ router: inout Router, _ context: inout NodeContext
+    ) {
+        let bytes = transaction.byteCount + sessions[index].watched.byteCount
         sessions[index].pipeline.blockedSince = nil
         sessions[index].endTransaction()
         sessions[index].pipeline.executing = transaction.countedIDs
         // Later commands must wait until this transaction's node-local commands have run.
         sessions[index].pipeline.completing = transaction.ownCommands.isEmpty ? nil : transaction
         guard let group else {
-            coordinateTransaction(index, arguments, kind, &router, &context)
-            return .started
+            return coordinateTransaction(index, arguments, kind, &router, &context)
         }
         let flags: LoggedCommand.Flags =
             transaction.runsScript
             ? dispatcher.scriptFlags(of: sessions[index]) : sessions[index].writeFlags
-        if transaction.byteCount + watched.byteCount > context.limits.inlineCommandBytes {
+        if bytes > context.limits.inlineCommandBytes {
             sessions[index].pipeline.beginLargeCommand(to: group)
             sessions[index].pipeline.startedAt = context.now.boot
             sendInFragments(
@@ -179,7 +200,6 @@ extension Clients {
                 index, group, arguments, kind, command: Self.execID,
                 flags: flags, isWrite: true, &router, context)
         }
-        return .started
     }
 
     private mutating func coordinateTransaction(
@@ -211,7 +231,7 @@ extension Clients {
         }
         let reply = transaction.assembled.take()
         sessions[index].respond(reply.readable, to: sessions[index].pipeline.order.next)
-        dispatcher.feeds.tracker.finish(transaction, of: &sessions[index])
+        finishTracking(index, transaction)
         if sessions[index].pipeline.closesAfterCommand { sessions[index].isClosing = true }
         sessions.markFlushing(index)
     }
@@ -284,179 +304,4 @@ extension Clients {
     }
 
     private static let execID = UInt16(Dispatcher.execID)
-}
-
-extension Clients {
-    /// WATCH: asks the leaders of the keys' groups for the conditions that EXEC must carry.
-    mutating func watch(
-        _ index: Int, _ request: NodeRequest, _ spec: CommandSpec, _ router: inout Router,
-        _ replicas: borrowing LocalReplicas, _ context: inout NodeContext
-    ) -> NodeCommandStep? {
-        guard sessions[index].transaction == nil else {
-            return reply(index, &context) { $0.error("ERR WATCH inside MULTI is not allowed") }
-        }
-        let packed = PackedRequest(request.arguments)
-        if sessions[index].isInClusterMode,
-            case .refused(let text) = Redirects.direct(
-                packed.request, spec, of: sessions[index], router, replicas, context)
-        {
-            // As in Redis, this is as if the client had not asked: it asks another node.
-            return reply(index, text, &context)
-        }
-        let bytes = request.arguments.dropFirst().reduce(0) { $0 + $1.count + 1 }
-        guard sessions[index].watched.byteCount + bytes <= EngineLimits.watchedBytesMax else {
-            sessions[index].watched.isBroken = true
-            return reply(index, &context) { $0.error("ERR too many watched keys") }
-        }
-        guard let parts = Self.parts(ofWatch: request.arguments) else {
-            sessions[index].watched.isBroken = true
-            return reply(index, &context) { $0.error("ERR the key is too long to be watched") }
-        }
-        sessions[index].watched.parts = parts.dropFirst().reversed()
-        let groups = Set(request.arguments.dropFirst().map { group(ofKey: $0, context) })
-        guard mayWatch(index, groups, context),
-            askForConditions(index, parts[0], tableID: UInt16(spec.id), &router, context)
-        else {
-            return reply(index, &context) { $0.error(Dispatcher.crossSlot) }
-        }
-        if !sessions[index].watched.isBroken {
-            sessions[index].watched.add(names: request.arguments.dropFirst())
-        }
-        sessions[index].pipeline.startedAt = context.now.boot
-        return .started
-    }
-
-    /// Splits a WATCH into parts that each fit in a frame. Returns nil if a single key is too long.
-    private static func parts(ofWatch watch: [[UInt8]]) -> [[[UInt8]]]? {
-        // With 8 bytes of framing for each argument.
-        let capacity = EngineLimits.inlineCommandBytesMax - watch[0].count - 8
-        var parts: [[[UInt8]]] = []
-        var free = 0
-        for key in watch.dropFirst() {
-            let bytes = key.count + 8
-            guard bytes <= capacity else { return nil }
-            if bytes > free {
-                parts.append([watch[0]])
-                free = capacity
-            }
-            parts[parts.count - 1].append(key)
-            free -= bytes
-        }
-        return parts
-    }
-
-    /// Sends the next part of a long WATCH. Returns false if there is none, or if it is refused, which fails EXEC.
-    mutating func continueWatch(
-        _ index: Int, tableID: UInt16, _ router: inout Router, _ context: borrowing NodeContext
-    ) -> Bool {
-        guard let part = sessions[index].watched.parts.popLast() else { return false }
-        return askForConditions(index, part, tableID: tableID, &router, context)
-    }
-
-    /// Sends each group a WATCH of its keys. Returns false if the keys span groups and this client's commands may not.
-    mutating func askForConditions(
-        _ index: Int, _ watch: [[UInt8]], tableID: UInt16, _ router: inout Router,
-        _ context: borrowing NodeContext
-    ) -> Bool {
-        var parts: [GroupID: [[UInt8]]] = [:]
-        for key in watch.dropFirst() {
-            parts[group(ofKey: key, context), default: [watch[0]]].append(key)
-        }
-        guard mayWatch(index, Set(parts.keys), context) else { return false }
-        ask(
-            index, [], watch, .watches, isWrite: false,
-            Gather(merge: .watch, tableID: tableID, groups: parts.keys.sorted()), &router, context)
-        for (group, part) in parts.sorted(by: { $0.key < $1.key }) {
-            enqueue(
-                index, group, part, command: CommandStatistics.none, flags: .watches,
-                isWrite: false, &router, context)
-        }
-        return true
-    }
-
-    private func group(ofKey key: [UInt8], _ context: borrowing NodeContext) -> GroupID {
-        context.cluster.group(of: HashSlot.of(key: key.span))
-    }
-
-    /// Whether the client may watch keys of these groups, too. If not, its EXEC will fail.
-    private mutating func mayWatch(
-        _ index: Int, _ groups: Set<GroupID>, _ context: borrowing NodeContext
-    ) -> Bool {
-        if dispatcher.maySpanGroups(sessions[index], context)
-            || sessions[index].watched.groups.union(groups).count == 1
-        {
-            return true
-        }
-        sessions[index].watched.isBroken = true
-        return false
-    }
-
-    /// Keeps the leaders' replies to WATCH. False if one of them is an error.
-    mutating func keepWatched(_ index: Int, _ gather: Gather) -> Bool {
-        for (group, reply) in zip(gather.groups, gather.parts) {
-            guard reply.first == UInt8(ascii: "$"),
-                let line = reply.firstIndex(of: UInt8(ascii: "\n"))
-            else {
-                sessions[index].watched.isBroken = true
-                return false
-            }
-            sessions[index].watched.add(
-                Array(reply[(line + 1)...].dropLast(2)), of: group,
-                revision: gather.question?.revision ?? 0)
-        }
-        return true
-    }
-}
-
-extension Clients {
-    /// `SKEIN.SESSION OPEN [WINDOW n]`: any data group can log it. Returns nil if it must be
-    /// retried.
-    public mutating func openOnceSession(
-        _ index: Int, _ request: NodeRequest, _ spec: CommandSpec, _ router: inout Router,
-        _ context: inout NodeContext
-    ) -> NodeCommandStep? {
-        let opening = PackedRequest(request.arguments)
-        guard request.count <= 4, let window = OnceCall.window(ofOpening: opening.request) else {
-            return refuseOnce(index, OnceCall.noWindow, &context)
-        }
-        if let reason = sessions[index].pipeline.refusal {
-            sessions[index].pipeline.refusal = nil
-            return refuseOnce(index, text: reason, &context)
-        }
-        if let reason = context.cluster.muteReason {
-            return refuseOnce(index, text: "CLUSTERDOWN \(reason)", &context)
-        }
-        guard router.hasDataGroups else {
-            dispatcher.waiting.block(&sessions[index], now: context.now.boot)
-            return nil
-        }
-        let groups = router.routes.ids.data
-        let group = groups[groups.startIndex + Int(sessions[index].info.id) % groups.count]
-        if let refusal = context.diskRefusal(adds: false, in: group) {
-            return refuseOnce(index, text: refusal.error, &context)
-        }
-        guard router.routes[group].byteCount < context.limits.queueBytes else {
-            dispatcher.waiting.block(&sessions[index], now: context.now.boot)
-            return nil
-        }
-        sessions[index].pipeline.blockedSince = nil
-        sessions[index].pipeline.begin(.writes, group)
-        let logged = OnceCall.opening(window: window, user: sessions[index].login.user?.number ?? 0)
-        enqueue(
-            index, group, logged, .sessionOpening, command: UInt16(spec.id),
-            isWrite: true, &router, context)
-        return .started
-    }
-
-    private mutating func refuseOnce(
-        _ index: Int, _ error: StaticString, _ context: inout NodeContext
-    ) -> NodeCommandStep? {
-        .done(dispatcher.writeReply(to: &sessions[index], &context) { $0.error(error) })
-    }
-
-    private mutating func refuseOnce(_ index: Int, text: String, _ context: inout NodeContext)
-        -> NodeCommandStep?
-    {
-        .done(dispatcher.writeReply(to: &sessions[index], &context) { $0.error(text: text) })
-    }
 }

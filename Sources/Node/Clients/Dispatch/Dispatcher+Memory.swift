@@ -1,5 +1,7 @@
 internal import Bytes
+internal import ChangeConsumers
 internal import NodeCore
+internal import PubSub
 internal import RESP
 
 /// Why a client's connection is closed at once.
@@ -20,7 +22,7 @@ extension Session {
     /// What it holds besides its input and output buffers.
     var stateBytes: Int {
         var bytes = pipeline.order.earlyBytes + info.nameBytes + watched.heldBytes
-        bytes += login.blockedBytes + migration.pendingBytes
+        bytes += pipeline.blockedBytes + migration.pendingBytes
         if input.parser.ranges.count > Self.freeArguments {
             bytes += input.parser.ranges.count * MemoryLayout<ArgumentRange>.stride
         }
@@ -33,15 +35,6 @@ extension Session {
 
     /// The parser's index of a request's arguments is negligible up to this many.
     private static let freeArguments = 64
-}
-
-extension [UInt8] {
-    /// Its memory as an element of a collection: the bytes, the allocation's header and the reference.
-    var heldBytes: Int { count + 56 }
-}
-
-extension Sequence<[UInt8]> {
-    var heldBytes: Int { reduce(0) { $0 + $1.heldBytes } }
 }
 
 extension ByteBuffer {

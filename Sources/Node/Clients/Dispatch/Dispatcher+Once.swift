@@ -29,7 +29,7 @@ extension Dispatcher {
             return step
         }
         if carried.id == Self.execID {
-            guard session.pipeline.wait == .nothing, session.leaseMark == nil else { return .wait }
+            guard session.isSettled else { return .wait }
             return .node
         }
         if session.transaction != nil {
@@ -55,15 +55,4 @@ extension Dispatcher {
         return nil
     }
 
-    /// Refuses a command, and makes the open transaction, if any, fail at EXEC.
-    func refuse(
-        _ session: inout Session, _ spec: CommandSpec, _ error: StaticString,
-        _ context: inout NodeContext
-    ) -> Step {
-        let step = replyInPlace(&session, spec, isRejection: true, &context) { $0.error(error) }
-        if case .done = step { session.transaction?.isSpoiled = true }
-        return step
-    }
-
-    static let execID = CommandTable.all.first { $0.name.description == "exec" }!.id
 }

@@ -1,6 +1,9 @@
+internal import Access
+internal import AccessControl
 internal import Bytes
 internal import Commands
 internal import NodeCore
+internal import PubSub
 internal import RESP
 internal import Raft
 internal import Replication
@@ -58,18 +61,73 @@ extension Dispatcher {
         let ahead = Announcement.bytes(aheadOf: bytes.span)
         session.output.truncate(to: start)
         session.output.append(bytes.span.extracting(droppingFirst: ahead))
-        announce(bytes.span.extracting(first: ahead), within: nil, &context)
-        auditScriptCalls(of: &session, &context)
+        let calls = announce(bytes.span.extracting(first: ahead), within: nil, &context)
+        audit(calls, of: &session, &context)
     }
 
-    /// Records the denials and calls that `announce` has collected.
-    mutating func auditScriptCalls(of session: inout Session, _ context: inout NodeContext) {
-        for denial in exchange(&gate.scriptDenials, with: []) {
-            note(denial, in: "lua", of: &session, &context)
+    /// What a client's scripts were denied, and those of their calls that the audit trail records.
+    struct AuditedCalls {
+        var denials: [Denial] = []
+        var counts: [CallReport.Count] = []
+    }
+
+    mutating func audit(
+        _ calls: AuditedCalls, of session: inout Session, _ context: inout NodeContext
+    ) {
+        for denial in calls.denials { note(denial, at: .lua, of: &session, &context) }
+        for count in calls.counts { gate.audit.record(count, of: session.audited, &context) }
+    }
+
+    /// Reports the script calls and publishes the messages that precede a reply.
+    ///
+    /// - Parameter transaction: the client's transaction, if its node-local commands have yet to run. They may also
+    ///   publish, and all messages must stay in order.
+    mutating func announce(
+        _ ahead: Span<UInt8>, within transaction: TransactionQueue?, _ context: inout NodeContext
+    ) -> AuditedCalls {
+        let encoded = Announcement.calls(in: ahead)
+        let calls = encoded.isEmpty ? AuditedCalls() : report(scriptCalls: encoded, &context)
+        let list = Announcement.list(in: ahead)
+        guard !list.isEmpty else { return calls }
+        if let transaction {
+            transaction.announcements.append(list)
+        } else {
+            var list = ByteBuffer(copying: list)
+            bus.announce(&list, &context)
         }
-        for count in exchange(&gate.scriptCalls, with: []) {
-            gate.audit.record(count, of: session.audited, context)
-            OperatorActions.log(count, of: session.audited, &context)
+        return calls
+    }
+
+    /// Counts the commands that a client's scripts have called, and shows them to the monitors.
+    private mutating func report(scriptCalls encoded: Span<UInt8>, _ context: inout NodeContext)
+        -> AuditedCalls
+    {
+        var calls = AuditedCalls()
+        var reader = ByteReader(encoded)
+        do throws(DecodeError) {
+            try CallReport.readCounts(from: &reader) {
+                context.diagnostics.commands.add($0)
+                if gate.audit.recordsCalls(of: $0.command) { calls.counts.append($0) }
+            }
+            while reader.remaining > 0 {
+                let line = try reader.readLengthPrefixed()
+                if line.count >= 2, line[0] == 0, let kind = Denial.Kind(rawValue: line[1]) {
+                    calls.denials.append(Denial(kind, line.extracting(droppingFirst: 2).copied))
+                } else if !monitors.isEmpty {
+                    show(line, context)
+                }
+            }
+        } catch {
+            context.fail("the calls of a script cannot be read: \(error)")
         }
+        return calls
+    }
+
+    /// The flags of a client's command that runs scripts.
+    func scriptFlags(of session: borrowing Session) -> LoggedCommand.Flags {
+        [
+            .scripted, monitors.isEmpty ? [] : .monitored,
+            LoggedCommand.Flags(user: session.login.scriptUser?.number ?? 0),
+        ]
     }
 }

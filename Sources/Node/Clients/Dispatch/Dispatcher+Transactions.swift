@@ -1,5 +1,7 @@
+internal import AccessControl
 internal import Bytes
 internal import Cluster
+internal import ClusterMode
 internal import Commands
 internal import Configuration
 internal import NodeCore
@@ -19,19 +21,35 @@ extension Dispatcher {
         }
     }
 
-    /// Queues a request in the session's transaction. Returns the error if it is refused. The
-    /// caller writes the reply, since commands are queued even if the client wants no replies.
+    /// Queues a request in the session's transaction. If it is refused, EXEC will fail.
     func queue(
-        _ request: Request, _ spec: CommandSpec, in transaction: TransactionQueue,
-        of session: borrowing Session, _ router: borrowing Router, _ context: borrowing NodeContext
-    ) -> StaticString? {
-        let refusal = refusal(of: request, spec, in: transaction, of: session, router, context)
-        if refusal != nil { transaction.isSpoiled = true }
-        return refusal
+        _ session: inout Session, _ request: Request, _ spec: CommandSpec,
+        in transaction: TransactionQueue,
+        _ router: borrowing Router, _ replicas: borrowing LocalReplicas,
+        _ context: inout NodeContext
+    ) -> Step {
+        guard session.isSettled else { return .wait }
+        if session.isInClusterMode,
+            let refusal = session.refusal(ofQueueing: request, spec, router, replicas, context)
+        {
+            transaction.isSpoiled = true
+            return replyInPlace(&session, spec, isRejection: true, &context) {
+                $0.error(text: refusal)
+            }
+        }
+        if let error = busyError(router, replicas, context), !spec.flags.contains(.allowBusy) {
+            return refuse(&session, spec, error, &context)
+        }
+        if let error = append(request, spec, to: transaction, of: session, router, context) {
+            return refuse(&session, spec, error, &context)
+        }
+        context.diagnostics.commands.step(spec.id)
+        return replyInPlace(&session, nil, &context) { $0.simple("QUEUED") }
     }
 
-    private func refusal(
-        of request: Request, _ spec: CommandSpec, in transaction: TransactionQueue,
+    /// Returns the error if the transaction cannot take the request.
+    private func append(
+        _ request: Request, _ spec: CommandSpec, to transaction: TransactionQueue,
         of session: borrowing Session, _ router: borrowing Router, _ context: borrowing NodeContext
     ) -> StaticString? {
         if !Self.mayQueue(request, spec, version: session.resp) {
@@ -43,11 +61,11 @@ extension Dispatcher {
             case .everyGroup(.scripts(.change)) where spec.script != .loadScript,
                 .everyGroup(.scripts(.kill)):
                 return "ERR Command not allowed inside a transaction when there are several groups"
-            case .everyGroup where !maySpanGroups(session, context): return Self.crossSlot
+            case .everyGroup where !session.maySpanGroups(context): return Redirects.crossSlot
             case .keyed
-            where !maySpanGroups(session, context)
+            where !session.maySpanGroups(context)
                 && router.group(of: request, spec, context) == nil:
-                return Self.crossSlot
+                return Redirects.crossSlot
             default: break
             }
         }
@@ -96,9 +114,6 @@ extension Dispatcher {
         return step
     }
 
-    static let crossSlot: StaticString =
-        "CROSSSLOT Keys in request don't hash to the same slot"
-
     /// Records statistics for each command of a transaction, from its element of the reply.
     func countTransaction(
         _ session: inout Session, _ reply: Span<UInt8>, _ context: inout NodeContext
@@ -112,78 +127,5 @@ extension Dispatcher {
             context.diagnostics.commands.repliedWithin(
                 command, context.diagnostics.commands.judge(element))
         }
-    }
-}
-
-/// Commands whose keys are in several groups go to the `Coordinator`.
-extension Dispatcher {
-    /// Whether the client's commands may have keys in several groups.
-    func maySpanGroups(_ session: borrowing Session, _ context: borrowing NodeContext) -> Bool {
-        !session.isInClusterMode || context.configuration.crossSlot
-    }
-
-    /// Starts the session's next command as a cross-group transaction, once all earlier commands have their replies.
-    mutating func beginCoordinated(
-        _ session: inout Session, _ request: Request, _ spec: CommandSpec, _ router: inout Router,
-        _ context: inout NodeContext
-    ) -> Step {
-        guard session.pipeline.wait == .nothing, session.leaseMark == nil else { return .wait }
-        if router.hasUncertainWrites(session.id) { return blocked(&session, context) }
-        if spec.script != nil, request.argumentBytes > EngineLimits.scriptCommandBytes {
-            writeReply(to: &session, &context) { $0.error("ERR The command is too large") }
-            return .done
-        }
-        guard request.argumentBytes <= context.capacity.memory.largeCommandBytes else {
-            return replyInPlace(&session, spec, isRejection: true, &context) {
-                $0.error(AllocationBudget.error)
-            }
-        }
-        var waitsUntil: Instant?
-        if spec.mayWait(request) {
-            if let refused = refuseLongWaiter(&session, request, spec, &context) { return refused }
-            session.login.blockedIn = request.copied
-            waitsUntil =
-                session.input.hasEnded
-                ? context.now.boot
-                : Self.timeout(of: request, spec).map { context.now.boot + $0 } ?? .distantFuture
-        }
-        if waitsUntil == nil {
-            var bytes = ByteBuffer()
-            CommandLog.abbreviate(request, into: &bytes)
-            session.pipeline.abbreviated = bytes.copyBytes()
-        }
-        let item = session.nextItem(UInt16(spec.id), now: context.now)
-        context.diagnostics.commands.step(spec.id)
-        session.pipeline.begin(.writes, .undetermined)
-        coordinate(
-            request, spec.id == CommandTable.onceID ? .once : .command, item, of: &session,
-            flags: session.flags,
-            database: session.database, waitsUntil: waitsUntil, &router, &context)
-        return .done
-    }
-
-    /// Gives a command that is in flight to the coordinator.
-    ///
-    /// - Parameter scriptSlots: the slots whose keys scripts may use.
-    func coordinate(
-        _ request: Request, _ kind: CommandKind, _ item: CommandQueue.Item,
-        of session: inout Session, flags: LoggedCommand.Flags, database: Int,
-        waitsUntil: Instant? = nil, scriptSlots: SlotRange = .all, _ router: inout Router,
-        _ context: inout NodeContext
-    ) {
-        let job = router.beginJob(
-            request, kind, item, flags: flags, database: database, waitsUntil: waitsUntil,
-            scriptSlots: scriptSlots,
-            isMonitored: !monitors.isEmpty, user: session.login.scriptUser, &context)
-        session.pipeline.coordinated(as: job, isBlocking: waitsUntil != nil)
-    }
-}
-
-extension Session {
-    /// The queue item that represents the session's next command at the coordinator.
-    func nextItem(_ command: UInt16, now: ClockReading) -> CommandQueue.Item {
-        CommandQueue.Item(
-            session: id, ticket: pipeline.nextTicket, encodedBytes: 0, command: command,
-            queuedAt: now.boot)
     }
 }

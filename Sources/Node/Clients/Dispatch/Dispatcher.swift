@@ -1,7 +1,12 @@
+internal import AccessControl
 internal import Bytes
+internal import ChangeConsumers
+internal import ClusterMode
 internal import Commands
 internal import Configuration
 internal import NodeCore
+internal import PeerProtocol
+internal import PubSub
 internal import RESP
 internal import Raft
 internal import Replication
@@ -27,7 +32,7 @@ struct Dispatcher: ~Copyable {
     var habits = ScriptHabits()
     var bus: MessageBus
     var gate: Gatekeeper
-    var feeds: Feeds
+    var consumers: ChangeConsumers
     var pause = ClientPause()
     var hotKeys = HotKeys()
     /// Sessions that were closed for exceeding a per-client or total memory limit.
@@ -36,20 +41,29 @@ struct Dispatcher: ~Copyable {
 
     init(order: SipHash, _ access: AccessDirectives) {
         bus = MessageBus(order: order)
-        feeds = Feeds(order: order)
-        gate = Gatekeeper(audit: AuditTrail(access))
+        consumers = ChangeConsumers(order: order)
+        gate = Gatekeeper(access)
     }
 
-    /// Executes what the session has sent, as far as program order allows.
-    ///
-    /// Reads on a leader with a lease are served in place; everything else is queued for its group's leader, which may
-    /// be this node, or handed to the coordinator.
+    /// The outcome of one request.
+    enum Step {
+        /// It has its reply, or is queued.
+        case done
+        /// A large command, whose bytes must leave the input to be sent in fragments.
+        case taken
+        /// It stays in the input, until the session is woken (`wait`) or until the next turn (`held`).
+        case wait, held
+        /// The engine executes it.
+        case node
+        /// A read that may take a place among the session's writes to this group (`PlacedReads`).
+        case placeable(GroupID)
+    }
+
+    /// Parses, dispatches and records what the session has sent, as far as program order allows.
     mutating func execute(
         _ session: inout Session, mayRead: Bool, _ router: inout Router,
         _ replicas: inout LocalReplicas, _ context: inout NodeContext
-    )
-        -> ExecutionStop
-    {
+    ) -> ExecutionStop {
         var input = session.input.bytes.take()
         var parser = RequestParser()
         swap(&session.input.parser, &parser)
@@ -58,143 +72,121 @@ struct Dispatcher: ~Copyable {
             swap(&session.input.parser, &parser)
         }
         var shared = 0
+        parser.limits.isUnauthenticated = session.isUnauthenticated
         session.input.isPostponed = false
-        while !session.isClosing {
-            // `Clients.boundAnonymous` closes it.
-            if session.input.isUnauthenticated,
-                session.unsentBytes > EngineLimits.unauthenticatedBytesMax
-            {
-                return .waiting
-            }
-            if session.unsentBytes > session.flow.allowance {
-                waiting.holdOutput(&session, now: context.now.boot)
-                return .waiting
-            }
-            // Backpressure: too many replies are buffered behind an earlier command's reply.
-            if session.pipeline.order.earlyBytes > EngineLimits.heldOutputBytesMax {
-                return .waiting
-            }
-            if !session.input.isParsed {
-                guard session.input.cursor < input.count else { break }
-                let status = parser.parse(
-                    input.readable.extracting(session.input.cursor..<input.count))
-                switch status {
-                case .incomplete:
-                    return .waiting
-                case .empty:
-                    skip(&session, &input, &parser)
-                    continue
-                case .failed(let failure):
-                    guard session.pipeline.wait == .nothing, session.leaseMark == nil else {
-                        return .waiting
-                    }
-                    writeReply(to: &session, &context) { failure.write(to: &$0) }
-                    session.isClosing = true
-                    input.removeAll(keepingCapacityUpTo: 0)
-                    session.input.cursor = 0
-                    return .waiting
-                case .request:
-                    session.input.isParsed = true
-                }
-            }
-            let (consumed, outputBefore) = (parser.consumed, session.output.count)
-            var step = executeOne(
+        while !session.isClosing, !holdsForOutput(&session, context),
+            parse(&session, &input, &parser, &context)
+        {
+            let consumed = parser.consumed
+            let step = dispatch(
                 &session, parser, input.readable.extracting(session.input.cursor..<input.count),
                 mayRead: mayRead, &router, &replicas, &context)
-            if case .placeable(let group) = step {
-                step = placeRead(
-                    &session, parser, input.readable.extracting(session.input.cursor..<input.count),
-                    group: group, &router, &replicas, &context)
-            }
-            switch step {
-            case .done, .taken:
-                let rest = input.readable.extracting(session.input.cursor..<input.count)
-                if !monitors.isEmpty || gate.audit.isOn || feeds.tracker.isActive
-                    || hotKeys.isActive
-                {
-                    observe(parser.request(over: rest), of: &session, context)
-                }
-                noteForCommandLog(
-                    parser, rest, replyBytes: session.output.count - outputBefore, of: session,
-                    &context)
-                if !session.info.tags.isEmpty {
-                    session.info.tags.endCommand(nextTicket: session.pipeline.nextTicket)
-                }
-            case .wait, .node, .held, .placeable: break
-            }
             switch step {
             case .done:
-                session.login.wasRefused = false
-                session.pipeline.blockedSince = nil
-                session.info.commands += 1
+                session.input.wasDenied = false
                 skip(&session, &input, &parser)
                 shared += consumed
                 if shared > context.limits.sessionBytesPerTurn { return .shared }
             case .taken:
-                // A large command: its bytes leave the input and are sent in fragments.
-                session.pipeline.blockedSince = nil
-                session.info.commands += 1
                 parser.reset()
                 takeOver(&session, &input, consumed: consumed, &router, &context)
                 return .waiting
-            case .wait:
-                return .waiting
-            case .node:
-                return .nodeCommand
-            case .held:
-                return .readHeld
-            case .placeable:
-                invariantFailed("a read that was not placed")
+            case .wait: return .waiting
+            case .held: return .readHeld
+            case .node: return .nodeCommand
+            case .placeable: invariantFailed("a read that was not placed")
             }
         }
         return .waiting
     }
 
-    /// Offers a large request to the command log, and a command that was served in place.
+    /// Executes the parsed request, and records it unless it stays in the input.
     @inline(__always)
-    private func noteForCommandLog(
-        _ parser: borrowing RequestParser, _ input: Span<UInt8>, replyBytes: Int,
-        of session: borrowing Session, _ context: inout NodeContext
-    ) {
-        let now = context.now.boot
-        if parser.consumed >= context.diagnostics.commandLog.requestBytesMin {
-            context.diagnostics.commandLog.add(
-                large: parser.request(over: input), bytes: parser.consumed, of: session.id, now: now
-            )
+    private mutating func dispatch(
+        _ session: inout Session, _ parser: borrowing RequestParser, _ input: Span<UInt8>,
+        mayRead: Bool, _ router: inout Router, _ replicas: inout LocalReplicas,
+        _ context: inout NodeContext
+    ) -> Step {
+        let outputBefore = session.output.count
+        var step = executeOne(
+            &session, parser, input, mayRead: mayRead, &router, &replicas, &context)
+        if case .placeable(let group) = step {
+            step = placeRead(&session, parser, input, group: group, &router, &replicas, &context)
         }
-        guard replyBytes > 0, session.transaction == nil, let command = session.info.lastCommand,
-            context.diagnostics.commandLog.wants(
-                command, waited: .seconds(0), replyBytes: replyBytes, of: session.id)
-        else { return }
-        context.diagnostics.commandLog.add(
-            CommandLog.Call(
-                of: session.id, since: now, repliedAt: now, replyBytes: replyBytes,
-                tag: session.info.tags[session.pipeline.nextTicket]),
-            parser.request(over: input))
+        switch step {
+        case .done, .taken:
+            let replyBytes = session.output.count - outputBefore
+            record(parser, input, replyBytes: replyBytes, of: &session, &context)
+        case .wait, .held, .node, .placeable: break
+        }
+        return step
     }
 
-    /// Shows a command that was accepted to the monitors, the audit log, the tracker and the sampler of keys.
-    private mutating func observe(
-        _ request: Request, of session: inout Session, _ context: borrowing NodeContext
-    ) {
-        guard !session.login.wasRefused, !request.matches(0, "skein.tag") else { return }
-        if hotKeys.isActive, session.transaction == nil,
-            let weight = hotKeys.weight(isCrossGroup: session.pipeline.job != nil)
-        {
-            hotKeys.note(request, weight)
+    /// Takes one request through the stages that `docs/architecture.md` describes under "The dispatch". Each stage
+    /// finishes the command or passes it on.
+    private mutating func executeOne(
+        _ session: inout Session, _ parser: borrowing RequestParser, _ input: Span<UInt8>,
+        mayRead: Bool, _ router: inout Router, _ replicas: inout LocalReplicas,
+        _ context: inout NodeContext
+    ) -> Step {
+        let request = parser.request(over: input)
+        let resolution = resolve(request, for: session, context)
+        guard case .found(let spec) = resolution else {
+            return refuseUnresolved(&session, request, resolution, &context)
         }
-        if !monitors.isEmpty, session.transaction == nil { show(request, of: &session, context) }
-        if feeds.tracker.isActive, session.transaction == nil {
-            if case .found(let spec) = CommandTable.resolve(request) {
-                feeds.tracker.note(request, spec, of: session)
+        if case .node(.tag) = spec.scope { return tag(&session, request, spec, &context) }
+        noteActivity(of: &session, spec, context)
+        if let step = authorize(&session, request, spec, &context) { return step }
+        if let step = restrict(&session, spec, &context) { return step }
+        if spec.id == CommandTable.onceID {
+            return executeOnce(&session, request, spec, &router, &replicas, &context)
+        }
+        if let transaction = session.transaction, Self.isQueued(spec) {
+            return queue(&session, request, spec, in: transaction, router, replicas, &context)
+        }
+        return route(&session, request, spec, mayRead: mayRead, &router, &replicas, &context)
+    }
+
+    // MARK: Stages
+
+    /// Backpressure: whether the session has too much unsent output to execute more.
+    @inline(__always)
+    private mutating func holdsForOutput(_ session: inout Session, _ context: borrowing NodeContext)
+        -> Bool
+    {
+        // `Clients.boundAnonymous` closes it.
+        if session.isUnauthenticated, session.unsentBytes > EngineLimits.unauthenticatedBytesMax {
+            return true
+        }
+        if session.unsentBytes > session.flow.allowance {
+            waiting.holdOutput(&session, now: context.now.boot)
+            return true
+        }
+        // Replies that are buffered behind an earlier command's reply.
+        return session.pipeline.order.earlyBytes > EngineLimits.heldOutputBytesMax
+    }
+
+    /// Returns whether `parser` holds a complete request. A protocol error closes the connection.
+    @inline(__always)
+    private func parse(
+        _ session: inout Session, _ input: inout ByteBuffer, _ parser: inout RequestParser,
+        _ context: inout NodeContext
+    ) -> Bool {
+        while !session.input.isParsed, session.input.cursor < input.count {
+            let status = parser.parse(input.readable.extracting(session.input.cursor..<input.count))
+            switch status {
+            case .request: session.input.isParsed = true
+            case .empty: skip(&session, &input, &parser)
+            case .incomplete: return false
+            case .failed(let failure):
+                guard session.isSettled else { return false }
+                writeReply(to: &session, &context) { failure.write(to: &$0) }
+                session.isClosing = true
+                input.removeAll(keepingCapacityUpTo: 0)
+                session.input.cursor = 0
             }
-            session.tracking?.isExcepted = false
         }
-        if gate.audit.isOn, case .found(let spec) = CommandTable.resolve(request) {
-            gate.audit.record(
-                request, spec, result: session.transaction == nil ? "accepted" : "queued",
-                of: session.audited, context)
-        }
+        return session.input.isParsed
     }
 
     /// Moves past the executed request. Its bytes stay in the input while lease reads are
@@ -211,369 +203,52 @@ struct Dispatcher: ~Copyable {
         session.input.cursor = 0
     }
 
-    /// The outcome of one request.
-    enum Step {
-        case done, wait, node, held, taken
-        /// A read that may take a place among the session's writes to this group (`PlacedReads`).
-        case placeable(GroupID)
-    }
-
-    private mutating func executeOne(
-        _ session: inout Session, _ parser: borrowing RequestParser, _ input: Span<UInt8>,
-        mayRead: Bool, _ router: inout Router, _ replicas: inout LocalReplicas,
-        _ context: inout NodeContext
-    ) -> Step {
-        let request = parser.request(over: input)
+    @inline(__always)
+    private func resolve(
+        _ request: Request, for session: borrowing Session, _ context: borrowing NodeContext
+    ) -> CommandTable.Resolution {
         // A command that a transaction queues now is later logged unchanged.
         let version =
             session.transaction == nil
             ? context.cluster.commandVersion : context.cluster.clusterVersion
-        let resolution = CommandTable.resolve(request, version: version)
-        guard case .found(let spec) = resolution else {
-            if Self.isHTTP(request) { return refuseHTTP(&session, &context) }
-            var spec: CommandSpec?
-            if case .wrongArity(let refused) = resolution { spec = refused }
-            if let spec, spec.id == Self.execID { return refuseExec(&session, spec, &context) }
-            let step = replyInPlace(&session, spec, isRejection: true, &context) {
-                CommandTable.writeError(resolution, request, to: &$0)
-            }
-            if case .done = step { session.transaction?.isSpoiled = true }
-            return step
-        }
-        if case .node(.tag) = spec.scope { return tag(&session, request, spec, &context) }
+        return CommandTable.resolve(request, version: version)
+    }
+
+    @inline(__always)
+    private func noteActivity(
+        of session: inout Session, _ spec: CommandSpec, _ context: borrowing NodeContext
+    ) {
         session.info.lastActive = context.now.boot
         session.info.lastCommand = spec.id
         if spec.isWrite || spec.id == Self.execID || spec.id == CommandTable.onceID {
             session.consistency.noteWrite()
         }
-        if session.login.needsCheck || gate.isStale, !session.pipeline.changesSettings,
-            let refused = refuseUnauthorized(&session, request, spec, &context)
-        {
-            return refused
-        }
-        if session.subscriptions != nil, session.resp == .two, !Self.isForSubscribers(spec) {
-            return replyInPlace(&session, spec, isRejection: true, &context) {
-                $0.error(
-                    text:
-                        "ERR Can't execute '\(spec.name)': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context"
-                )
-            }
-        }
-        if pause.isActive || context.configuration.importMode || session.migration.importID != nil,
-            let step = restrict(&session, spec, &context)
-        {
-            return step
-        }
-        if spec.id == CommandTable.onceID {
-            return executeOnce(&session, request, spec, &router, &replicas, &context)
-        }
-        if case .node(.debug) = spec.scope, !mayDebug(session, context) {
-            return refuse(&session, spec, Self.debugRefusal, &context)
-        }
-        if let transaction = session.transaction, Self.isQueued(spec) {
-            guard session.pipeline.wait == .nothing, session.leaseMark == nil else { return .wait }
-            if session.isInClusterMode,
-                let refusal = Redirects.refusal(
-                    of: request, spec, in: transaction, session, router, replicas, context)
-            {
-                transaction.isSpoiled = true
-                return replyInPlace(&session, spec, isRejection: true, &context) {
-                    $0.error(text: refusal)
-                }
-            }
-            if let error = busyError(router, replicas, context), !spec.flags.contains(.allowBusy) {
-                return refuse(&session, spec, error, &context)
-            }
-            if let refusal = queue(request, spec, in: transaction, of: session, router, context) {
-                return replyInPlace(&session, spec, isRejection: true, &context) {
-                    $0.error(refusal)
-                }
-            }
-            context.diagnostics.commands.step(spec.id)
-            return replyInPlace(&session, nil, &context) { $0.simple("QUEUED") }
-        }
-        if spec.id == Self.readyID { return replyWhetherReady(&session, spec, replicas, &context) }
-        if context.isLoading, !spec.flags.contains(.loading) {
-            return replyInPlace(&session, spec, isRejection: true, &context) {
-                $0.error(Self.loadingError)
-            }
-        }
-        switch spec.scope {
-        case .node(.ping):
-            if let error = busyError(router, replicas, context) {
-                return refuse(&session, spec, error, &context)
-            }
-            return ping(&session, request, spec, &context)
-        case .node(.publish(let kind)): return publish(&session, request, spec, kind, &context)
-        case .node(let command):
-            guard session.pipeline.wait == .nothing, session.leaseMark == nil else { return .wait }
-            if !context.access.isCurrent, command.needsCurrentUsers, context.whyNoMember == nil,
-                !session.pipeline.changesSettings
-            {
-                guard let reason = session.pipeline.refusal.take() else {
-                    return blocked(&session, context)
-                }
-                session.pipeline.endNodeCommand()
-                return replyInPlace(&session, spec, &context) { $0.error(text: reason) }
-            }
-            return .node
-        // With one group, SCRIPT LOAD may be pipelined. If the group splits meanwhile, the child fetches the script on
-        // demand.
-        case .everyGroup where spec.script == .loadScript && router.routes.ids.onlyData != nil:
-            return executeKeyed(
-                &session, request, spec, keysOf: request, spec, mayRead: mayRead, &router,
-                &replicas, &context)
-        case .everyGroup:
-            guard session.pipeline.wait == .nothing, session.leaseMark == nil else { return .wait }
-            if !context.access.isCurrent, context.cluster.muteReason == nil,
-                session.pipeline.refusal == nil
-            {
-                return blocked(&session, context)
-            }
-            if let refused = refuseForCapacity(
-                &session, spec, isWrite: spec.isWrite, in: nil, &context)
-            {
-                return refused
-            }
-            return .node
-        case .keyed:
-            return executeKeyed(
-                &session, request, spec, keysOf: request, spec, mayRead: mayRead, &router,
-                &replicas, &context)
-        case .container: invariantFailed("\(spec.name) was found without a subcommand")
-        }
     }
 
-    /// SKEIN.TAG. With NOREPLY it does not wait for earlier commands, so that it costs a pipeline nothing.
-    @inline(never)
-    private func tag(
-        _ session: inout Session, _ request: Request, _ spec: CommandSpec,
+    // MARK: Replies
+
+    /// Refuses a command, and makes the open transaction, if any, fail at EXEC.
+    func refuse(
+        _ session: inout Session, _ spec: CommandSpec, _ error: StaticString,
         _ context: inout NodeContext
     ) -> Step {
-        guard let (tag, wantsReply) = RequestTags.parse(request),
-            tag.trace == nil || session.resp == .three
-        else { return replyInPlace(&session, spec, &context) { $0.error(RequestTags.syntaxError) } }
-        // These wait for more than their tickets tell.
-        guard session.pipeline.wait == .nothing || session.pipeline.wait == .replies else {
-            return .wait
-        }
-        if wantsReply {
-            guard case .done = replyInPlace(&session, spec, &context, { $0.ok() }) else {
-                return .wait
-            }
-        }
-        session.info.tags.add(
-            tag, for: session.pipeline.nextTicket, oldest: session.pipeline.order.next)
-        if tag.trace != nil {
-            context.diagnostics.commandLog.trace(session.id, now: context.now.boot)
-        }
-        return .done
-    }
-
-    /// Holds a command during CLIENT PAUSE, or refuses a write because of an import. Returns nil if it may proceed.
-    private func restrict(
-        _ session: inout Session, _ spec: CommandSpec, _ context: inout NodeContext
-    ) -> Step? {
-        let specs =
-            spec.id == Self.execID
-            ? (session.transaction?.tableIDs ?? []).map { CommandTable.all[Int($0)] } : [spec]
-        if pause.isActive, !session.migration.isReplica,
-            pause.holdsAll
-                || specs.contains(where: { $0.hasEffect && !$0.flags.contains(.readonly) })
-        {
-            session.input.isPostponed = true
-            return .wait
-        }
-        let error: StaticString
-        switch session.migration.importID {
-        case nil where context.configuration.importMode && specs.contains(where: \.changesKeys):
-            error = CommandSpec.importModeError
-        // This saves a log entry. The groups have the last word.
-        case let id? where id < context.access.importID && specs.contains(where: \.changesKeys):
-            error = ImportFence.endedError
-        // It could be served after the import has ended.
-        case .some where spec.flags.contains(.blocking) && session.transaction == nil:
-            error = "ERR An importer may send blocking commands only in a transaction"
-        default: return nil
-        }
-        let step = refuse(&session, spec, error, &context)
-        if case .done = step, spec.id == Self.execID { session.endTransaction() }
+        let step = replyInPlace(&session, spec, isRejection: true, &context) { $0.error(error) }
+        if case .done = step { session.transaction?.isSpoiled = true }
         return step
     }
 
-    /// With one group, a slow script holds up everything, and PING and MULTI say so as in Redis.
-    private func busyError(
-        _ router: borrowing Router, _ replicas: borrowing LocalReplicas,
-        _ context: borrowing NodeContext
-    ) -> StaticString? {
-        guard let group = router.routes.ids.onlyData else { return nil }
-        return router.busyScript(in: group, replicas, context)?.busyError
-    }
-
-    private static let readyID = CommandTable.all.first { $0.name.description == "skein.ready" }!.id
-
-    /// SKEIN.READY
-    private func replyWhetherReady(
-        _ session: inout Session, _ spec: CommandSpec, _ replicas: borrowing LocalReplicas,
-        _ context: inout NodeContext
-    ) -> Step {
-        if context.isLoading {
-            return replyInPlace(&session, spec, isRejection: true, &context) {
-                $0.error(Self.loadingError)
-            }
-        }
-        guard let reason = whyNotReady(replicas, context) else {
-            return replyInPlace(&session, spec, &context) { $0.ok() }
-        }
-        return replyInPlace(&session, spec, &context) { $0.error(text: "CLUSTERDOWN \(reason)") }
-    }
-
-    static let loadingError: StaticString = "LOADING Redis is loading the dataset in memory"
-
-    /// Sends a request to the group of its keys.
-    ///
-    /// - Parameters:
-    ///   - command: the command whose keys choose the group: the request itself, or the one inside SKEIN.ONCE.
-    ///   - carried: the table entry of `command`.
-    mutating func executeKeyed(
-        _ session: inout Session, _ request: Request, _ spec: CommandSpec, keysOf command: Request,
-        _ carried: CommandSpec, mayRead: Bool, _ router: inout Router,
-        _ replicas: inout LocalReplicas, _ context: inout NodeContext
-    ) -> Step {
-        if let reason = session.pipeline.refusal {
-            guard session.pipeline.wait == .nothing, session.leaseMark == nil else { return .wait }
-            session.pipeline.refusal = nil
-            return replyInPlace(&session, spec, &context) { $0.error(text: reason) }
-        }
-        if let reason = context.cluster.muteReason {
-            let moved =
-                session.isInClusterMode
-                ? Redirects.lastRedirect(
-                    of: command, carried, secure: session.info.isSecure, router, replicas, context)
-                : nil
-            return replyInPlace(&session, spec, &context) {
-                $0.error(text: moved ?? "CLUSTERDOWN \(reason)")
-            }
-        }
-        guard router.hasDataGroups, context.access.isCurrent else {
-            return blocked(&session, context)
-        }
-        let owner: GroupID?
-        if session.isInClusterMode {
-            switch Redirects.direct(command, carried, of: session, router, replicas, context) {
-            case .here(let group):
-                owner =
-                    context.configuration.crossSlot
-                        && router.group(of: command, carried, context) == nil ? nil : group
-            case .refused(let text):
-                return replyInPlace(&session, spec, isRejection: true, &context) {
-                    $0.error(text: text)
-                }
-            }
-        } else {
-            owner = router.group(of: command, carried, context)
-        }
-        guard owner != nil || maySpanGroups(session, context) else {
-            return replyInPlace(&session, spec, &context) { $0.error(Self.crossSlot) }
-        }
-        if let refused = refuseForCapacity(
-            &session, carried, isWrite: spec.isWrite, in: owner, &context)
-        {
-            return refused
-        }
-        guard let group = owner else {
-            return beginCoordinated(&session, request, spec, &router, &context)
-        }
-        if let script = router.busyScript(in: group, replicas, context) {
-            return replyInPlace(&session, spec, isRejection: true, &context) {
-                $0.error(script.busyError)
-            }
-        }
-        if spec.mayWait(request) {
-            return waitForElements(&session, request, spec, group: group, &router, &context)
-        }
-        if spec.runsScript {
-            return sendScript(
-                &session, request, spec, group: group, mayRead: mayRead, &router, &replicas,
-                &context)
-        }
-        return spec.isWrite
-            ? queueWrite(
-                &session, request, spec, runsScript: carried.script != nil, group: group, &router,
-                &context)
-            : read(
-                &session, request, spec, group: group, mayRead: mayRead, &router, &replicas,
-                &context)
-    }
-
-    /// Refuses a write when the disk has no space for it. Returns nil if the command may proceed.
-    private func refuseForCapacity(
-        _ session: inout Session, _ spec: CommandSpec, isWrite: Bool, in group: GroupID?,
-        _ context: inout NodeContext
-    ) -> Step? {
-        guard isWrite,
-            let refusal = context.diskRefusal(adds: spec.flags.contains(.denyoom), in: group)
-        else {
-            return nil
-        }
-        return replyInPlace(&session, spec, isRejection: true, &context) {
-            $0.error(text: refusal.error)
-        }
-    }
-
-    /// Whether the request is a line of HTTP. A web page can make a browser send commands hidden in
-    /// the body of an HTTP request, which starts with one of these lines.
-    private static func isHTTP(_ request: Request) -> Bool {
-        request.matches(0, "post") || request.matches(0, "host:")
-    }
-
-    /// Closes the connection without a reply, as Redis does, before the body of the HTTP request is
-    /// executed.
-    private func refuseHTTP(_ session: inout Session, _ context: inout NodeContext) -> Step {
-        guard session.pipeline.wait == .nothing, session.leaseMark == nil else { return .wait }
-        context.log(
-            .warning,
-            "client-closed addr=\(session.info.address) reason=\"HTTP: perhaps an attack through a browser\""
-        )
-        session.output.removeAll(keepingCapacityUpTo: 0)
-        session.isClosing = true
-        return .done
-    }
+    static let execID = CommandTable.all.first { $0.name.description == "exec" }!.id
 
     /// Replies to a request that needs only the session, and counts it under `spec`.
     func replyInPlace(
         _ session: inout Session, _ spec: CommandSpec?, isRejection: Bool = false,
         _ context: inout NodeContext, _ body: (inout ReplyWriter) -> Void
     ) -> Step {
-        guard session.pipeline.wait == .nothing, session.leaseMark == nil else { return .wait }
+        guard session.isSettled else { return .wait }
         let kind = writeReply(to: &session, &context, body)
         if let spec {
             context.diagnostics.commands.servedInPlace(spec.id, isRejection ? .rejection : kind)
         }
-        return .done
-    }
-
-    private func ping(
-        _ session: inout Session, _ request: Request, _ spec: CommandSpec,
-        _ context: inout NodeContext
-    )
-        -> Step
-    {
-        guard session.pipeline.wait == .nothing else { return .wait }
-        let isProvisional = session.leaseMark != nil
-        let isSubscribed = session.subscriptions != nil && session.resp == .two
-        let kind = writeReply(to: &session, isProvisional: isProvisional, &context) { reply in
-            switch request.count {
-            case 1...2 where isSubscribed:
-                reply.array(2)
-                reply.bulk("pong")
-                if request.count == 2 { reply.bulk(request[1]) } else { reply.bulk("") }
-            case 1: reply.simple("PONG")
-            case 2: reply.bulk(request[1])
-            default: reply.error("ERR wrong number of arguments for 'ping' command")
-            }
-        }
-        context.diagnostics.commands.servedInPlace(spec.id, kind, isProvisional: isProvisional)
         return .done
     }
 
@@ -595,65 +270,6 @@ struct Dispatcher: ~Copyable {
         if !session.repliesAreVisible { session.output.truncate(to: start) }
         session.commandFinished()
         return kind
-    }
-
-    /// Whether a subscribed client may use the command in RESP2, which cannot tell messages from
-    /// replies.
-    private static func isForSubscribers(_ spec: CommandSpec) -> Bool {
-        switch spec.scope {
-        case .node(.subscribe), .node(.unsubscribe), .node(.ping), .node(.quit), .node(.reset): true
-        default: false
-        }
-    }
-
-    /// Whether `enable-debug-command` allows DEBUG on this connection.
-    private func mayDebug(_ session: borrowing Session, _ context: borrowing NodeContext) -> Bool {
-        switch context.configuration.enableDebugCommand {
-        case .yes: true
-        case .no: false
-        case .local:
-            session.info.address.hasPrefix("127.0.0.1:") || session.info.address.hasPrefix("[::1]:")
-        }
-    }
-
-    private static let debugRefusal: StaticString =
-        "ERR DEBUG command not allowed. Start the node with enable-debug-command yes, or with local for local connections only"
-
-    /// Executes PUBLISH or SPUBLISH. The message is sent at the end of the turn.
-    mutating func publish(
-        _ session: inout Session, _ request: Request, _ spec: CommandSpec, _ kind: TopicKind,
-        _ context: inout NodeContext
-    ) -> Step {
-        guard session.pipeline.wait == .nothing, session.leaseMark == nil else { return .wait }
-        // Backpressure: continue next turn, after this turn's messages are delivered.
-        if bus.pushes.byteCount > EngineLimits.pushedBytesPerTurn { return .held }
-        if let reason = context.cluster.muteReason {
-            return replyInPlace(&session, spec, &context) {
-                $0.error(text: "CLUSTERDOWN \(reason)")
-            }
-        }
-        // Nobody waits for peers that are down.
-        bus.releaseMessages(&context)
-        if bus.mustWaitToPublish(session, context) { return blocked(&session, context) }
-        session.pipeline.refusal = nil
-        let count = bus.publish(request[2], to: request[1], kind, &context)
-        return replyInPlace(&session, spec, &context) { $0.integer(Int64(count)) }
-    }
-
-    /// Why clients should use another node; nil if this one is ready.
-    ///
-    /// Unavailable groups do not count: they are unavailable on every node, so a load balancer would drop all nodes. A
-    /// node can route unless it is cut off both from a majority of the nodes and from every data group's leader.
-    func whyNotReady(_ replicas: borrowing LocalReplicas, _ context: borrowing NodeContext)
-        -> String?
-    {
-        if let reason = context.whyNoMember { return reason }
-        if context.isShuttingDown { return "this node is shutting down" }
-        let reached = context.reachedNodes()
-        if 2 * reached.count > context.cluster.peers.count + 1 { return nil }
-        let health = ClusterHealth(replicas, context)
-        let servesKeys = health.groups.contains { $0.key != .system && $0.value.state.isAvailable }
-        return servesKeys ? nil : "this node reaches neither a majority of the nodes nor a leader"
     }
 
 }

@@ -2,6 +2,7 @@ internal import Access
 internal import Bytes
 internal import Commands
 internal import NodeCore
+internal import PubSub
 internal import RESP
 internal import Replication
 
@@ -55,38 +56,6 @@ extension Dispatcher {
         bus.pushes.push(to: receivers) { $0.append(line.readable) }
     }
 
-    /// The flags of a client's command that runs scripts.
-    func scriptFlags(of session: borrowing Session) -> LoggedCommand.Flags {
-        [
-            .scripted, monitors.isEmpty ? [] : .monitored,
-            LoggedCommand.Flags(user: session.login.scriptUser?.number ?? 0),
-        ]
-    }
-
-    /// Counts the commands that a client's scripts have called, and shows them to the monitors.
-    mutating func report(scriptCalls encoded: Span<UInt8>, _ context: inout NodeContext) {
-        var reader = ByteReader(encoded)
-        do throws(DecodeError) {
-            try CallReport.readCounts(from: &reader) {
-                context.diagnostics.commands.add($0)
-                if gate.audit.isOn || OperatorActions.isFlush($0.command) {
-                    gate.scriptCalls.append($0)
-                }
-            }
-            while reader.remaining > 0 {
-                let line = try reader.readLengthPrefixed()
-                if line.count >= 2, line[0] == 0, let kind = Denial.Kind(rawValue: line[1]) {
-                    gate.scriptDenials.append(
-                        Denial(kind, line.extracting(droppingFirst: 2).copied))
-                } else if !monitors.isEmpty {
-                    show(line, context)
-                }
-            }
-        } catch {
-            context.fail("the calls of a script cannot be read: \(error)")
-        }
-    }
-
     /// Shows the commands of a transaction, which were not shown when they were queued.
     mutating func show(
         _ transaction: TransactionQueue, of session: inout Session, _ context: borrowing NodeContext
@@ -98,22 +67,4 @@ extension Dispatcher {
         }
     }
 
-    /// Reports the script calls and publishes the messages that precede a reply.
-    ///
-    /// - Parameter transaction: the client's transaction, if its node-local commands have yet to run. They may also
-    ///   publish, and all messages must stay in order.
-    mutating func announce(
-        _ ahead: Span<UInt8>, within transaction: TransactionQueue?, _ context: inout NodeContext
-    ) {
-        let calls = Announcement.calls(in: ahead)
-        if !calls.isEmpty { report(scriptCalls: calls, &context) }
-        let list = Announcement.list(in: ahead)
-        guard !list.isEmpty else { return }
-        if let transaction {
-            transaction.announcements.append(list)
-        } else {
-            var list = ByteBuffer(copying: list)
-            bus.announce(&list, &context)
-        }
-    }
 }

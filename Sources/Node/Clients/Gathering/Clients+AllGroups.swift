@@ -1,5 +1,6 @@
 internal import Bytes
 public import Cluster
+internal import ClusterMode
 public import Commands
 public import NodeCore
 internal import RESP
@@ -24,14 +25,8 @@ extension Clients {
         if let reason = context.cluster.muteReason {
             return refuse(command, index, "CLUSTERDOWN \(reason)", &context)
         }
-        if let reason = sessions[index].pipeline.refusal {
-            sessions[index].pipeline.refusal = nil
-            return refuse(command, index, reason, &context)
-        }
-        guard router.hasDataGroups else {
-            dispatcher.waiting.block(&sessions[index], now: context.now.boot)
-            return nil
-        }
+        if let reason = takeRefusal(index) { return refuse(command, index, reason, &context) }
+        guard router.hasDataGroups else { return retryLater(index, context) }
         if let script = router.busyScript(refusing: spec, replicas, context) {
             return refuse(command, index, "\(script.busyError)", &context)
         }
@@ -45,39 +40,47 @@ extension Clients {
             return refuse(
                 command, index, "ERR the command is too large to be asked of every group", &context)
         }
+        return start(index, command, request, spec, &router, replicas, &context)
+    }
+
+    private mutating func start(
+        _ index: Int, _ command: EveryGroupCommand, _ request: NodeRequest, _ spec: CommandSpec,
+        _ router: inout Router, _ replicas: borrowing LocalReplicas, _ context: inout NodeContext
+    ) -> NodeCommandStep? {
+        func gather(
+            _ merge: Gather.Merge, _ arguments: [[UInt8]]? = nil, flags: LoggedCommand.Flags = [],
+            isWrite: Bool = false
+        ) {
+            beginGather(
+                index, spec, merge: merge, request: arguments ?? request.arguments, flags: flags,
+                isWrite: isWrite, &router, replicas, context)
+        }
         var showsNoKeys: Bool {
             sessions[index].isInClusterMode
-                && Redirects.groupsShown(to: sessions[index], router, replicas, context).isEmpty
+                && ClusterTopology(replicas, context).master.groups.isEmpty
         }
         switch command {
         case .size where showsNoKeys: return reply(index, &context) { $0.integer(0) }
         case .keys where showsNoKeys: return reply(index, &context) { $0.emptyArray() }
         case .randomKey where showsNoKeys: return reply(index, &context) { $0.null() }
-        case .size:
-            beginGather(
-                index, spec, merge: .sum, request: request.arguments, isWrite: false, &router,
-                replicas, context)
-        case .keys:
-            beginGather(
-                index, spec, merge: .concatenate, request: request.arguments, isWrite: false,
-                &router, replicas, context)
-        case .flush:
-            if request.count > 2
-                || (request.count == 2 && !["sync", "async"].contains(request.word(1)))
-            {
-                return reply(index, &context) { $0.error("ERR syntax error") }
-            }
-            beginGather(
-                index, spec, merge: .first, request: request.arguments, isWrite: true, &router,
-                replicas, context)
-        case .swapDatabases:
-            beginGather(
-                index, spec, merge: .first, request: request.arguments, isWrite: true, &router,
-                replicas, context)
-        case .randomKey:
-            beginGather(
-                index, spec, merge: .pick, request: [Array("DBSIZE".utf8)], isWrite: false, &router,
-                replicas, context)
+        case .flush
+        where request.count > 2
+            || request.count == 2 && !["sync", "async"].contains(request.word(1)):
+            return reply(index, "ERR syntax error", &context)
+        case .size: gather(.sum)
+        case .keys: gather(.concatenate)
+        case .flush, .swapDatabases: gather(.first, isWrite: true)
+        case .randomKey: gather(.pick, [Array("DBSIZE".utf8)])
+        case .scripts(.change):
+            gather(.first, flags: spec.script != nil ? .scripted : [], isWrite: true)
+        case .scripts(.exists): gather(.maximum)
+        case .scripts(.kill), .scripts(.show): gather(.firstSuccess)
+        case .scripts(.list):
+            let group =
+                router.busyGroup(replicas, context)
+                ?? sessions[index].groupsAsked(router, replicas, context)[0]
+            beginSingle(
+                index, UInt16(spec.id), group: group, request: request.arguments, &router, context)
         case .range:
             let packed = PackedRequest(request.arguments)
             let range: NameRange
@@ -92,30 +95,8 @@ extension Clients {
             beginSingle(
                 index, UInt16(spec.id), group: groupOfCursor(request, router, context),
                 request: request.arguments, &router, context)
-        case .watch, .feed: invariantFailed("\(spec.name) was handled above")
+        case .watch, .feed: invariantFailed("\(spec.name) is started elsewhere")
         case .replicas: return waitForReplicas(index, request, spec, &router, &context)
-        case .scripts(let command):
-            let flags: LoggedCommand.Flags = spec.script != nil ? .scripted : []
-            switch command {
-            case .change:
-                beginGather(
-                    index, spec, merge: .first, request: request.arguments, flags: flags,
-                    isWrite: true, &router, replicas, context)
-            case .exists:
-                beginGather(
-                    index, spec, merge: .maximum, request: request.arguments, isWrite: false,
-                    &router, replicas, context)
-            case .kill, .show:
-                beginGather(
-                    index, spec, merge: .firstSuccess, request: request.arguments, isWrite: false,
-                    &router, replicas, context)
-            case .list:
-                beginSingle(
-                    index, UInt16(spec.id),
-                    group: router.busyGroup(replicas, context)
-                        ?? Redirects.groupsAsked(by: sessions[index], router, replicas, context)[0],
-                    request: request.arguments, &router, context)
-            }
         }
         return .started
     }
@@ -141,7 +122,7 @@ extension Clients {
         return context.cluster.group(of: HashSlot(UInt16(slot)))
     }
 
-    /// SCAN for a cluster client, which scans every master: visits this master's groups (`groupsShown`) and the groups
+    /// SCAN for a cluster client, which scans every master: visits this master's groups and those
     /// it had when the scan began. A cursor inside a group continues there, even if the group's leader has changed.
     mutating func scanOwnGroups(
         _ index: Int, _ request: NodeRequest, _ spec: CommandSpec, _ router: inout Router,
@@ -156,15 +137,7 @@ extension Clients {
             })
         {
             // The cursor is at the beginning of a group, which may be another master's.
-            let own = Redirects.groupsShown(to: sessions[index], router, replicas, context)
-            if at == 0 {
-                begunScans.begin(own.compactMap { map.group($0.raw)?.slots }, now: context.now.boot)
-            }
-            let next = map.groups[at...].first {
-                own.contains(GroupID($0.id))
-                    || begunScans.cover($0.slots, now: context.now.boot)
-            }
-            guard let next else {
+            guard let next = clusterScans.nextGroup(from: at, in: map, replicas, context) else {
                 return reply(index, &context) {
                     $0.array(2)
                     $0.bulk("0")
@@ -190,7 +163,7 @@ extension Clients {
         let groups =
             sessions[index].isInClusterMode && Self.isRepeatable(spec, request)
             ? Array(router.routes.ids.data)
-            : Redirects.groupsAsked(by: sessions[index], router, replicas, context)
+            : sessions[index].groupsAsked(router, replicas, context)
         sessions[index].pipeline.startedAt = context.now.boot
         ask(
             index, groups, request, flags, isWrite: isWrite,
@@ -400,146 +373,4 @@ extension Clients {
         return isAsked ? .started : reply(index, &context) { $0.raw(listing.reply.span) }
     }
 
-}
-
-/// Commands that take several steps, and those of Redis's replication.
-extension Clients {
-    /// Advances the current command's task, which `make` creates at first.
-    private mutating func run(
-        _ index: Int, _ make: @autoclosure () -> any ClientTask, _ router: inout Router,
-        _ context: inout NodeContext
-    ) -> NodeCommandStep? {
-        let refusal = takeRefusal(index)
-        if sessions[index].pipeline.task == nil {
-            if let error = refusal ?? context.whyNoMember.map({ "CLUSTERDOWN \($0)" }) {
-                return reply(index, error, &context)
-            }
-            sessions[index].pipeline.task = TaskRun(make(), now: context.now.boot)
-        }
-        // Each step has its own timeout, so the task as a whole has none.
-        guard let task = sessions[index].pipeline.task,
-            let write = task.advance(
-                &sessions[index], &dispatcher.feeds, &hostRequests, &router, context)
-        else { return retryLater(index, context) }
-        return reply(index, &context, write)
-    }
-
-    public mutating func migrate(
-        _ index: Int, _ request: NodeRequest, _ router: inout Router, _ context: inout NodeContext
-    ) -> NodeCommandStep? {
-        let database = sessions[index].database
-        return run(index, Migration(request, database: database), &router, &context)
-    }
-
-    /// SKEIN.CHANGES
-    public mutating func listChanges(
-        _ index: Int, _ request: NodeRequest, _ router: inout Router, _ context: inout NodeContext
-    ) -> NodeCommandStep? {
-        let (database, now) = (sessions[index].database, context.now.boot)
-        return run(
-            index, ChangeListing(request, database: database, now: now), &router,
-            &context)
-    }
-
-    /// SKEIN.LARGEST
-    public mutating func listLargestKeys(
-        _ index: Int, _ request: NodeRequest, _ router: inout Router, _ context: inout NodeContext
-    ) -> NodeCommandStep? {
-        let task = SizeInspection(
-            cursor: request.integer(1), database: sessions[index].database, user: userName(index))
-        return run(index, task, &router, &context)
-    }
-
-    /// DEBUG OBJECT, DIGEST-VALUE, DIGEST and POPULATE.
-    public mutating func debugKeys(
-        _ index: Int, _ request: NodeRequest, _ router: inout Router, _ context: inout NodeContext
-    ) -> NodeCommandStep? {
-        let database = sessions[index].database
-        switch request.word(1) {
-        case "digest": return run(index, DigestInspection(), &router, &context)
-        case "populate":
-            guard let count = request.integer(2),
-                let size = request.count > 4 ? request.integer(4) : 0, min(count, size) >= 0
-            else {
-                return reply(index, "ERR value is out of range, must be positive", &context)
-            }
-            let prefix = request.count > 3 ? request.arguments[3] : Array("key".utf8)
-            return run(
-                index,
-                Population(
-                    count: Int(count), prefix: prefix, size: Int(min(size, 1 << 40)),
-                    database: database), &router, &context)
-        case let name:
-            return run(
-                index,
-                KeyInspection(
-                    keys: Array(request.arguments[2...]), database: database,
-                    wantsDigests: name != "object"), &router, &context)
-        }
-    }
-
-    /// CLUSTER SLOT-STATS for a master of cluster mode.
-    public mutating func slotStatistics(
-        _ index: Int, _ request: NodeRequest, of master: ClusterTopology.Node,
-        _ router: inout Router, _ context: inout NodeContext
-    ) -> NodeCommandStep? {
-        run(
-            index, SlotInspection(request, groups: master.groups, slots: master.slots), &router,
-            &context)
-    }
-
-    /// REPLCONF.
-    public mutating func configureReplica(
-        _ index: Int, _ request: NodeRequest, _ context: inout NodeContext
-    ) -> NodeCommandStep? {
-        guard request.count % 2 == 1 else { return reply(index, "ERR syntax error", &context) }
-        for at in stride(from: 1, to: request.count, by: 2) {
-            // These two have no reply.
-            if request.word(at) == "ack" || request.word(at) == "getack" {
-                let session = sessions[index].id
-                if let offset = request.integer(at + 1), offset >= 0 {
-                    dispatcher.feeds.exports.first { $0.session == session }?.acknowledge(
-                        Int(offset))
-                }
-                return .done(.success)
-            }
-            if let error = sessions[index].migration.options.set(
-                request.shown(at), to: request.text(at + 1))
-            {
-                return reply(index, error, &context)
-            }
-        }
-        return reply(index, nil, &context)
-    }
-
-    /// SYNC and PSYNC. There is no partial resynchronization.
-    public mutating func beginExport(
-        _ index: Int, _ request: NodeRequest, _ context: inout NodeContext
-    ) -> NodeCommandStep? {
-        guard !sessions[index].migration.isReplica else { return .done(.success) }
-        if let reason = context.whyNoMember {
-            return reply(index, "CLUSTERDOWN \(reason)", &context)
-        }
-        let (options, isPartial) = (sessions[index].migration.options, request.count > 1)
-        // Such a client would save the empty file, and never notice.
-        guard options.takesMark || isPartial && !options.wantsFileOnly else {
-            return reply(
-                index, "ERR Skein streams its RDB file, which needs REPLCONF capa eof", &context)
-        }
-        guard dispatcher.feeds.exports.count < EngineLimits.exportsMax else {
-            return reply(index, "ERR Too many replicas follow this node", &context)
-        }
-        // A reply or a message would damage the stream.
-        dispatcher.feeds.tracker.end(&sessions[index])
-        dispatcher.monitors.remove(sessions[index].id)
-        unsubscribeAll(index)
-        (sessions[index].migration.isReplica, sessions[index].replyMode) = (true, .off)
-        dispatcher.feeds.exports.append(
-            Export(sessions[index].id, options, isPartial: isPartial, &context))
-        context.log(
-            .notice,
-            "export-started addr=\(sessions[index].info.address) dialect=\(options.dialect.rawValue)"
-        )
-        return .done(.success)
-    }
 }

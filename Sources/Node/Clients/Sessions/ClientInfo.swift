@@ -24,3 +24,12 @@ public struct ClientInfo {
 
     var nameBytes: Int { name.utf8.count + libraryName.utf8.count + libraryVersion.utf8.count }
 }
+
+/// Names that clients choose for themselves.
+enum ClientName {
+    static let error = "ERR Client names cannot contain spaces, newlines or special characters."
+
+    static func isValid(_ name: [UInt8]) -> Bool {
+        name.allSatisfy { (UInt8(ascii: "!")...UInt8(ascii: "~")).contains($0) }
+    }
+}

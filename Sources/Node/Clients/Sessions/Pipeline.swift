@@ -1,4 +1,5 @@
 public import Bytes
+internal import ClientTasks
 internal import NodeCore
 internal import Raft
 internal import Replication
@@ -67,6 +68,9 @@ public struct Pipeline: ~Copyable {
     public internal(set) var hasBegun = false
     /// The arguments of the coordinator's job, for the slow log: see `CommandLog.abbreviate`.
     var abbreviated: [UInt8] = []
+    /// The client's last blocking command, to check it again when permissions change.
+    var blockedIn: [[UInt8]] = [] { didSet { blockedBytes = blockedIn.heldBytes } }
+    private(set) var blockedBytes = 0
 
     /// Whether the client waits in a blocking command.
     var isBlocked: Bool {
@@ -76,6 +80,9 @@ public struct Pipeline: ~Copyable {
         default: false
         }
     }
+
+    /// How long the next command has been blocked.
+    func waited(now: Instant) -> Interval { now - (blockedSince ?? now) }
 
     /// A node command has its reply, and waits no more.
     mutating func endNodeCommand() {
@@ -186,9 +193,6 @@ public struct Pipeline: ~Copyable {
 
     /// The ticket for a command that starts now.
     var nextTicket: UInt32 { order.next &+ UInt32(inFlight) }
-
-    /// Whether the command before this ticket is in flight.
-    func awaitsReply(before ticket: UInt32) -> Bool { ticket &- order.next &- 1 < UInt32(inFlight) }
 
     func isNext(_ ticket: UInt32) -> Bool {
         let ahead = ticket &- order.next

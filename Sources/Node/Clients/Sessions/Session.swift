@@ -1,5 +1,9 @@
+internal import Access
+internal import AccessControl
 internal import Bytes
+internal import ChangeConsumers
 public import NodeCore
+internal import PubSub
 public import RESP
 internal import Replication
 
@@ -99,14 +103,25 @@ public struct Session: ~Copyable {
             id: clientID, address: address, localAddress: localAddress, descriptor: descriptor,
             openedAt: now, lastActive: now)
         input = SessionInput(parser: RequestParser(limits: limits))
-        login = Login(now: now)
+        login = Login(of: id, now: now)
     }
+
+    /// Whether all earlier commands have their final replies, so that the next one may be replied to at once.
+    var isSettled: Bool { pipeline.wait == .nothing && leaseMark == nil }
 
     /// Whether every complete command has its reply and all output is written.
     var isDone: Bool {
-        pipeline.wait == .nothing && leaseMark == nil && pipeline.blockedSince == nil
+        isSettled && pipeline.blockedSince == nil
             && !input.isParsed && !lists.isReady
             && output.isEmpty && flow.queuedInHost == 0
+    }
+
+    /// The client has no user, so smaller limits apply.
+    var isUnauthenticated: Bool { login.user == nil }
+
+    var audited: AuditTrail.Client {
+        AuditTrail.Client(
+            id: info.id, address: info.address, user: login.user?.name, database: database)
     }
 
     /// Whether CLIENT REPLY lets the client see the reply to the current command.
@@ -127,7 +142,8 @@ public struct Session: ~Copyable {
         pipeline.gather = nil
         pipeline.replicaWait = nil
         pipeline.task = nil
-        (info.name, info.libraryName, info.libraryVersion, login.blockedIn) = ("", "", "", [])
+        (info.name, info.libraryName, info.libraryVersion) = ("", "", "")
+        pipeline.blockedIn = []
         endTransaction()
         (pipeline.completing, pipeline.executing) = (nil, [])
     }

@@ -15,8 +15,8 @@ struct SessionInput: ~Copyable {
     /// The client has closed its side. It gets the replies to what it sent, then the connection
     /// closes.
     var hasEnded = false
-    /// The client has no user, so smaller limits apply.
-    var isUnauthenticated = false
+    /// The permission check has refused the last command, so monitors must not see it.
+    var wasDenied = false
     /// The host was told to stop reading from the socket.
     var isPaused = false
 }

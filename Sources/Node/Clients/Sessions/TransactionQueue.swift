@@ -1,7 +1,7 @@
 internal import Bytes
 internal import Cluster
 internal import Commands
-internal import NodeCore
+public import NodeCore
 internal import RESP
 internal import Replication
 
@@ -96,6 +96,13 @@ public final class TransactionQueue {
             invariantFailed("a queued command that cannot be read")
         }
         return body(decoder.request(over: command.span), spec)
+    }
+
+    /// The same for all commands that EXEC has not refused, in order.
+    func forEachRequest(_ body: (Request, CommandSpec) -> Void) {
+        for position in commands.indices where refusals[position] == nil {
+            withRequest(at: position, body)
+        }
     }
 
     /// Replaces a command by its error.

@@ -1,3 +1,4 @@
+internal import NodeCore
 internal import Raft
 
 /// The keys that a client watches.

@@ -1,6 +1,7 @@
 internal import Bytes
 internal import Clients
 internal import Cluster
+internal import ClusterMode
 internal import Commands
 internal import Configuration
 internal import Groups
@@ -8,6 +9,7 @@ internal import Membership
 internal import NodeCore
 internal import RESP
 internal import Raft
+internal import Replication
 internal import Routing
 
 /// The CLUSTER command. Skein places groups automatically, so subcommands for manual placement either do the equivalent
@@ -24,34 +26,34 @@ extension Engine {
         let view = ClusterTopology(
             secure: clients.sessions[index].info.isSecure, groups.replicas, context)
         switch command {
-        case .help: return reply(index) { NodeReplies.help(Self.clusterHelp, to: &$0) }
+        case .help: return reply(index) { $0.help(Self.clusterHelp) }
         case .id: return reply(index) { $0.bulk(view.nodes[view.own].id) }
         // A shard is a master with its replicas, so it changes with the leaderships.
         case .shardID:
-            return reply(index) { $0.bulk(view.nodes[view.nodes[view.own].master ?? view.own].id) }
+            return reply(index) { $0.bulk(view.master.id) }
         case .slotStatistics:
             return clients.slotStatistics(
-                index, request, of: view.nodes[view.nodes[view.own].master ?? view.own], &router,
+                index, request, of: view.master, &router,
                 &context)
         case .keySlot:
             let key = request.arguments[2]
             return reply(index) { $0.integer(Int64(HashSlot.of(key: key.span).raw)) }
         case .info:
-            let text = Array(view.info(self).utf8)
+            let text = Array(view.info(context).utf8)
             return reply(index) { $0.verbatim(text.span) }
         case .nodes:
             var text = ""
-            for at in view.nodes.indices { text += view.line(at, self) + "\n" }
+            for at in view.nodes.indices { text += view.line(at, context) + "\n" }
             let bytes = Array(text.utf8)
             return reply(index) { $0.verbatim(bytes.span) }
         case .slots: return reply(index) { view.writeSlots(to: &$0) }
         case .shards:
             var writer = ReplyWriter(version: clients.sessions[index].resp)
-            view.writeShards(self, to: &writer)
+            view.writeShards(groups.replicas, context, to: &writer)
             return reply(index) { $0.raw(writer.bytes.readable) }
         case .links:
             var writer = ReplyWriter(version: clients.sessions[index].resp)
-            view.writeLinks(self, to: &writer)
+            view.writeLinks(peers, context, to: &writer)
             return reply(index) { $0.raw(writer.bytes.readable) }
         case .replicas:
             guard let master = view.position(of: request.text(2)) else {
@@ -62,7 +64,7 @@ extension Engine {
             }
             var lines: [String] = []
             for at in view.nodes.indices where view.nodes[at].master == master {
-                lines.append(view.line(at, self))
+                lines.append(view.line(at, context))
             }
             return reply(index) {
                 $0.array(lines.count)
@@ -133,6 +135,27 @@ extension Engine {
         return clients.listKeys(
             index, in: HashSlot(UInt16(slot)), atMost: wantsNames ? Int(most) : nil, &router,
             &context)
+    }
+
+    // MARK: Sentinel
+
+    /// SENTINEL
+    mutating func sentinel(
+        _ index: Int, _ command: NodeCommand.SentinelCommand, _ request: NodeRequest
+    ) -> NodeCommandStep? {
+        let view = context.cluster.isExpelled ? nil : sentinelView(index)
+        return reply(index) { SentinelView.write(command, request, in: view, to: &$0) }
+    }
+
+    /// ROLE
+    mutating func role(_ index: Int) -> NodeCommandStep? {
+        let view = sentinelView(index)
+        let offset = groups.replicas.ids.data.first.map { groups.replicas[$0].state.applied } ?? 0
+        return reply(index) { SentinelView.writeRole(in: view, offset: offset, to: &$0) }
+    }
+
+    private func sentinelView(_ index: Int) -> SentinelView? {
+        SentinelView(secure: clients.sessions[index].info.isSecure, groups.replicas, context)
     }
 
     // MARK: Nodes

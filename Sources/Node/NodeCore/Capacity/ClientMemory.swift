@@ -40,3 +40,13 @@ public struct ClientMemory {
         peerReplyBytes += count
     }
 }
+
+extension [UInt8] {
+    /// Its memory as an element of a collection: the bytes, the allocation's header and the reference.
+    public var heldBytes: Int { count + 56 }
+}
+
+extension [[UInt8]] {
+    /// The memory of its elements.
+    public var heldBytes: Int { reduce(0) { $0 + $1.heldBytes } }
+}

@@ -9,6 +9,7 @@ internal import Membership
 internal import NodeCore
 internal import PeerProtocol
 internal import Peers
+internal import PubSub
 internal import Raft
 internal import Replication
 internal import Routing

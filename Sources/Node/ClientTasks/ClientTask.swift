@@ -1,0 +1,107 @@
+public import Bytes
+public import NodeCore
+public import RESP
+public import Raft
+internal import Replication
+public import Routing
+
+/// A rare command that takes several round trips to groups or to the host, as a state machine. The command stays in its
+/// client's input until the task has the reply.
+public protocol ClientTask {
+    /// - Parameter replies: those to the previous step, in order. None is an error: an error ends the task.
+    mutating func next(after replies: [ParsedReply], _ context: borrowing NodeContext) -> TaskStep
+}
+
+/// What a task does next.
+public enum TaskStep {
+    /// Commands for groups, all at once.
+    case ask([GroupCall])
+    /// The same. The wakeup notices every change that the replies may lack.
+    case poll([GroupCall], WatchWakeup)
+    /// The result is one bulk string.
+    case host(HostRequest)
+    /// Waits until the wakeup is raised or over. There are no replies.
+    case wait(WatchWakeup)
+    case reply((inout ReplyWriter) -> Void)
+
+    public static func error(_ text: String) -> TaskStep { .reply { $0.error(text: text) } }
+}
+
+/// A command that a task sends to one group.
+public struct GroupCall {
+    let group: GroupID
+    let database: Int
+    let arguments: [[UInt8]]
+    let isWrite: Bool
+
+    public init(group: GroupID, database: Int, arguments: [[UInt8]], isWrite: Bool = false) {
+        self.group = group
+        self.database = database
+        self.arguments = arguments
+        self.isWrite = isWrite
+    }
+}
+
+/// Tells a waiting task that a key with its prefix may have changed. It is only a hint to read again.
+public final class WatchWakeup {
+    public let prefix: [UInt8]
+    public let deadline: Instant
+    public var isRaised = false
+
+    public init(prefix: [UInt8], deadline: Instant) {
+        self.prefix = prefix
+        self.deadline = deadline
+    }
+}
+
+/// A task in progress.
+public final class TaskRun {
+    private var task: any ClientTask
+    private var requests: [GroupRequest] = []
+    private var awaited: WatchWakeup?
+    private var awaitsHost = false
+    public let startedAt: Instant
+
+    public init(_ task: any ClientTask, now: Instant) {
+        self.task = task
+        startedAt = now
+    }
+
+    /// Takes the task's next step, and sends its commands to the groups. Returns nil while the last step is in progress.
+    /// The caller does the rest: it replies, asks the host, or registers the wakeup of a poll.
+    public func advance(
+        for session: SessionID, hostReply: HostReply?, _ router: inout Router,
+        _ context: borrowing NodeContext
+    ) -> TaskStep? {
+        if let awaited, !awaited.isRaised, context.now.boot < awaited.deadline { return nil }
+        awaited = nil
+        var replies = requests.compactMap(\.reply)
+        guard replies.count == requests.count else { return nil }
+        if awaitsHost {
+            switch hostReply {
+            case nil: return nil
+            case .done(let bytes): replies = [.bulk(bytes)]
+            case .failed(let text): replies = [.error(text)]
+            }
+            awaitsHost = false
+        }
+        requests = []
+        let step =
+            replies.lazy.compactMap(\.errorText).first.map(TaskStep.error)
+            ?? task.next(after: replies, context)
+        switch step {
+        case .reply: break
+        case .host: awaitsHost = true
+        case .wait(let wakeup): awaited = wakeup
+        case .ask(let calls), .poll(let calls, _):
+            invariant(!calls.isEmpty, "a task waits for nothing")
+            for call in calls {
+                requests.append(
+                    router.send(
+                        call.arguments, to: call.group, in: call.isWrite ? .writes : .reads,
+                        database: call.database, waking: session, context))
+            }
+        }
+        return step
+    }
+}

@@ -1,0 +1,163 @@
+internal import Bytes
+internal import Commands
+internal import Configuration
+public import NodeCore
+internal import PeerProtocol
+internal import RESP
+public import Raft
+internal import Replication
+public import Routing
+
+/// Commands that wait longer than `request-timeout` get an error that says whether they may have been executed.
+///
+/// - `-CLUSTERDOWN`: the command never left this node, or was only a read. It was not executed, and
+///   never will be.
+/// - `-UNCERTAIN`: the command was sent to a leader, and no reply came. It may have been executed.
+/// - `-TRYAGAIN`: a read waited in the log of a live leader, usually for a locked key.
+extension Clients {
+    static let downError = Router.downError
+
+    static let uncertainError = Router.uncertainError
+
+    mutating func expireWaiting(
+        _ router: inout Router, _ replicas: inout LocalReplicas, _ context: inout NodeContext
+    ) {
+        var limit = context.now.boot - context.configuration.requestTimeout
+        // Replies that came while this process was suspended have yet to be read.
+        if limit < resumedAt { limit = Instant(nanoseconds: .min) }
+        for group in router.routes.active {
+            expireWaiting(for: group, since: limit, &router, &replicas, &context)
+        }
+        let refused = dispatcher.waiting.retryBlocked(
+            &sessions, refusal: Self.downError, since: limit, now: context.now.boot)
+        context.diagnostics.count(.timedOutCommands, refused)
+        expireMoved(since: limit, &router, &context)
+        router.tickCoordinator(givingUpSince: limit, &context)
+    }
+
+    /// Times out the commands that have waited for a group since `limit` or longer.
+    private mutating func expireWaiting(
+        for group: GroupID, since limit: Instant, _ router: inout Router,
+        _ replicas: inout LocalReplicas, _ context: inout NodeContext
+    ) {
+        expireBlocked(group, since: limit, &router, &context)
+        while let (item, neverSent) = router.giveUpOldest(group, queuedBefore: limit, &replicas) {
+            timeOut(
+                item.session, item.ticket, of: group,
+                neverSent
+                    ? Self.downError : timeoutError(ofLogged: item, in: group, router, context),
+                command: item.command, since: item.queuedAt, &router, &context)
+        }
+        while let item = router.routes[group].giveUpRead(queuedBefore: limit) {
+            timeOut(
+                item.session, item.ticket, of: group, Self.downError, command: item.command,
+                since: item.queuedAt, &router, &context)
+        }
+        // Without its reference in the log, a large command is certainly not executed.
+        for large in router.routes[group].giveUpLarge(since: limit) {
+            timeOut(
+                large.session, large.ticket, of: group,
+                large.isGivenUp ? ReplicatedState.givenUpError : Self.downError,
+                command: large.tableID, since: limit, &router, &context)
+        }
+    }
+
+    /// Fails the commands that wait for a group which the cluster no longer has.
+    public mutating func groupRetired(
+        _ group: GroupID, _ router: inout Router, _ replicas: inout LocalReplicas,
+        _ context: inout NodeContext
+    ) {
+        router.routes[group].endAllWaits(now: context.now.boot)
+        expireWaiting(for: group, since: context.now.boot, &router, &replicas, &context)
+    }
+
+    /// Fails the reads that were queued for a dropped replica. There are few, since its removal began a while ago.
+    public mutating func replicaDropped(
+        _ group: GroupID, _ router: inout Router, _ context: inout NodeContext
+    ) {
+        for item in router.routes[group].takeReplicaReads() {
+            timeOut(
+                item.session, item.ticket, of: group, Self.droppedError, command: item.command,
+                since: item.queuedAt, &router, &context)
+        }
+    }
+
+    private static let droppedError =
+        "TRYAGAIN The group's data has moved to other nodes, the command was not executed"
+
+    /// Whether the command with this table id has no side effects, so that a timeout leaves nothing uncertain.
+    static func isRead(_ command: UInt16) -> Bool {
+        guard command != CommandStatistics.none else { return false }
+        let spec = CommandTable.all[Int(command)]
+        // Read-only scripts can publish.
+        return spec.flags.contains(.readonly) && spec.script == nil
+    }
+
+    /// Whether the command is an EXEC whose replicated commands are all reads.
+    private func isReadOnlyTransaction(_ item: CommandQueue.Item) -> Bool {
+        guard item.command == Dispatcher.execID, let index = sessions.index(of: item.session),
+            item.ticket == sessions[index].pipeline.order.next
+        else { return false }
+        // The node's own commands are not counted, and run only after a reply.
+        return sessions[index].pipeline.executing.allSatisfy {
+            $0 == CommandStatistics.none || Self.isRead($0)
+                || LoggedTransaction.isServable(CommandTable.all[Int($0)])
+        }
+    }
+
+    /// The timeout error for a command that was sent to the log. Reads go through the log when they hit a lock, or sit
+    /// between pipelined writes.
+    private func timeoutError(
+        ofLogged item: CommandQueue.Item, in group: GroupID, _ router: borrowing Router,
+        _ context: borrowing NodeContext
+    )
+        -> String
+    {
+        guard Self.isRead(item.command) || isReadOnlyTransaction(item) else {
+            return Self.uncertainError
+        }
+        guard let leader = router.routes[group].target?.node,
+            leader == context.id || context.liveness.isUp(leader, now: context.now.boot)
+        else { return Self.downError }
+        return
+            "TRYAGAIN The read timed out behind a transaction that locks its keys, or an earlier write"
+    }
+
+    mutating func timeOut(
+        _ session: SessionID, _ ticket: UInt32, of group: GroupID, _ error: String, command: UInt16,
+        since: Instant, _ router: inout Router, _ context: inout NodeContext
+    ) {
+        if let round = session.round {
+            router.timeOut(round: round, of: group, wasSent: error != Self.downError)
+            return
+        }
+        if let number = session.request {
+            if let waiter = router.requests.end(number, .error(error)) { wake(waiter) }
+            return
+        }
+        context.diagnostics.count(.timedOutCommands)
+        refuse(session, ticket, of: group, error, command: command, since: since, &context)
+    }
+
+    /// Fails an in-flight command with an error.
+    mutating func refuse(
+        _ session: SessionID, _ ticket: UInt32, of group: GroupID, _ error: String, command: UInt16,
+        since: Instant, _ context: inout NodeContext
+    ) {
+        guard let index = sessions.index(of: session) else { return }
+        if sessions[index].pipeline.gather != nil {
+            sessions[index].pipeline.gathered(Array("-\(error)\r\n".utf8), of: group)
+        } else {
+            let isOldest = ticket == sessions[index].pipeline.order.next
+            context.diagnostics.commands.replied(
+                command, context.diagnostics.commands.judge(error: error),
+                since: (isOldest ? sessions[index].pipeline.startedAt.take() : nil) ?? since,
+                now: context.now.boot)
+            if isOldest { sessions[index].pipeline.executing = [] }
+            sessions[index].pipeline.inProgress.end(group)
+            sessions[index].respond(error: error, to: ticket)
+        }
+        sessions.markFlushing(index)
+        sessions.markReady(index)
+    }
+}

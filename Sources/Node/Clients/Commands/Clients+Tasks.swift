@@ -1,0 +1,80 @@
+internal import Bytes
+internal import ChangeConsumers
+internal import ClientTasks
+public import ClusterMode
+public import NodeCore
+public import Routing
+
+/// MIGRATE, SKEIN.CHANGES and the other commands that run as a `ClientTask`.
+extension Clients {
+    /// Advances the current command's task, which `make` creates at first.
+    private mutating func run(
+        _ index: Int, _ make: @autoclosure () -> any ClientTask, _ router: inout Router,
+        _ context: inout NodeContext
+    ) -> NodeCommandStep? {
+        let refusal = takeRefusal(index)
+        if sessions[index].pipeline.task == nil {
+            if let error = refusal ?? context.whyNoMember.map({ "CLUSTERDOWN \($0)" }) {
+                return reply(index, error, &context)
+            }
+            sessions[index].pipeline.task = TaskRun(make(), now: context.now.boot)
+        }
+        // Each step has its own timeout, so the task as a whole has none.
+        let (session, hostReply) = (sessions[index].id, sessions[index].pipeline.hostReply.take())
+        if hostReply != nil { sessions[index].pipeline.hasAskedHost = false }
+        switch sessions[index].pipeline.task?.advance(
+            for: session, hostReply: hostReply, &router, context)
+        {
+        case .reply(let write): return reply(index, &context, write)
+        case .host(let request): _ = askHost(index, request)
+        case .poll(_, let wakeup): dispatcher.consumers.watchers.add(wakeup, waking: session)
+        case .ask, .wait, nil: break
+        }
+        return retryLater(index, context)
+    }
+
+    /// MIGRATE
+    public mutating func migrate(
+        _ index: Int, _ request: NodeRequest, _ router: inout Router, _ context: inout NodeContext
+    ) -> NodeCommandStep? {
+        let database = sessions[index].database
+        return run(index, Migration(request, database: database), &router, &context)
+    }
+
+    /// SKEIN.CHANGES
+    public mutating func listChanges(
+        _ index: Int, _ request: NodeRequest, _ router: inout Router, _ context: inout NodeContext
+    ) -> NodeCommandStep? {
+        let (database, now) = (sessions[index].database, context.now.boot)
+        return run(index, ChangeListing(request, database: database, now: now), &router, &context)
+    }
+
+    /// SKEIN.LARGEST
+    public mutating func listLargestKeys(
+        _ index: Int, _ request: NodeRequest, _ router: inout Router, _ context: inout NodeContext
+    ) -> NodeCommandStep? {
+        let task = SizeInspection(
+            request, database: sessions[index].database, user: userName(index))
+        return run(index, task, &router, &context)
+    }
+
+    /// DEBUG OBJECT, DIGEST-VALUE, DIGEST and POPULATE.
+    public mutating func debugKeys(
+        _ index: Int, _ request: NodeRequest, _ router: inout Router, _ context: inout NodeContext
+    ) -> NodeCommandStep? {
+        guard let task = debugTask(for: request, database: sessions[index].database) else {
+            return reply(index, "ERR value is out of range, must be positive", &context)
+        }
+        return run(index, task, &router, &context)
+    }
+
+    /// CLUSTER SLOT-STATS for a master of cluster mode.
+    public mutating func slotStatistics(
+        _ index: Int, _ request: NodeRequest, of master: ClusterTopology.Node,
+        _ router: inout Router, _ context: inout NodeContext
+    ) -> NodeCommandStep? {
+        run(
+            index, SlotInspection(request, groups: master.groups, slots: master.slots), &router,
+            &context)
+    }
+}

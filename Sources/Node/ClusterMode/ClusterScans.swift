@@ -1,0 +1,37 @@
+internal import Bytes
+public import Cluster
+public import NodeCore
+internal import Raft
+
+/// The slots that this node was master of when cluster clients began their scans.
+///
+/// A cluster client scans all masters in parallel. If a group moved to a master whose scan has already passed its
+/// slots, no master would list its keys, so the old master keeps listing them. SCAN may return a key twice, but must
+/// not miss one.
+public struct ClusterScans {
+    /// A scan that takes longer may miss a group that moves.
+    private static let longest = Interval.seconds(600)
+
+    /// How long scans must still visit each slot range. The range's group may have been split since.
+    private var ends: [SlotRange: Instant] = [:]
+
+    public init() {}
+
+    /// The first group at or after a position in the map that this master lists; nil if the scan is complete.
+    public mutating func nextGroup(
+        from position: Int, in map: ClusterMap, _ replicas: borrowing LocalReplicas,
+        _ context: borrowing NodeContext
+    ) -> ClusterMap.Group? {
+        let (own, now) = (ClusterTopology(replicas, context).master.groups, context.now.boot)
+        if position == 0 {
+            ends = ends.filter { $0.value > now }
+            for slots in own.compactMap({ map.group($0.raw)?.slots }) {
+                ends[slots] = now + Self.longest
+            }
+        }
+        return map.groups[position...].first { group in
+            own.contains(GroupID(group.id))
+                || ends.contains { $0.value > now && $0.key.contains(group.slots.first) }
+        }
+    }
+}

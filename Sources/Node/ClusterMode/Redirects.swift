@@ -1,0 +1,171 @@
+public import Cluster
+public import Commands
+internal import Configuration
+public import NodeCore
+internal import PeerProtocol
+public import RESP
+public import Raft
+public import Routing
+
+/// Clients of `redirect-port` send each command to the leader of the group that owns its keys. Any other node replies
+/// MOVED instead of forwarding.
+///
+/// A node still forwards while it has no redirect target: there is no leader, no link to it, or the leader has no
+/// redirect port. So these clients also see a failover as a pause rather than as errors.
+public enum Redirects {
+    public static let crossSlot: StaticString =
+        "CROSSSLOT Keys in request don't hash to the same slot"
+
+    /// Where a keyed command is served.
+    public enum Direction {
+        case here(GroupID)
+        /// The text of an error: MOVED, or why no node takes the command.
+        case refused(String)
+    }
+
+    /// - Parameters:
+    ///   - secure: whether to name TLS ports.
+    ///   - followerReads: whether the client has sent READONLY.
+    public static func direct(
+        _ request: Request, _ spec: CommandSpec, secure: Bool, followerReads: Bool,
+        _ router: borrowing Router, _ replicas: borrowing LocalReplicas,
+        _ context: borrowing NodeContext
+    ) -> Direction {
+        let (slot, isOne) = slot(of: request, spec)
+        guard let slot else {
+            // Pick a group that has the scripts and functions that the client loaded through this node.
+            for group in router.routes.ids.data
+            where replicas.leader(of: group, context) == context.id { return .here(group) }
+            return .here(groupsAsked(router, replicas, context)[0])
+        }
+        guard isOne || context.configuration.crossSlot else { return .refused("\(crossSlot)") }
+        let group = context.cluster.group(of: slot)
+        let readsHere =
+            followerReads && spec.flags.contains(.readonly)
+            && replicas.contains(group) && !context.configuration.witness
+        if !readsHere, let leader = replicas.leader(of: group, context), leader != context.id,
+            isNamed(leader, context)
+        {
+            return .refused(redirect(slot, to: leader, secure: secure, context))
+        }
+        if let refusal = refusalOfDatabase(request) { return .refused("\(refusal)") }
+        return .here(group)
+    }
+
+    /// The MOVED error with which a removed node redirects a client to one of the group's last known replicas. Nil if
+    /// it knows none, as after a restart.
+    public static func lastRedirect(
+        of request: Request, _ spec: CommandSpec, secure: Bool, _ router: borrowing Router,
+        _ replicas: borrowing LocalReplicas, _ context: borrowing NodeContext
+    ) -> String? {
+        guard context.cluster.isExpelled, router.hasDataGroups, let slot = slot(of: request, spec).0
+        else {
+            return nil
+        }
+        for node in replicas.holders(of: context.cluster.group(of: slot), context)
+        where node != context.id && address(of: node, secure: secure, context).port != 0 {
+            return redirect(slot, to: node, secure: secure, context)
+        }
+        return nil
+    }
+
+    private static func redirect(
+        _ slot: HashSlot, to node: NodeID, secure: Bool, _ context: borrowing NodeContext
+    ) -> String {
+        let address = Self.address(of: node, secure: secure, context)
+        return
+            "MOVED \(slot.raw) \(address.endpoint(context.configuration.preferredEndpoint)):\(address.port)"
+    }
+
+    /// The slot of the first key, and whether all keys are in it.
+    public static func slot(of request: Request, _ spec: CommandSpec) -> (HashSlot?, isOne: Bool) {
+        var first: HashSlot?
+        var isOne = true
+        spec.keys.forEachKey(of: request) { position in
+            let slot = HashSlot.of(key: request[position])
+            if first == nil { first = slot }
+            if first != slot { isOne = false }
+        }
+        return (first, isOne)
+    }
+
+    // MARK: Databases
+
+    public static let noSelect = "ERR SELECT is not allowed in cluster mode"
+
+    public static let noSwap = "ERR SWAPDB is not allowed in cluster mode"
+
+    /// As in Redis Cluster, there is only database 0.
+    private static func refusalOfDatabase(_ request: Request) -> StaticString? {
+        if request.matches(0, "move") { return "ERR MOVE is not allowed in cluster mode" }
+        guard request.matches(0, "copy") else { return nil }
+        for position in 3..<max(3, request.count - 1)
+        where request.matches(position, "db")
+            && (1..<16).contains(request.integer(at: position + 1) ?? 0)
+        {
+            return "ERR Copying to another database is not allowed in cluster mode"
+        }
+        return nil
+    }
+
+    /// Whether a node is a valid redirect target: it is this node, or is linked and has a redirect port.
+    static func isNamed(_ node: NodeID, _ context: borrowing NodeContext) -> Bool {
+        node == context.id
+            || context.cluster.isLinked(node)
+                && (context.cluster.hello(of: node)?.redirects.port ?? 0) != 0
+    }
+
+    /// The address at which clients reach a node, with missing fields filled in from the map where possible.
+    static func address(of node: NodeID, secure: Bool, _ context: borrowing NodeContext)
+        -> RedirectAddress
+    {
+        var address =
+            node == context.id
+            ? context.ownRedirects : context.cluster.hello(of: node)?.redirects ?? RedirectAddress()
+        if secure, address.tlsPort != 0 { address.port = address.tlsPort }
+        let member = context.map?.member(node.raw)
+        // A wildcard address is useless to clients.
+        if address.ip.isEmpty, let host = member?.host, host != "0.0.0.0", host != "::" {
+            address.ip = host
+        }
+        if address.busPort == 0 {
+            address.busPort = member?.peerPort ?? UInt16(context.configuration.peerPort)
+        }
+        return address
+    }
+
+    /// The node advertised as a group's master. All nodes agree once their views converge. If the leader is not a valid
+    /// redirect target, it is a node that forwards or waits.
+    static func master(
+        of group: GroupID, _ replicas: borrowing LocalReplicas, _ context: borrowing NodeContext
+    ) -> NodeID {
+        if let leader = replicas.leader(of: group, context), isNamed(leader, context) {
+            return leader
+        }
+        for node in replicas.holders(of: group, context) where isNamed(node, context) {
+            return node
+        }
+        return context.id
+    }
+
+    /// The target groups of a whole-keyspace or script command. Clients query every master, so each master serves only its
+    /// own groups, and a replica its master's. If there are none, these are all groups.
+    public static func groupsAsked(
+        _ router: borrowing Router, _ replicas: borrowing LocalReplicas,
+        _ context: borrowing NodeContext
+    ) -> [GroupID] {
+        let own = ClusterTopology(replicas, context).master.groups
+        return own.isEmpty ? Array(router.routes.ids.data) : own
+    }
+}
+
+extension RedirectAddress {
+    /// The host that clients are told to use.
+    func endpoint(_ type: EndpointType) -> String {
+        switch type {
+        case .ip: ip
+        case .hostname: hostname.isEmpty ? "?" : hostname
+        case .unknown: ""
+        }
+    }
+}

@@ -1,0 +1,96 @@
+internal import Cluster
+internal import Configuration
+public import NodeCore
+internal import Raft
+
+/// The cluster as Redis's Sentinels would describe it: one master, and the other nodes as its replicas.
+///
+/// Any node would do as master, since all of them serve reads and writes. The leader of the first data group is chosen
+/// because it replies fastest and all nodes agree on it. While it is unreachable, each node names itself.
+public struct SentinelView {
+    struct Place: Equatable {
+        var id: String
+        var host: String
+        var port: Int
+        var isUp: Bool
+    }
+
+    let name: String
+    /// The position in `places`.
+    private let masterAt: Int
+    private let ownAt: Int
+    private let places: [Place]
+
+    /// Nil while the node belongs to no cluster.
+    ///
+    /// - Parameter secure: whether to name TLS ports.
+    public init?(
+        secure: Bool, _ replicas: borrowing LocalReplicas, _ context: borrowing NodeContext
+    ) {
+        guard let map = context.map,
+            let own = map.members.firstIndex(where: { $0.id == context.id.raw })
+        else { return nil }
+        name = context.configuration.sentinelMasterName
+        places = map.members.map {
+            Place(
+                id: PublicID.id(of: $0, map), host: $0.host,
+                port: context.clientPort(of: $0, secure: secure), isUp: context.isLinked(to: $0))
+        }
+        ownAt = own
+        let leader = map.groups.map(\.id).min().flatMap {
+            replicas.leader(of: GroupID($0), context)
+        }
+        let leaderAt = map.members.firstIndex { $0.id == leader?.raw }
+        masterAt = leaderAt.flatMap { [places] in places[$0].isUp ? $0 : nil } ?? own
+    }
+
+    var master: Place { places[masterAt] }
+    var own: Place { places[ownAt] }
+    var replicas: [Place] { others(than: masterAt) }
+    var sentinels: [Place] { others(than: ownAt) }
+    var usable: Int { places.count { $0.isUp } }
+    var majority: Int { places.count / 2 + 1 }
+
+    private func others(than position: Int) -> [Place] {
+        places.indices.filter { $0 != position }.map { places[$0] }
+    }
+
+    /// The fields that Sentinel reports for every kind of server.
+    private static func facts(_ name: String, _ place: Place, _ kind: String)
+        -> [(String, String)]
+    {
+        let silence = place.isUp ? "0" : "\(downAfter)"
+        return [
+            ("name", name), ("ip", place.host), ("port", "\(place.port)"), ("runid", place.id),
+            ("flags", place.isUp ? kind : "s_down,\(kind),disconnected"),
+            ("link-pending-commands", "0"), ("link-refcount", "1"), ("last-ping-sent", "0"),
+            ("last-ok-ping-reply", silence), ("last-ping-reply", silence),
+            ("down-after-milliseconds", "\(downAfter)"),
+        ]
+    }
+    private static let downAfter = 1000
+
+    var masterFacts: [(String, String)] {
+        Self.facts(name, master, "master") + [
+            ("info-refresh", "0"), ("role-reported", "master"), ("role-reported-time", "0"),
+            ("config-epoch", "0"), ("num-slaves", "\(replicas.count)"),
+            ("num-other-sentinels", "\(sentinels.count)"), ("quorum", "\(majority)"),
+            ("failover-timeout", "10000"), ("parallel-syncs", "1"),
+        ]
+    }
+
+    func replicaFacts(_ place: Place) -> [(String, String)] {
+        Self.facts("\(place.host):\(place.port)", place, "slave") + [
+            ("info-refresh", "0"), ("role-reported", "slave"), ("role-reported-time", "0"),
+            ("master-link-down-time", "0"), ("master-link-status", place.isUp ? "ok" : "err"),
+            ("master-host", master.host), ("master-port", "\(master.port)"),
+            ("slave-priority", "100"), ("slave-repl-offset", "0"), ("replica-announced", "1"),
+        ]
+    }
+
+    func sentinelFacts(_ place: Place) -> [(String, String)] {
+        Self.facts(place.id, place, "sentinel") + [
+            ("last-hello-message", "0"), ("voted-leader", "?"), ("voted-leader-epoch", "0"),
+        ]
+    }
+}

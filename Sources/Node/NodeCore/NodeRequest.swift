@@ -1,0 +1,48 @@
+internal import Bytes
+internal import Commands
+public import RESP
+
+/// The arguments of a command about the connection or the node. They are copied, because these
+/// commands are rare and may access all of the engine.
+public struct NodeRequest {
+    public let arguments: [[UInt8]]
+
+    public init(_ request: Request) { arguments = request.copied }
+
+    public init(arguments: [[UInt8]]) { self.arguments = arguments }
+
+    public init(words: [String]) { arguments = words.map { Array($0.utf8) } }
+
+    public var count: Int { arguments.count }
+
+    public func text(_ position: Int) -> String {
+        String(decoding: arguments[position], as: UTF8.self)
+    }
+
+    /// The argument with ASCII letters in lower case, for comparisons with names. Unicode's rules would turn the Kelvin sign
+    /// into `k`, and so find keywords where the permission check has found none.
+    public func word(_ position: Int) -> String {
+        String(
+            decoding: arguments[position].map { (0x41...0x5A).contains($0) ? $0 | 0x20 : $0 },
+            as: UTF8.self)
+    }
+
+    /// The argument as Redis prints it in errors: up to the first zero byte.
+    public func shown(_ position: Int) -> String {
+        let argument = arguments[position]
+        return CommandTable.printed(argument.span).text
+    }
+
+    public func integer(_ position: Int) -> Int64? {
+        let argument = arguments[position]
+        return IntegerText.parse(argument.span)
+    }
+}
+
+extension ReplyWriter {
+    /// Writes the reply to a HELP subcommand.
+    public mutating func help(_ lines: [String]) {
+        array(lines.count)
+        for line in lines { simple(Array(line.utf8).span) }
+    }
+}
