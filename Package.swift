@@ -48,8 +48,19 @@ func library(_ path: String, _ dependencies: Dependencies, settings: [SwiftSetti
         swiftSettings: common + settings)
 }
 
-func program(_ name: String, at path: String, _ dependencies: Dependencies) -> Target {
-    .executableTarget(name: name, dependencies: dependencies, path: path, swiftSettings: common)
+/// Links the Swift runtime into a program. With `--static-swift-stdlib`, tests could not share the build.
+let staticRuntime: LinkerSetting = .unsafeFlags(
+    [
+        "-static-stdlib", "-lCoreFoundation", "-l_FoundationICU", "-l_FoundationCShims",
+        "-l_FoundationCollections", "-lswiftSynchronization",
+    ], .when(platforms: [.linux], configuration: .release))
+
+func program(
+    _ name: String, at path: String, _ dependencies: Dependencies, settings: [SwiftSetting] = common
+) -> Target {
+    .executableTarget(
+        name: name, dependencies: dependencies, path: path, swiftSettings: settings,
+        linkerSettings: [staticRuntime])
 }
 
 func system(_ name: String, _ pkgConfig: String, debian: String) -> Target {
@@ -219,16 +230,15 @@ let targets: [Target] = [
             "Configuration", "Cryptography", "RESP", "Bytes", "Administration", "JSONValue",
             arguments,
         ]),
-    .executableTarget(
-        name: "skein-gateway",
-        dependencies: [
+    program(
+        "skein-gateway", at: "Sources/Programs/skein-gateway",
+        [
             "Skein", "Administration", "JSONValue", "CConsole", tracing,
             .product(name: "NIOHTTP1", package: "swift-nio"), hummingbird,
             .product(name: "NIOSSL", package: "swift-nio-ssl"),
             "COpenSSL", arguments,
         ],
-        path: "Sources/Programs/skein-gateway",
-        swiftSettings: [
+        settings: [
             .enableUpcomingFeature("ExistentialAny"),
             .enableUpcomingFeature("InternalImportsByDefault"),
         ]),

@@ -84,7 +84,7 @@ tell_commit() {
 # rest. Programs and tests share them, so nothing is compiled twice and the tests run the binaries that users get.
 # The compiler spends a seventh of its time in malloc, and less with mimalloc.
 fast="env LD_PRELOAD=libmimalloc.so MIMALLOC_LARGE_OS_PAGES=1"
-release="-c release --static-swift-stdlib -debug-info-format none"
+release="-c release -debug-info-format none"
 # Line tables are enough for backtraces and profiles. Full debug information makes the build much slower.
 build_store() { SKEIN_ONLY=Store $fast swift build --package-path "$root" $release -Xswiftc -gline-tables-only "$@"; }
 build_nio() { SKEIN_ONLY=NIO $fast swift build --package-path "$root" --scratch-path "$root/.build/nio" $release "$@"; }
