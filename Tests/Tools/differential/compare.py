@@ -7,6 +7,7 @@ import math
 import re
 
 from ..resp import is_error
+from . import values
 
 
 class Mismatch(Exception):
@@ -230,7 +231,10 @@ def flat(reply):
 
 
 def same_encoding(argv, expected, got):
-    """Redis keeps the encoding for fields that expire when none does any more, and Skein calls no list a listpack."""
+    """Redis keeps the encoding for fields that expire when none does any more, and Skein calls no list a listpack.
+    A string that was copied from another group has the most compact encoding."""
+    if values.has_groups and expected == b"$raw" and got in (b"$embstr", b"$int"):
+        return True
     return (expected, got) in ((b"$listpackex", b"$listpack"), (b"$listpack", b"$quicklist"))
 
 
