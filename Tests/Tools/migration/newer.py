@@ -5,6 +5,7 @@ import random
 import shlex
 import time
 
+from ..differential.compare import without_advice
 from ..resp import encoded
 from ..trials import same, trial, wait
 from .support import with_references
@@ -16,7 +17,7 @@ def compare(site, reference, commands, *directives, resp=2, normalize=lambda wor
         replies = []
         for client in ours, theirs:
             client.connection.send(encoded(*shlex.split(line)))
-            replies.append(normalize(line.split(), client.connection.reply()))
+            replies.append(without_advice(normalize(line.split(), client.connection.reply())))
         same(*replies, "%s, after %s" % (line, commands[max(0, at - 6):at]))
 
 
