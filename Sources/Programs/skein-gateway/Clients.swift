@@ -191,7 +191,7 @@ final class Clients: Service, Sendable {
         {
             // As on the node's TLS port, a certificate that names no user is no login.
             return try await pair(for: .anonymous)
-        } catch SkeinError.refused(let error) where error.message.hasPrefix("invalid username") {
+        } catch SkeinError.refused(let error) where error.message.hasPrefix("WRONGPASS invalid") {
             cache.withLockedValue { $0.noteRefusal(of: key) }
             throw SkeinError.refused(error)
         }

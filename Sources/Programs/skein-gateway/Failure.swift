@@ -66,10 +66,8 @@ extension Failure {
         case .refused(let error):
             switch error.code {
             case "NOAUTH", "WRONGPASS": self.init(unauthorized: error.message)
-            case "NOPERM" where AdminError(reply: "NOPERM " + error.message).kind == .unavailable:
-                self.init(.serviceUnavailable, error.message)
             case "READONLY": self.init(.serviceUnavailable, error.message)
-            case "NOPERM": self.init(.forbidden, error.message)
+            case "NOPERM": self.init(AdminError(reply: error.message))
             case "WRONGTYPE": self.init(.conflict, error.message)
             case "OOM", "MISCONF": self.init(.insufficientStorage, error.message)
             default: self.init(.badRequest, error.message)

@@ -82,7 +82,8 @@ def moves(site):
     events = listed(cluster.base)["events"]
     same(fields(events, "removed", "group"), [])
     same(fields(events, "flushed", "keys"), [["20"]])
-    same(fields(events, "change-requested", "command", "arguments"), [["skein.drain", "2 ON"]])
+    drained = next(node["id"] for node in api("nodes")["nodes"] if node["name"] == "n2")
+    same(fields(events, "change-requested", "command", "arguments"), [["skein.drain", drained + " ON"]])
     assert any(re.match(r"The replicas of group \d move to n1 ", event["message"]) for event in events), events
 
 
@@ -90,10 +91,10 @@ def moves(site):
 def outage(site):
     cluster = site.cluster(3, "initial-groups 2", "auto-split no", "loglevel warning")
     api, client = cluster.gateways[0], site.client(cluster.base)
-    follower = site.tool("events", "--follow", "--host", "127.0.0.1:%d" % cluster.base)
     client.many([["ACL", "SETUSER", 'a"addr=x\x1b', "on", ">hunter2", "~hunter2"], ["ACL", "SETUSER", "viewer", "on", ">v", "+@all", "-@admin"],
                  ["CONFIG", "SET", "maxclients", 500], ["CONFIG", "SET", "maxclients", "refused"],
                  ["CONFIG", "SET", "requirepass", "hunter2"], ["CONFIG", "SET", "requirepass", ""], ["ACL", "SETUSER", "default", "nopass"]])
+    follower = site.tool("events", "--follow", "--host", "127.0.0.1:%d" % cluster.base)
     api("PATCH settings", {"settings": {"maxclients": "600"}, "node": "n3"})
     api.change("POST groups/1/split")
     Gateway(api.port, "viewer:v")("events", status=403)

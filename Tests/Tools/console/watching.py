@@ -104,7 +104,8 @@ def failovers(site):
         wait(lambda: sum(map(len, list(watcher.values.values()))) >= sum(map(len, expected.values())) or watcher.others, "the watcher has caught up", seconds=60)
         same(watcher.others, [])
         same(watcher.values, expected)
-    assert roaming.connections > 2
+    # A gateway goes on serving its streams for some seconds after its node was killed, so only the pause is sure to end one.
+    assert roaming.connections > 1
     return "%d changes at %d a second, 3 leaders killed, 3 splits, %d connections" % (load.count, rate, roaming.connections)
 
 

@@ -107,8 +107,4 @@ def backup_of_groups_on_other_nodes(site):
 
 @trial
 def backups_go_to_a_local_directory(site):
-    node, = site.cluster(1, "http-port {http}", "backup-dir s3://bucket/skein")
-    node.serves_http()
-    for line in "POST backups", "GET backups":
-        result = call(node, line, None, None, None)
-        assert result.status == 409 and "local directory" in result.reply["error"], result
+    assert "backup-dir must be a local path" in site.node("n1", "http-port {http}", "backup-dir s3://bucket/skein").refusal()

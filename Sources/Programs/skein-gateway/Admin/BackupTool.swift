@@ -44,13 +44,6 @@ struct BackupTool: Sendable {
                     "this node has no backup-dir: set it in the configuration file, and restart the node"
                 )
             }
-            // `s3://bucket` would otherwise be a local folder named `s3:`.
-            guard directory.prefix(while: { $0 != "/" }).last != ":" else {
-                throw Failure(
-                    .conflict,
-                    "backup-dir must be a local directory, not a URL: copy backups to an object store afterwards"
-                )
-            }
             return directory
         }
     }
