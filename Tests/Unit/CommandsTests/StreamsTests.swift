@@ -231,14 +231,34 @@ import Testing
         run.context.keyspace.checkInvariants()
     }
 
+    @Test("entries that were trimmed unread do not count as lag") func lagAfterTrimming() {
+        replay(
+            #"""
+            xadd x 1 a b => $3 1-0
+            xadd x 2 a b => $3 2-0
+            xadd x 3 a b => $3 3-0
+            xadd x 4 a b => $3 4-0
+            xgroup create x g 0 => +OK
+            xreadgroup group g c count 1 streams x > => *1 *2 $1 x *1 *2 $3 1-0 *2 $1 a $1 b
+            xtrim x maxlen 2 => :2
+            xinfo groups x => *1 *12 $4 name $1 g $9 consumers :1 $7 pending :1 $17 last-delivered-id $3 1-0 $12 entries-read :1 $3 lag :2
+            xreadgroup group g c count 1 streams x > => *1 *2 $1 x *1 *2 $3 3-0 *2 $1 a $1 b
+            xinfo groups x => *1 *12 $4 name $1 g $9 consumers :1 $7 pending :2 $17 last-delivered-id $3 3-0 $12 entries-read :3 $3 lag :1
+            xtrim x maxlen 0 => :2
+            xinfo groups x => *1 *12 $4 name $1 g $9 consumers :1 $7 pending :2 $17 last-delivered-id $3 3-0 $12 entries-read :3 $3 lag :0
+            """#)
+    }
+
     /// Redis lets the counters wrap around.
     @Test func `counters at the edge, and ids that go back`() {
         replay(
             #"""
             xadd t 1-1 a b => $3 1-1
-            xgroup create t g 0 entriesread 9223372036854775807 => +OK
-            xreadgroup group g c streams t > => *1 *2 $1 t *1 *2 $3 1-1 *2 $1 a $1 b
-            xinfo groups t => *1 *12 $4 name $1 g $9 consumers :1 $7 pending :1 $17 last-delivered-id $3 1-1 $12 entries-read :-9223372036854775808 $3 lag :-9223372036854775807
+            xadd u 1-1 a b => $3 1-1
+            xadd u 2-1 a b => $3 2-1
+            xgroup create u g 1-1 entriesread 9223372036854775807 => +OK
+            xreadgroup group g c streams u > => *1 *2 $1 u *1 *2 $3 2-1 *2 $1 a $1 b
+            xinfo groups u => *1 *12 $4 name $1 g $9 consumers :1 $7 pending :1 $17 last-delivered-id $3 2-1 $12 entries-read :-9223372036854775808 $3 lag :-9223372036854775806
             xsetid t 1-1 entriesadded 9223372036854775807 => +OK
             xadd t 2-1 a b => $3 2-1
             xgroup create t h 0 => +OK

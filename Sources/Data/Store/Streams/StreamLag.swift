@@ -3,9 +3,9 @@
 // Redis's, because XINFO and DUMP expose the `entries-read` counter and XINFO the lag.
 
 extension StreamHead {
-    /// Whether XDEL may have removed entries from `id` on.
+    /// Whether entries from `id` on may have been trimmed or deleted.
     private func hasGaps(from id: StreamID) -> Bool {
-        count > 0 && maxDeletedID != .zero && max(id, firstID) <= maxDeletedID
+        id < firstID || maxDeletedID != .zero && id <= maxDeletedID
     }
 
     /// How many entries were added up to `id`; nil if that cannot be told.
@@ -19,7 +19,7 @@ extension StreamHead {
 
     /// How many entries the group has not read; nil if that cannot be told.
     public func lag(of group: StreamGroup) -> Int64? {
-        if entriesAdded == 0 { return 0 }
+        if count == 0 { return 0 }
         if let read = group.entriesRead, !hasGaps(from: group.lastID) {
             return entriesAdded &- read
         }
@@ -29,7 +29,7 @@ extension StreamHead {
     /// Takes note that a group has read the entry `id`.
     public func advance(_ group: inout StreamGroup, to id: StreamID) {
         guard id > group.lastID else { return }
-        if let read = group.entriesRead, !hasGaps(from: id) {
+        if let read = group.entriesRead, !hasGaps(from: group.lastID) {
             group.entriesRead = read &+ 1
         } else if entriesAdded != 0 {
             group.entriesRead = entriesAdded(upTo: id)
