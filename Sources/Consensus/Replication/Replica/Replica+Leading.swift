@@ -138,6 +138,13 @@ extension Replica {
         groups: Int, _ moment: Moment
     ) {
         invariant(isLeader, "only a leader proposes")
+        // With `if let`, the compiler would allocate a box for the entry in every turn.
+        func submit(_ kind: EntryKind, _ entry: borrowing ByteBuffer?) -> Bool {
+            switch entry {
+            case .some(let payload): propose(kind, payload.readable, moment)
+            case .none: false
+            }
+        }
         // Anything else would change what a script sees, or make it wait longer. Between two batches of scripts
         // there is time for it, because the second must wait for the log anyway.
         var isOpen = !isHeldByScripts
@@ -152,14 +159,11 @@ extension Replica {
                 if proposeRuns(moment) == .waiting, isHeldByScripts { proposeRuns(moment) }
             }
             proposer.proposeExpiry(moment, &core, &effects, state)
-            if let entry = evictor.nextEntry(by: eviction, moment, core, state, &random),
-                propose(.evict, entry.readable, moment)
-            {
+            if submit(.evict, evictor.nextEntry(by: eviction, moment, core, state, &random)) {
                 evictor.proposedIndex = core.lastIndex
             }
             if !isAlone, core.committedInTerm,
-                let entry = checker.nextEntry(groups: groups, now: moment.now, state),
-                propose(.consistencyCheck, entry.readable, moment)
+                submit(.consistencyCheck, checker.nextEntry(groups: groups, now: moment.now, state))
             {
                 checker.noteProposed()
             }
