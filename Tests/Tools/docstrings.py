@@ -4,7 +4,7 @@ name something that no longer exists."""
 import re
 
 COMMENT_OR_STRING = re.compile(r'//[^\n]*|/\*.*?\*/|(#+)".*?"\1|""".*?"""'
-                               r'|"(?:\\\((?:[^()\n]|\([^()\n]*\))*\)|\\.|[^"\\\n])*"', re.S)
+                               r'|"(?:\\\((?:[^()\n]|\((?:[^()\n]|\([^()\n]*\))*\))*\)|\\.|[^"\\\n])*"', re.S)
 
 # A docstring, and the declaration after it: up to its body, an empty line or the next comment.
 DOCUMENTED = re.compile(r"((?:^ *///.*\n)+)(?=((?:(?! *//).+\n)*))", re.M)

@@ -8,8 +8,8 @@ It matches brackets instead of parsing, which is enough for code that swift-form
 
 import re
 
-COMMENT_OR_STRING = re.compile(r'//[^\n]*|(#+)".*?"\1|""".*?"""'
-                               r'|"(?:\\\((?:[^()\n]|\((?:[^()\n]|\([^()\n]*\))*\))*\)|\\.|[^"\\\n])*"', re.S)
+from .docstrings import COMMENT_OR_STRING
+
 KEYWORD = re.compile(r"(?<![.\w])(struct|class|actor|enum|extension|protocol|func|init|deinit|subscript|var|let)\b")
 TYPES = ("struct", "class", "actor", "enum", "extension", "protocol")
 ACCESSORS = re.compile(r"\s*(@\w+(\([^)]*\))?\s+)*(\w+ )?(get|set|_read|_modify|willSet|didSet)\b[^{\n]*\{")
