@@ -235,8 +235,7 @@ public enum Outcome: Sendable, Equatable {
 }
 
 /// The code of a command. It writes exactly one reply.
-public typealias CommandHandler =
-    @Sendable (inout CommandContext, borrowing Request) -> Outcome
+public typealias CommandHandler = @Sendable (inout CommandContext, borrowing Request) -> Void
 
 /// Errors that several commands return, with the texts of redis-server 7.0.
 public enum ErrorText {

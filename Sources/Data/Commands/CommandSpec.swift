@@ -119,10 +119,10 @@ public struct CommandSpec: Sendable {
             context.keyspace.limits.expiry == .suspended && flags.contains(.readonly)
             && context.importID == 0
         if hides { (context.keyspace.limits.expiry, context.keepsDeadKeys) = (.lazy, true) }
-        let outcome = handler(&context, request)
+        handler(&context, request)
         if hides { (context.keyspace.limits.expiry, context.keepsDeadKeys) = (.suspended, false) }
         context.keyspace.endCommand()
-        guard context.pastDue || outcome == .needsTime else { return .done }
+        guard context.pastDue else { return .done }
         invariant(context.mode == .read, "a logged command asked for another time")
         context.reply.bytes.truncate(to: written)
         return .needsTime

@@ -15,35 +15,28 @@ public struct RunningFunction {
 
 /// The subcommands of FUNCTION that need no interpreter.
 public enum Functions {
-    @Sendable
-    static func flush(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func flush(_ context: inout CommandContext, _ request: borrowing Request) {
         guard request.count <= 3 else {
-            context.reply.error(
+            return context.reply.error(
                 "ERR unknown subcommand or wrong number of arguments for 'flush'. Try FUNCTION HELP."
             )
-            return .done
         }
         guard Scripts.isFlushMode(request) else {
-            context.reply.error("ERR FUNCTION FLUSH only supports SYNC|ASYNC option")
-            return .done
+            return context.reply.error("ERR FUNCTION FLUSH only supports SYNC|ASYNC option")
         }
         context.scripts.removeLibraries()
         context.reply.ok()
-        return .done
     }
 
-    @Sendable
-    static func delete(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func delete(_ context: inout CommandContext, _ request: borrowing Request) {
         if context.scripts.remove(library: request[2].copied) {
             context.reply.ok()
         } else {
             context.reply.error("ERR Library not found")
         }
-        return .done
     }
 
-    @Sendable
-    static func list(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func list(_ context: inout CommandContext, _ request: borrowing Request) {
         var withCode = false
         var pattern: [UInt8]?
         var position = 2
@@ -53,14 +46,13 @@ public enum Functions {
             } else if pattern == nil, request.matches(position, "libraryname") {
                 position += 1
                 guard position < request.count else {
-                    context.reply.error("ERR library name argument was not given")
-                    return .done
+                    return context.reply.error("ERR library name argument was not given")
                 }
                 pattern = request[position].copied
             } else {
                 let argument = String(decoding: request[position].copied, as: UTF8.self)
                 context.reply.error(text: "ERR Unknown argument \(argument)")
-                return .done
+                return
             }
             position += 1
         }
@@ -71,7 +63,6 @@ public enum Functions {
         }
         context.reply.array(shown.count)
         for library in shown { write(library, withCode: withCode, to: &context.reply) }
-        return .done
     }
 
     private static func write(
@@ -106,10 +97,8 @@ public enum Functions {
         reply.bulk(library.code.span)
     }
 
-    @Sendable
-    static func stats(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func stats(_ context: inout CommandContext, _ request: borrowing Request) {
         writeStats(nil, context.scripts, to: &context.reply)
-        return .done
     }
 
     /// The reply to FUNCTION STATS.
@@ -146,13 +135,11 @@ public enum Functions {
     //
     // In the format of Redis: (245 | code) ... | RDB version | CRC-64, see `DumpFormat`.
 
-    @Sendable
-    static func dump(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func dump(_ context: inout CommandContext, _ request: borrowing Request) {
         var writer = DumpWriter()
         let records = context.libraryRecords
         writer.append(raw: records.span)
         context.reply.bulk(writer.finish().readable)
-        return .done
     }
 
     /// What FUNCTION RESTORE is to do.

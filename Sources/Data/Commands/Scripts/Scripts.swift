@@ -4,41 +4,32 @@ internal import RESP
 /// The commands on scripts that need no interpreter. `Replication` executes the others on the leader.
 enum Scripts {
     /// What replicas do with a command that the leader should have run: nothing.
-    @Sendable
-    static func show(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func show(_ context: inout CommandContext, _ request: borrowing Request) {
         if let digest = SHA1(hex: request[2]), let body = context.scripts.body(of: digest) {
             context.reply.bulk(body.span)
         } else {
             context.reply.error("NOSCRIPT No matching script.")
         }
-        return .done
     }
 
-    @Sendable
-    static func notRun(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func notRun(_ context: inout CommandContext, _ request: borrowing Request) {
         context.reply.error("TRYAGAIN The script was not executed")
-        return .done
     }
 
-    @Sendable
-    static func exists(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func exists(_ context: inout CommandContext, _ request: borrowing Request) {
         context.reply.array(request.count - 2)
         for position in 2..<request.count {
             let digest = SHA1(hex: request[position])
             context.reply.integer(digest.map { context.scripts.contains($0) } == true ? 1 : 0)
         }
-        return .done
     }
 
-    @Sendable
-    static func flush(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func flush(_ context: inout CommandContext, _ request: borrowing Request) {
         guard isFlushMode(request) else {
-            context.reply.error("ERR SCRIPT FLUSH only support SYNC|ASYNC option")
-            return .done
+            return context.reply.error("ERR SCRIPT FLUSH only support SYNC|ASYNC option")
         }
         context.scripts.removeScripts()
         context.reply.ok()
-        return .done
     }
 
     /// Whether a flush has no option, or one that Redis knows. Here both mean the same.
@@ -48,14 +39,12 @@ enum Scripts {
     }
 
     /// The leader has killed the script, if there was one, when it received this command.
-    @Sendable
-    static func kill(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func kill(_ context: inout CommandContext, _ request: borrowing Request) {
         if context.hasKilledScript {
             context.hasKilledScript = false
             context.reply.ok()
         } else {
             context.reply.error("NOTBUSY No scripts in execution right now.")
         }
-        return .done
     }
 }

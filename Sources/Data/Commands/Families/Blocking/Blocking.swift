@@ -25,95 +25,81 @@ public struct BlockingAttempt: Sendable {
 /// the client must wait. Replicas then try again when one of the keys was written. In mode `.read`, a
 /// leader only learns whether there would be a reply.
 enum Blocking {
-    @Sendable
-    static func blpop(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func blpop(_ context: inout CommandContext, _ request: borrowing Request) {
         popOne(&context, request, .left)
     }
 
-    @Sendable
-    static func brpop(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func brpop(_ context: inout CommandContext, _ request: borrowing Request) {
         popOne(&context, request, .right)
     }
 
     private static func popOne(
         _ context: inout CommandContext, _ request: borrowing Request, _ end: Lists.End
-    ) -> Outcome {
+    ) {
         let last = request.count - 1
         guard let (position, handle) = context.first(request, 1..<last, .list, timeout: last)
-        else { return .done }
+        else { return }
         context.reply.array(2)
         context.reply.bulk(request[position])
         context.keyspace.list(handle).pop(end) { context.reply.bulk($0) }
         context.note(.list, end.popEvent, request[position])
         context.removeIfEmpty(handle, request[position])
-        return .done
     }
 
-    @Sendable
-    static func blmove(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func blmove(_ context: inout CommandContext, _ request: borrowing Request) {
         guard let from = Lists.End(request, 3), let to = Lists.End(request, 4) else {
-            context.reply.error(ErrorText.syntax)
-            return .done
+            return context.reply.error(ErrorText.syntax)
         }
-        return move(&context, request, from, to, timeout: 5)
+        move(&context, request, from, to, timeout: 5)
     }
 
-    @Sendable
-    static func brpoplpush(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome
-    {
+    static func brpoplpush(_ context: inout CommandContext, _ request: borrowing Request) {
         move(&context, request, .right, .left, timeout: 3)
     }
 
     private static func move(
         _ context: inout CommandContext, _ request: borrowing Request, _ from: Lists.End,
         _ to: Lists.End, timeout: Int
-    ) -> Outcome {
+    ) {
         guard context.first(request, 1..<2, .list, timeout: timeout, orElse: Missing.null) != nil
-        else { return .done }
-        return Lists.move(&context, request, from, to)
+        else { return }
+        Lists.move(&context, request, from, to)
     }
 
-    @Sendable
-    static func blmpop(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func blmpop(_ context: inout CommandContext, _ request: borrowing Request) {
         guard
             let arguments = MultiPop(&context, request, from: 2, end: { Lists.End($0, $1) }),
             let (position, handle) = context.first(request, arguments.keys, .list, timeout: 1)
-        else { return .done }
+        else { return }
         Lists.pop(&context, request, position, handle, arguments)
-        return .done
     }
 
-    @Sendable
-    static func bzpopmin(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func bzpopmin(_ context: inout CommandContext, _ request: borrowing Request) {
         popMember(&context, request, max: false)
     }
 
-    @Sendable
-    static func bzpopmax(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func bzpopmax(_ context: inout CommandContext, _ request: borrowing Request) {
         popMember(&context, request, max: true)
     }
 
     private static func popMember(
         _ context: inout CommandContext, _ request: borrowing Request, max: Bool
-    ) -> Outcome {
+    ) {
         let last = request.count - 1
         guard let (position, handle) = context.first(request, 1..<last, .sortedSet, timeout: last)
-        else { return .done }
+        else { return }
         context.reply.array(3)
         context.reply.bulk(request[position])
         context.pop(1, from: context.keyspace.sortedSet(handle), max: max, nested: false)
         context.note(.sortedSet, max ? "zpopmax" : "zpopmin", request[position])
         context.removeIfEmpty(handle, request[position])
-        return .done
     }
 
-    @Sendable
-    static func bzmpop(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func bzmpop(_ context: inout CommandContext, _ request: borrowing Request) {
         guard let arguments = MultiPop(&context, request, from: 2, end: SortedSets.isMax),
             let (position, handle) = context.first(request, arguments.keys, .sortedSet, timeout: 1)
-        else { return .done }
+        else { return }
         SortedSets.pop(&context, request, position, handle, arguments)
-        return .done
     }
 
     // MARK: Timeouts

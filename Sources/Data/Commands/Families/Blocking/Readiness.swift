@@ -14,8 +14,7 @@ enum Readiness {
             scope: .node(.health), tips: [.nondeterministicOutput]),
     ]
 
-    private static func ready(_ context: inout CommandContext, _: borrowing Request) -> Outcome {
+    private static func ready(_ context: inout CommandContext, _: borrowing Request) {
         context.reply.ok()
-        return .done
     }
 }

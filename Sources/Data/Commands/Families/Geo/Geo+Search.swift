@@ -4,61 +4,45 @@ internal import Store
 
 // GEOSEARCH, GEORADIUS and their variants.
 extension Geo {
-    @Sendable
-    static func georadius(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome
-    {
+    static func georadius(_ context: inout CommandContext, _ request: borrowing Request) {
         search(&context, request, GeoForm(kind: .radius, mayStore: true))
     }
 
-    @Sendable
-    static func georadiusRO(_ context: inout CommandContext, _ request: borrowing Request)
-        -> Outcome
-    {
+    static func georadiusRO(_ context: inout CommandContext, _ request: borrowing Request) {
         search(&context, request, GeoForm(kind: .radius, mayStore: false))
     }
 
-    @Sendable
-    static func georadiusbymember(_ context: inout CommandContext, _ request: borrowing Request)
-        -> Outcome
-    {
+    static func georadiusbymember(_ context: inout CommandContext, _ request: borrowing Request) {
         search(&context, request, GeoForm(kind: .radiusByMember, mayStore: true))
     }
 
-    @Sendable
-    static func georadiusbymemberRO(_ context: inout CommandContext, _ request: borrowing Request)
-        -> Outcome
-    {
+    static func georadiusbymemberRO(_ context: inout CommandContext, _ request: borrowing Request) {
         search(&context, request, GeoForm(kind: .radiusByMember, mayStore: false))
     }
 
-    @Sendable
-    static func geosearch(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome
-    {
+    static func geosearch(_ context: inout CommandContext, _ request: borrowing Request) {
         search(&context, request, GeoForm(kind: .search, mayStore: false))
     }
 
-    @Sendable
-    static func geosearchstore(_ context: inout CommandContext, _ request: borrowing Request)
-        -> Outcome
-    {
+    static func geosearchstore(_ context: inout CommandContext, _ request: borrowing Request) {
         search(&context, request, GeoForm(kind: .search, mayStore: true))
     }
 
     private static func search(
         _ context: inout CommandContext, _ request: borrowing Request, _ form: GeoForm
-    ) -> Outcome {
+    ) {
         var set: SortedSetValue?
         switch context.find(request[form.source], .sortedSet) {
         case .found(let handle): set = context.keyspace.sortedSet(handle)
         case .missing: break
-        case .refused: return .done
+        case .refused: return
         }
         guard let query = GeoQuery(&context, request, form, set),
             let hits = context.hits(query, set)
-        else { return .done }
+        else { return }
         guard let target = query.target else {
             context.replyHits(hits, query)
-            return .done
+            return
         }
         let result = SortedSetValue(order: context.keyspace.order)
         var meter = ResultMeter(context)
@@ -66,9 +50,9 @@ extension Geo {
             let score = query.storesDistance ? hit.distance / query.shape.unit : hit.score
             _ = result.set(hits.member(hit), score: score, limits: context.keyspace.limits)
         }
-        guard context.isComplete(meter) else { return .done }
+        guard context.isComplete(meter) else { return }
         if !result.isEmpty {
-            guard context.mayStore(result.logicalBytes, at: request[target]) else { return .done }
+            guard context.mayStore(result.logicalBytes, at: request[target]) else { return }
             context.noteIfNew(request[target])
             context.keyspace.set(request[target], in: context.database, to: result)
             context.note(
@@ -78,7 +62,6 @@ extension Geo {
             context.removeTarget(request[target])
         }
         context.reply.integer(Int64(result.count))
-        return .done
     }
 }
 

@@ -5,8 +5,7 @@ internal import Store
 /// The geo commands. Positions are members of sorted sets whose scores are cells of a map
 /// (`GeoCell`).
 enum Geo {
-    @Sendable
-    static func geoadd(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func geoadd(_ context: inout CommandContext, _ request: borrowing Request) {
         var (onlyNew, onlyOld, countsChanges) = (false, false, false)
         var start = 2
         while start < request.count {
@@ -22,18 +21,20 @@ enum Geo {
             start += 1
         }
         let arguments = request.count - start
-        guard arguments % 3 == 0, !(onlyNew && onlyOld) else { return context.syntaxError() }
+        guard arguments % 3 == 0, !(onlyNew && onlyOld) else {
+            return context.reply.error(ErrorText.syntax)
+        }
         var scores: [Double] = []
         for position in stride(from: start, to: request.count, by: 3) {
-            guard let point = context.geoPoint(request, position) else { return .done }
+            guard let point = context.geoPoint(request, position) else { return }
             scores.append(Double(GeoCell(containing: point).code))
         }
-        guard !scores.isEmpty else { return context.syntaxError() }
+        guard !scores.isEmpty else { return context.reply.error(ErrorText.syntax) }
         guard
             let set = onlyOld
                 ? context.sortedSet(request[1], orElse: Missing.zero)?.value
                 : context.sortedSetOrNew(request[1])
-        else { return .done }
+        else { return }
         var count = 0
         var isChanged = false
         for (index, score) in scores.enumerated() {
@@ -46,19 +47,17 @@ enum Geo {
         }
         if isChanged { context.note(.sortedSet, "zadd", request[1]) }
         context.reply.integer(Int64(count))
-        return .done
     }
 
-    @Sendable
-    static func geodist(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
-        guard request.count <= 5 else { return context.syntaxError() }
+    static func geodist(_ context: inout CommandContext, _ request: borrowing Request) {
+        guard request.count <= 5 else { return context.reply.error(ErrorText.syntax) }
         var unit = 1.0
         if request.count == 5 {
-            guard let given = context.geoUnit(request, 4) else { return .done }
+            guard let given = context.geoUnit(request, 4) else { return }
             unit = given
         }
         guard let set = context.sortedSet(request[1], orElse: Missing.null)?.value else {
-            return .done
+            return
         }
         if let one = set.score(of: request[2]), let other = set.score(of: request[3]) {
             let distance = GeoPoint(score: one).distance(to: GeoPoint(score: other))
@@ -66,18 +65,15 @@ enum Geo {
         } else {
             context.reply.null()
         }
-        return .done
     }
 
-    @Sendable
-    static func geopos(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func geopos(_ context: inout CommandContext, _ request: borrowing Request) {
         forEachScore(&context, request) { reply, score in
             if let score { reply.point(GeoPoint(score: score)) } else { reply.nullArray() }
         }
     }
 
-    @Sendable
-    static func geohash(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func geohash(_ context: inout CommandContext, _ request: borrowing Request) {
         forEachScore(&context, request) { reply, score in
             guard let score else { return reply.null() }
             // The usual geohash divides the whole globe, and not only up to 85 degrees.
@@ -99,18 +95,17 @@ enum Geo {
     private static func forEachScore(
         _ context: inout CommandContext, _ request: borrowing Request,
         _ body: (inout ReplyWriter, Double?) -> Void
-    ) -> Outcome {
+    ) {
         var set: SortedSetValue?
         switch context.find(request[1], .sortedSet) {
         case .found(let handle): set = context.keyspace.sortedSet(handle)
         case .missing: break
-        case .refused: return .done
+        case .refused: return
         }
         context.reply.array(request.count - 2)
         for position in 2..<request.count {
             body(&context.reply, set?.score(of: request[position]))
         }
-        return .done
     }
 }
 

@@ -4,35 +4,33 @@ internal import Store
 
 // HGETDEL, HGETEX and HSETEX.
 extension FieldExpiry {
-    @Sendable
-    static func hgetdel(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func hgetdel(_ context: inout CommandContext, _ request: borrowing Request) {
         let found = context.find(request[1], .hash)
-        if case .refused = found { return .done }
-        guard let fields = context.fields(request, from: 2) else { return .done }
-        return context.replyValues(request, fields, found) { changes, field, hash, _ in
+        if case .refused = found { return }
+        guard let fields = context.fields(request, from: 2) else { return }
+        context.replyValues(request, fields, found) { changes, field, hash, _ in
             changes.delete(field, of: hash)
         }
     }
 
-    @Sendable
-    static func hgetex(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func hgetex(_ context: inout CommandContext, _ request: borrowing Request) {
         let found = context.find(request[1], .hash)
-        if case .refused = found { return .done }
+        if case .refused = found { return }
         let option = FieldTimeOption(request, 2)
         var time: Int64?
         if let option {
             time = option.time(&context, request, 3, command: "hgetex")
-            if time == nil { return .done }
+            if time == nil { return }
         }
         let persists = option == nil && request.matches(2, "persist")
         let start = option != nil ? 4 : persists ? 3 : 2
         guard start + 1 < request.count else { return context.wrongArity("hgetex") }
-        guard let fields = context.fields(request, from: start) else { return .done }
+        guard let fields = context.fields(request, from: start) else { return }
         let isAdmitted = context.mayPin(found, until: time) { hash in
             fields.contains { hash.contains(request[$0]) }
         }
-        guard isAdmitted else { return .done }
-        return context.replyValues(request, fields, found) { changes, field, hash, now in
+        guard isAdmitted else { return }
+        context.replyValues(request, fields, found) { changes, field, hash, now in
             if let time {
                 _ = changes.expire(field, of: hash, at: time, now: now)
             } else if persists {
@@ -41,28 +39,26 @@ extension FieldExpiry {
         }
     }
 
-    @Sendable
-    static func hsetex(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
-        guard let options = SetFieldsOptions(&context, request) else { return .done }
+    static func hsetex(_ context: inout CommandContext, _ request: borrowing Request) {
+        guard let options = SetFieldsOptions(&context, request) else { return }
         let found = context.find(request[1], .hash)
         switch found {
-        case .refused: return .done
+        case .refused: return
         case .missing where options.existence == .all:
             context.reply.integer(0)
-            return .done
+            return
         case .missing: break
         case .found(let handle):
             let hash = context.keyspace.hash(handle)
             for position in options.fields where options.existence != .any {
                 guard hash.contains(request[position]) == (options.existence == .all) else {
-                    context.reply.integer(0)
-                    return .done
+                    return context.reply.integer(0)
                 }
             }
         }
         guard context.mayPin(found, until: options.time, setsAny: { _ in true }),
             let hash = context.hashOrNew(request[1])
-        else { return .done }
+        else { return }
         var changes = FieldChanges()
         for position in options.fields {
             _ = hash.set(
@@ -76,7 +72,6 @@ extension FieldExpiry {
         changes.note(request[1], &context)
         if let handle = context.find(request[1]) { context.removeIfEmpty(handle, request[1]) }
         context.reply.integer(1)
-        return .done
     }
 }
 
@@ -162,7 +157,7 @@ private struct SetFieldsOptions {
             position += 1
         }
         guard position + 3 < request.count else {
-            _ = context.wrongArity("hsetex")
+            context.wrongArity("hsetex")
             return nil
         }
         guard let count = IntegerText.parse(request[position + 1]), count > 0,
@@ -173,7 +168,7 @@ private struct SetFieldsOptions {
         }
         let first = position + 2
         guard (request.count - first) % 2 == 0, count == (request.count - first) / 2 else {
-            _ = context.wrongArity("hsetex")
+            context.wrongArity("hsetex")
             return nil
         }
         fields = stride(from: first, to: request.count, by: 2)
@@ -185,11 +180,11 @@ extension CommandContext {
     fileprivate mutating func replyValues(
         _ request: borrowing Request, _ fields: Range<Int>, _ found: Found,
         _ change: (inout FieldChanges, Span<UInt8>, HashValue, _ now: Int64) -> Void
-    ) -> Outcome {
+    ) {
         reply.array(fields.count)
         guard case .found(let handle) = found else {
             for _ in fields { reply.null() }
-            return .done
+            return
         }
         let hash = keyspace.hash(handle)
         var changes = FieldChanges()
@@ -201,6 +196,5 @@ extension CommandContext {
         }
         changes.note(request[1], &self)
         removeIfEmpty(handle, request[1])
-        return .done
     }
 }

@@ -5,34 +5,28 @@ internal import Store
 /// HEXPIRE and its relatives, as in Redis 8. `FieldExpiry+Values.swift` has the commands that also
 /// return or set values.
 enum FieldExpiry {
-    @Sendable
-    static func hexpire(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func hexpire(_ context: inout CommandContext, _ request: borrowing Request) {
         setTimes(&context, request, .seconds, isRelative: true, command: "hexpire")
     }
 
-    @Sendable
-    static func hpexpire(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func hpexpire(_ context: inout CommandContext, _ request: borrowing Request) {
         setTimes(&context, request, .milliseconds, isRelative: true, command: "hpexpire")
     }
 
-    @Sendable
-    static func hexpireat(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome
-    {
+    static func hexpireat(_ context: inout CommandContext, _ request: borrowing Request) {
         setTimes(&context, request, .seconds, isRelative: false, command: "hexpireat")
     }
 
-    @Sendable
-    static func hpexpireat(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome
-    {
+    static func hpexpireat(_ context: inout CommandContext, _ request: borrowing Request) {
         setTimes(&context, request, .milliseconds, isRelative: false, command: "hpexpireat")
     }
 
     private static func setTimes(
         _ context: inout CommandContext, _ request: borrowing Request, _ unit: ExpiryOption.Unit,
         isRelative: Bool, command: StaticString
-    ) -> Outcome {
+    ) {
         let found = context.find(request[1], .hash)
-        if case .refused = found { return .done }
+        if case .refused = found { return }
         let conditions = ExpireConditions.named(request, 3)
         guard
             let time = context.fieldTime(
@@ -40,13 +34,13 @@ enum FieldExpiry {
             let fields = context.fields(
                 request, from: conditions == nil ? 3 : 4,
                 noCount: "ERR Parameter `numFields` should be greater than 0")
-        else { return .done }
+        else { return }
         guard case .found(let handle) = found else { return context.replyToEach(fields, -2) }
         let hash = context.keyspace.hash(handle)
         let isAdmitted = context.mayPin(found, until: time) { hash in
             (conditions?.allow(nil, time) ?? true) && fields.contains { hash.contains(request[$0]) }
         }
-        guard isAdmitted else { return .done }
+        guard isAdmitted else { return }
         var changes = FieldChanges()
         context.reply.array(fields.count)
         for position in fields {
@@ -64,43 +58,33 @@ enum FieldExpiry {
         }
         changes.note(request[1], &context)
         context.removeIfEmpty(handle, request[1])
-        return .done
     }
 
-    @Sendable
-    static func httl(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func httl(_ context: inout CommandContext, _ request: borrowing Request) {
         context.replyTimes(request) { seconds($0 - $1) }
     }
 
-    @Sendable
-    static func hpttl(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func hpttl(_ context: inout CommandContext, _ request: borrowing Request) {
         context.replyTimes(request) { $0 - $1 }
     }
 
-    @Sendable
-    static func hexpiretime(_ context: inout CommandContext, _ request: borrowing Request)
-        -> Outcome
-    {
+    static func hexpiretime(_ context: inout CommandContext, _ request: borrowing Request) {
         let ahead = context.keyspace.ahead
-        return context.replyTimes(request) { time, _ in seconds(time - ahead) }
+        context.replyTimes(request) { time, _ in seconds(time - ahead) }
     }
 
-    @Sendable
-    static func hpexpiretime(_ context: inout CommandContext, _ request: borrowing Request)
-        -> Outcome
-    {
+    static func hpexpiretime(_ context: inout CommandContext, _ request: borrowing Request) {
         let ahead = context.keyspace.ahead
-        return context.replyTimes(request) { time, _ in time - ahead }
+        context.replyTimes(request) { time, _ in time - ahead }
     }
 
     /// Rounded up, unlike the times of keys.
     private static func seconds(_ milliseconds: Int64) -> Int64 { (milliseconds + 999) / 1000 }
 
-    @Sendable
-    static func hpersist(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func hpersist(_ context: inout CommandContext, _ request: borrowing Request) {
         let found = context.find(request[1], .hash)
-        if case .refused = found { return .done }
-        guard let fields = context.fields(request, from: 2) else { return .done }
+        if case .refused = found { return }
+        guard let fields = context.fields(request, from: 2) else { return }
         guard case .found(let handle) = found else { return context.replyToEach(fields, -2) }
         let hash = context.keyspace.hash(handle)
         var changes = FieldChanges()
@@ -113,7 +97,6 @@ enum FieldExpiry {
             }
         }
         changes.note(request[1], &context)
-        return .done
     }
 }
 
@@ -209,20 +192,19 @@ extension CommandContext {
     }
 
     /// Replies with the same number for each field, because there is no key.
-    fileprivate mutating func replyToEach(_ fields: Range<Int>, _ number: Int64) -> Outcome {
+    fileprivate mutating func replyToEach(_ fields: Range<Int>, _ number: Int64) {
         reply.array(fields.count)
         for _ in fields { reply.integer(number) }
-        return .done
     }
 
     /// Replies with `form(time, now)` for each field's time, -1 if it has none, -2 if there is no
     /// such field.
     fileprivate mutating func replyTimes(
         _ request: borrowing Request, _ form: (Int64, Int64) -> Int64
-    ) -> Outcome {
+    ) {
         let found = find(request[1], .hash)
-        if case .refused = found { return .done }
-        guard let fields = fields(request, from: 2) else { return .done }
+        if case .refused = found { return }
+        guard let fields = fields(request, from: 2) else { return }
         guard case .found(let handle) = found else { return replyToEach(fields, -2) }
         let hash = keyspace.hash(handle)
         reply.array(fields.count)
@@ -233,6 +215,5 @@ extension CommandContext {
                 reply.integer(hash.time(of: request[position]).map { form($0, min($0, now)) } ?? -1)
             }
         }
-        return .done
     }
 }

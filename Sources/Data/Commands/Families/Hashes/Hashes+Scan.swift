@@ -4,13 +4,12 @@ internal import Store
 
 // Iteration over a hash, and random fields.
 extension Hashes {
-    @Sendable
-    static func hscan(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func hscan(_ context: inout CommandContext, _ request: borrowing Request) {
         guard let cursor = context.scanCursor(request),
             let hash = context.hash(request[1], orElse: Missing.emptyScan)?.value,
             let options = ScanOptions(
                 parsing: request, from: 3, takesType: false, takesNoValues: true, &context)
-        else { return .done }
+        else { return }
         context.replyScan(options, of: hash.count) { context, options in
             var written = 0
             let next = hash.scan(from: cursor, wanted: options.count) { field, value in
@@ -21,28 +20,24 @@ extension Hashes {
             }
             return (next, written)
         }
-        return .done
     }
 
-    @Sendable
-    static func hrandfield(_ context: inout CommandContext, _ request: borrowing Request)
-        -> Outcome
-    {
+    static func hrandfield(_ context: inout CommandContext, _ request: borrowing Request) {
         guard request.count > 2 else {
             guard let hash = context.hash(request[1], orElse: Missing.null)?.value else {
-                return .done
+                return
             }
             let rank = hash.randomRank(&context.random)
             hash.withEntry(at: rank) { field, _ in
                 context.reply.bulk(field)
             }
-            return .done
+            return
         }
-        guard let picks = PairPicks(&context, request, option: "withvalues") else { return .done }
+        guard let picks = PairPicks(&context, request, option: "withvalues") else { return }
         guard let hash = context.hash(request[1], orElse: Missing.emptyArray)?.value else {
-            return .done
+            return
         }
-        guard context.mayLookAt(hash.dueCount) else { return .done }
+        guard context.mayLookAt(hash.dueCount) else { return }
         let due = hash.dueRanks()
         picks.reply(&context, of: hash.count) { context, rank in
             hash.withEntry(at: rank, skipping: due) { field, value in
@@ -50,7 +45,6 @@ extension Hashes {
                 if picks.withSecond { context.reply.bulk(value) }
             }
         }
-        return .done
     }
 }
 

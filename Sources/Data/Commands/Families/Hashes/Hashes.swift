@@ -5,19 +5,15 @@ internal import Store
 /// The hash commands for single fields and whole hashes. `Hashes+Numbers.swift` has the arithmetic,
 /// `Hashes+Scan.swift` the iteration and random picks, and `FieldExpiry.swift` fields that expire.
 enum Hashes {
-    @Sendable
-    static func hset(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func hset(_ context: inout CommandContext, _ request: borrowing Request) {
         guard request.count % 2 == 0 else { return context.wrongArity("hset") }
-        guard let added = setAll(&context, request) else { return .done }
+        guard let added = setAll(&context, request) else { return }
         context.reply.integer(added)
-        return .done
     }
 
-    @Sendable
-    static func hmset(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func hmset(_ context: inout CommandContext, _ request: borrowing Request) {
         guard request.count % 2 == 0 else { return context.wrongArity("hmset") }
         if setAll(&context, request) != nil { context.reply.ok() }
-        return .done
     }
 
     /// Returns the number of new fields; nil if the key has another type.
@@ -35,33 +31,28 @@ enum Hashes {
         return added
     }
 
-    @Sendable
-    static func hsetnx(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
-        guard let hash = context.hashOrNew(request[1]) else { return .done }
+    static func hsetnx(_ context: inout CommandContext, _ request: borrowing Request) {
+        guard let hash = context.hashOrNew(request[1]) else { return }
         let isNew = !hash.contains(request[2])
         if isNew { _ = hash.set(request[2], request[3], limits: context.keyspace.limits) }
         if isNew { context.note(.hash, "hset", request[1]) }
         context.reply.integer(isNew ? 1 : 0)
-        return .done
     }
 
-    @Sendable
-    static func hget(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func hget(_ context: inout CommandContext, _ request: borrowing Request) {
         guard let hash = context.hash(request, fields: 2..<3, orElse: Missing.null) else {
-            return .done
+            return
         }
         context.replyValue(of: request[2], in: hash)
-        return .done
     }
 
-    @Sendable
-    static func hmget(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func hmget(_ context: inout CommandContext, _ request: borrowing Request) {
         var hash = context.hashWithoutPastDue(request, fields: 2..<request.count)
         if hash == nil {
             switch context.find(request[1], .hash) {
             case .found(let handle): hash = context.keyspace.hash(handle)
             case .missing: break
-            case .refused: return .done
+            case .refused: return
             }
         }
         context.reply.array(request.count - 2)
@@ -72,77 +63,63 @@ enum Hashes {
                 context.reply.null()
             }
         }
-        return .done
     }
 
-    @Sendable
-    static func hdel(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func hdel(_ context: inout CommandContext, _ request: borrowing Request) {
         guard let (handle, hash) = context.hash(request[1], orElse: Missing.zero) else {
-            return .done
+            return
         }
         var removed: Int64 = 0
         for position in 2..<request.count where hash.remove(request[position]) { removed += 1 }
         if removed > 0 { context.note(.hash, "hdel", request[1]) }
         context.removeIfEmpty(handle, request[1])
         context.reply.integer(removed)
-        return .done
     }
 
-    @Sendable
-    static func hlen(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
-        guard let hash = context.hash(request[1], orElse: Missing.zero)?.value else { return .done }
+    static func hlen(_ context: inout CommandContext, _ request: borrowing Request) {
+        guard let hash = context.hash(request[1], orElse: Missing.zero)?.value else { return }
         context.reply.integer(Int64(hash.count))
-        return .done
     }
 
-    @Sendable
-    static func hstrlen(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func hstrlen(_ context: inout CommandContext, _ request: borrowing Request) {
         guard let hash = context.hash(request, fields: 2..<3, orElse: Missing.zero) else {
-            return .done
+            return
         }
         context.reply.integer(Int64(hash.withValue(of: request[2]) { $0.count } ?? 0))
-        return .done
     }
 
-    @Sendable
-    static func hexists(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func hexists(_ context: inout CommandContext, _ request: borrowing Request) {
         guard let hash = context.hash(request, fields: 2..<3, orElse: Missing.zero) else {
-            return .done
+            return
         }
         context.reply.integer(hash.contains(request[2]) ? 1 : 0)
-        return .done
     }
 
-    @Sendable
-    static func hkeys(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func hkeys(_ context: inout CommandContext, _ request: borrowing Request) {
         guard let hash = context.hash(request[1], orElse: Missing.emptyArray)?.value else {
-            return .done
+            return
         }
         context.reply.array(hash.count)
         hash.forEach { field, _ in
             context.reply.bulk(field)
             return !context.reply.isCut
         }
-        return .done
     }
 
-    @Sendable
-    static func hvals(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func hvals(_ context: inout CommandContext, _ request: borrowing Request) {
         guard let hash = context.hash(request[1], orElse: Missing.emptyArray)?.value else {
-            return .done
+            return
         }
         context.reply.array(hash.count)
         hash.forEach { _, value in
             context.reply.bulk(value)
             return !context.reply.isCut
         }
-        return .done
     }
 
-    @Sendable
-    static func hgetall(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func hgetall(_ context: inout CommandContext, _ request: borrowing Request) {
         guard let hash = context.hash(request[1], orElse: Missing.emptyMap)?.value else {
-            return .done
+            return
         }
         context.reply.map(hash.count)
         hash.forEach { field, value in
@@ -150,7 +127,6 @@ enum Hashes {
             context.reply.bulk(value)
             return !context.reply.isCut
         }
-        return .done
     }
 }
 

@@ -3,24 +3,19 @@ internal import Store
 
 /// Commands that set, return and remove the expiry of keys.
 enum Expiry {
-    @Sendable
-    static func expire(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func expire(_ context: inout CommandContext, _ request: borrowing Request) {
         setExpiry(&context, request, .seconds, isRelative: true, command: "expire")
     }
 
-    @Sendable
-    static func pexpire(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func pexpire(_ context: inout CommandContext, _ request: borrowing Request) {
         setExpiry(&context, request, .milliseconds, isRelative: true, command: "pexpire")
     }
 
-    @Sendable
-    static func expireat(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func expireat(_ context: inout CommandContext, _ request: borrowing Request) {
         setExpiry(&context, request, .seconds, isRelative: false, command: "expireat")
     }
 
-    @Sendable
-    static func pexpireat(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome
-    {
+    static func pexpireat(_ context: inout CommandContext, _ request: borrowing Request) {
         setExpiry(&context, request, .milliseconds, isRelative: false, command: "pexpireat")
     }
 
@@ -28,25 +23,23 @@ enum Expiry {
     private static func setExpiry(
         _ context: inout CommandContext, _ request: borrowing Request, _ unit: ExpiryOption.Unit,
         isRelative: Bool, command: StaticString
-    ) -> Outcome {
-        guard let conditions = context.expireConditions(request) else { return .done }
-        guard let number = context.integer(request, 2) else { return .done }
+    ) {
+        guard let conditions = context.expireConditions(request) else { return }
+        guard let number = context.integer(request, 2) else { return }
         guard
             let time = ExpiryOption.milliseconds(
                 number, unit, since: isRelative ? context.now : context.keyspace.ahead)
         else {
             ExpiryOption.writeInvalid(&context, command)
-            return .done
+            return
         }
         guard let handle = context.find(request[1]),
             conditions.allow(context.keyspace.expiry(of: handle), time)
         else {
-            context.reply.integer(0)
-            return .done
+            return context.reply.integer(0)
         }
         context.expire(handle, request[1], at: time)
         context.reply.integer(1)
-        return .done
     }
 
     /// Milliseconds rounded to the nearest second, half up; cannot overflow.
@@ -54,29 +47,22 @@ enum Expiry {
         milliseconds / 1000 + (milliseconds % 1000 >= 500 ? 1 : 0)
     }
 
-    @Sendable
-    static func ttl(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func ttl(_ context: inout CommandContext, _ request: borrowing Request) {
         context.replyExpiry(request[1]) { seconds($0 - $1) }
     }
 
-    @Sendable
-    static func pttl(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func pttl(_ context: inout CommandContext, _ request: borrowing Request) {
         context.replyExpiry(request[1]) { $0 - $1 }
     }
 
-    @Sendable
-    static func expiretime(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome
-    {
+    static func expiretime(_ context: inout CommandContext, _ request: borrowing Request) {
         let ahead = context.keyspace.ahead
-        return context.replyExpiry(request[1]) { time, _ in seconds(timeOfDay(time, ahead)) }
+        context.replyExpiry(request[1]) { time, _ in seconds(timeOfDay(time, ahead)) }
     }
 
-    @Sendable
-    static func pexpiretime(_ context: inout CommandContext, _ request: borrowing Request)
-        -> Outcome
-    {
+    static func pexpiretime(_ context: inout CommandContext, _ request: borrowing Request) {
         let ahead = context.keyspace.ahead
-        return context.replyExpiry(request[1]) { time, _ in timeOfDay(time, ahead) }
+        context.replyExpiry(request[1]) { time, _ in timeOfDay(time, ahead) }
     }
 
     /// Converts a log time to milliseconds since 1970; `.max` on overflow.
@@ -85,17 +71,14 @@ enum Expiry {
         return overflow ? .max : result
     }
 
-    @Sendable
-    static func persist(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func persist(_ context: inout CommandContext, _ request: borrowing Request) {
         guard let handle = context.find(request[1]), context.keyspace.expiry(of: handle) != nil
         else {
-            context.reply.integer(0)
-            return .done
+            return context.reply.integer(0)
         }
         context.keyspace.setExpiry(handle, nil)
         context.note(.generic, "persist", request[1])
         context.reply.integer(1)
-        return .done
     }
 }
 
@@ -156,16 +139,13 @@ extension CommandContext {
     /// key.
     fileprivate mutating func replyExpiry(
         _ key: Span<UInt8>, _ form: (Int64, Int64) -> Int64
-    ) -> Outcome {
+    ) {
         guard let handle = peek(key) else {
-            reply.integer(-2)
-            return .done
+            return reply.integer(-2)
         }
         guard let expiry = keyspace.expiry(of: handle) else {
-            reply.integer(-1)
-            return .done
+            return reply.integer(-1)
         }
         reply.integer(form(expiry, min(expiry, now)))
-        return .done
     }
 }

@@ -3,8 +3,7 @@ internal import Store
 
 // COPY and MOVE. Both databases of a key are in its group.
 extension Keys {
-    @Sendable
-    static func copy(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func copy(_ context: inout CommandContext, _ request: borrowing Request) {
         var database = context.database
         var replaces = false
         var position = 3
@@ -13,17 +12,15 @@ extension Keys {
                 replaces = true
             } else if request.matches(position, "db"), position + 1 < request.count {
                 position += 1
-                guard let given = context.databaseNumber(request, position) else { return .done }
+                guard let given = context.databaseNumber(request, position) else { return }
                 database = given
             } else {
-                context.reply.error(ErrorText.syntax)
-                return .done
+                return context.reply.error(ErrorText.syntax)
             }
             position += 1
         }
         guard database != context.database || !ContentEquality.equal(request[1], request[2]) else {
-            context.reply.error(ErrorText.sameObject)
-            return .done
+            return context.reply.error(ErrorText.sameObject)
         }
         guard context.find(request[1]) != nil else { return context.copied(false) }
         let isTaken = context.exists(request[2], in: database)
@@ -31,22 +28,20 @@ extension Keys {
         guard !isTaken || replaces, let source = context.find(request[1]) else {
             return context.copied(false)
         }
-        guard context.mayLookAt(context.keyspace.copyingEffort(source)) else { return .done }
+        guard context.mayLookAt(context.keyspace.copyingEffort(source)) else { return }
         let bytes = context.keyspace.logicalBytes(source)
-        guard context.mayStore(bytes, at: request[2], in: database) else { return .done }
+        guard context.mayStore(bytes, at: request[2], in: database) else { return }
         context.keyspace.copy(source, to: request[2], in: database)
         context.events?.add(.new, "new", request[2], in: database)
         context.announce(.generic, "copy_to", request[2], in: database)
         context.noteChange(of: request[2], in: database)
-        return context.copied(true)
+        context.copied(true)
     }
 
-    @Sendable
-    static func move(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
-        guard let database = context.databaseNumber(request, 2) else { return .done }
+    static func move(_ context: inout CommandContext, _ request: borrowing Request) {
+        guard let database = context.databaseNumber(request, 2) else { return }
         guard database != context.database else {
-            context.reply.error(ErrorText.sameObject)
-            return .done
+            return context.reply.error(ErrorText.sameObject)
         }
         guard context.find(request[1]) != nil, !context.exists(request[1], in: database),
             let source = context.find(request[1])
@@ -56,7 +51,7 @@ extension Keys {
         context.note(.generic, "move_from", request[1])
         context.announce(.generic, "move_to", request[1], in: database)
         context.noteChange(of: request[1], in: database)
-        return context.copied(true)
+        context.copied(true)
     }
 }
 
@@ -85,8 +80,7 @@ extension CommandContext {
         return Int(number)
     }
 
-    fileprivate mutating func copied(_ isDone: Bool) -> Outcome {
+    fileprivate mutating func copied(_ isDone: Bool) {
         reply.integer(isDone ? 1 : 0)
-        return .done
     }
 }

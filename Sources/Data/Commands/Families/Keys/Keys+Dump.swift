@@ -4,16 +4,13 @@ internal import Store
 
 // DUMP and RESTORE, for moving keys between Redis and Skein.
 extension Keys {
-    @Sendable
-    static func dump(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func dump(_ context: inout CommandContext, _ request: borrowing Request) {
         guard let handle = context.find(request[1]) else {
-            context.reply.null()
-            return .done
+            return context.reply.null()
         }
-        guard context.mayLookAt(context.keyspace.copyingEffort(handle)) else { return .done }
+        guard context.mayLookAt(context.keyspace.copyingEffort(handle)) else { return }
         guard context.keyspace.logicalBytes(handle) <= context.wholeValueBytesMax else {
-            context.refuseAllocation()
-            return .done
+            return context.refuseAllocation()
         }
         let payload = context.keyspace.dump(handle)
         // RESTORE could not take it: no argument is longer.
@@ -22,28 +19,23 @@ extension Keys {
         } else {
             context.reply.bulk(payload.readable)
         }
-        return .done
     }
 
-    @Sendable
-    static func restore(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
-        guard let options = RestoreOptions(&context, request) else { return .done }
+    static func restore(_ context: inout CommandContext, _ request: borrowing Request) {
+        guard let options = RestoreOptions(&context, request) else { return }
         guard options.replaces || context.find(request[1]) == nil else {
-            context.reply.error("BUSYKEY Target key name already exists.")
-            return .done
+            return context.reply.error("BUSYKEY Target key name already exists.")
         }
-        guard let life = context.integer(request, 2) else { return .done }
+        guard let life = context.integer(request, 2) else { return }
         guard life >= 0 else {
-            context.reply.error("ERR Invalid TTL value, must be >= 0")
-            return .done
+            return context.reply.error("ERR Invalid TTL value, must be >= 0")
         }
         guard let dialect = DumpFormat.dialect(of: request[3]),
             let payload = DumpFormat.verified(request[3])
         else {
-            context.reply.error("ERR DUMP payload version or checksum are wrong")
-            return .done
+            return context.reply.error("ERR DUMP payload version or checksum are wrong")
         }
-        guard context.mayLookAt(bytes: payload.count) else { return .done }
+        guard context.mayLookAt(bytes: payload.count) else { return }
         // To insert an element takes longer than to look at one.
         let most = (CommandContext.lookedAtMax - context.lookedAt) / 4
         let expansionMax = min(Strings.bytesMax, context.scratchBytesMax)
@@ -61,61 +53,52 @@ extension Keys {
             } else {
                 context.reply.error("ERR Bad data format")
             }
-            return .done
+            return
         }
-        guard context.mayStore(value.logicalBytes, at: request[1]) else { return .done }
+        guard context.mayStore(value.logicalBytes, at: request[1]) else { return }
         context.reply.ok()
         // As in Redis, a time too far in the future wraps around to the past.
         let expiry = life &+ (options.isAbsolute ? context.keyspace.ahead : context.now)
         guard life == 0 || expiry > context.expiryTime else {
             context.removeTarget(request[1])
-            return .done
+            return
         }
         context.store(value, at: request[1])
         context.note(.new, "new", request[1])
         context.note(.generic, "restore", request[1])
         guard life > 0 || options.idleSeconds > 0 || options.frequency != nil,
             let handle = context.keyspace.locate(request[1], in: context.database)
-        else { return .done }
+        else { return }
         context.keyspace.setUse(
             handle, at: context.now - 1000 * options.idleSeconds, frequency: options.frequency)
         if life > 0 { context.keyspace.setExpiry(handle, expiry) }
-        return .done
     }
 
     /// `SKEIN.DIGEST key time`: the value's `DumpedValue.digest(at:)`, or null. Unlike DUMP, it needs no copy of the value.
-    @Sendable
-    static func digest(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
-        guard let time = context.integer(request, 2) else { return .done }
+    static func digest(_ context: inout CommandContext, _ request: borrowing Request) {
+        guard let time = context.integer(request, 2) else { return }
         guard let handle = context.peek(request[1]) else {
-            context.reply.null()
-            return .done
+            return context.reply.null()
         }
-        guard context.mayLookAt(context.keyspace.copyingEffort(handle)) else { return .done }
+        guard context.mayLookAt(context.keyspace.copyingEffort(handle)) else { return }
         if let digest = context.keyspace.contentDigest(handle, at: time) {
             context.reply.integer(Int64(bitPattern: digest))
         } else {
             context.reply.null()
         }
-        return .done
     }
 
     /// `SKEIN.DELIFSAME key checksum`, the last step of MIGRATE: deletes the key if it still has the value and the expiry
     /// that were sent. Replies with 1 if it does, 0 if they differ, and -1 if the key is gone.
-    @Sendable
-    static func deleteIfSame(_ context: inout CommandContext, _ request: borrowing Request)
-        -> Outcome
-    {
-        guard let checksum = context.integer(request, 2) else { return .done }
+    static func deleteIfSame(_ context: inout CommandContext, _ request: borrowing Request) {
+        guard let checksum = context.integer(request, 2) else { return }
         guard let handle = context.peek(request[1]) else {
-            context.reply.integer(-1)
-            return .done
+            return context.reply.integer(-1)
         }
-        guard context.mayLookAt(context.keyspace.copyingEffort(handle)) else { return .done }
+        guard context.mayLookAt(context.keyspace.copyingEffort(handle)) else { return }
         let isSame = context.keyspace.checksum(handle) == checksum
         if isSame { context.remove(handle, request[1]) }
         context.reply.integer(isSame ? 1 : 0)
-        return .done
     }
 }
 

@@ -4,8 +4,7 @@ internal import Store
 /// Commands on single keys of any type.
 enum Keys {
     /// DEL and UNLINK. Large collections are freed later in both cases.
-    @Sendable
-    static func del(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func del(_ context: inout CommandContext, _ request: borrowing Request) {
         var removed: Int64 = 0
         for position in 1..<request.count {
             guard let handle = context.find(request[position]) else { continue }
@@ -13,22 +12,18 @@ enum Keys {
             removed += 1
         }
         context.reply.integer(removed)
-        return .done
     }
 
-    @Sendable
-    static func exists(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func exists(_ context: inout CommandContext, _ request: borrowing Request) {
         var found: Int64 = 0
         for position in 1..<request.count where context.peek(request[position]) != nil {
             found += 1
         }
         context.reply.integer(found)
-        return .done
     }
 
     /// TOUCH, which counts as a use of the keys even after CLIENT NO-TOUCH ON.
-    @Sendable
-    static func touch(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func touch(_ context: inout CommandContext, _ request: borrowing Request) {
         let counts = context.touches
         context.touches = true
         defer { context.touches = counts }
@@ -37,106 +32,73 @@ enum Keys {
             found += 1
         }
         context.reply.integer(found)
-        return .done
     }
 
-    @Sendable
-    static func type(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func type(_ context: inout CommandContext, _ request: borrowing Request) {
         let handle = context.peek(request[1])
         context.reply.simple(handle.map { context.keyspace.typeName(of: $0) } ?? "none")
-        return .done
     }
 
-    @Sendable
-    static func rename(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func rename(_ context: inout CommandContext, _ request: borrowing Request) {
         guard let handle = context.find(request[1]) else {
-            context.reply.error(ErrorText.noSuchKey)
-            return .done
+            return context.reply.error(ErrorText.noSuchKey)
         }
         context.rename(handle, request[1], to: request[2])
         context.reply.ok()
-        return .done
     }
 
-    @Sendable
-    static func renamenx(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func renamenx(_ context: inout CommandContext, _ request: borrowing Request) {
         guard context.find(request[1]) != nil else {
-            context.reply.error(ErrorText.noSuchKey)
-            return .done
+            return context.reply.error(ErrorText.noSuchKey)
         }
         // If both names are the same, the new name exists, too.
         guard context.find(request[2]) == nil, let handle = context.find(request[1]) else {
-            context.reply.integer(0)
-            return .done
+            return context.reply.integer(0)
         }
         context.rename(handle, request[1], to: request[2])
         context.reply.integer(1)
-        return .done
     }
 
-    @Sendable
-    static func objectEncoding(_ context: inout CommandContext, _ request: borrowing Request)
-        -> Outcome
-    {
+    static func objectEncoding(_ context: inout CommandContext, _ request: borrowing Request) {
         guard let handle = context.peek(request[2]) else {
-            context.reply.null()
-            return .done
+            return context.reply.null()
         }
         context.reply.bulk(context.keyspace.encodingName(handle))
-        return .done
     }
 
-    @Sendable
-    static func objectRefcount(_ context: inout CommandContext, _ request: borrowing Request)
-        -> Outcome
-    {
+    static func objectRefcount(_ context: inout CommandContext, _ request: borrowing Request) {
         guard let handle = context.peek(request[2]) else {
-            context.reply.null()
-            return .done
+            return context.reply.null()
         }
         context.reply.integer(context.isSharedInteger(handle) ? Int64(Int32.max) : 1)
-        return .done
     }
 
     /// OBJECT IDLETIME. In the log it is 0, because every replica must give the same reply there,
     /// and each knows of other reads.
-    @Sendable
-    static func objectIdletime(_ context: inout CommandContext, _ request: borrowing Request)
-        -> Outcome
-    {
+    static func objectIdletime(_ context: inout CommandContext, _ request: borrowing Request) {
         guard let handle = context.peek(request[2]) else {
-            context.reply.null()
-            return .done
+            return context.reply.null()
         }
         context.reply.integer(context.idleSeconds(handle))
-        return .done
     }
 
-    @Sendable
-    static func objectFreq(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome
-    {
+    static func objectFreq(_ context: inout CommandContext, _ request: borrowing Request) {
         guard let handle = context.peek(request[2]) else {
-            context.reply.null()
-            return .done
+            return context.reply.null()
         }
         // Counters differ between replicas, so a logged command cannot see them.
         guard context.mode == .read, let count = context.keyspace.frequency(handle, at: context.now)
         else {
-            context.reply.error(
+            return context.reply.error(
                 "ERR An LFU maxmemory policy is not selected, so keys have no access counts. Set maxmemory-policy to allkeys-lfu or volatile-lfu"
             )
-            return .done
         }
         context.reply.integer(Int64(count))
-        return .done
     }
 
-    @Sendable
-    static func objectHelp(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome
-    {
+    static func objectHelp(_ context: inout CommandContext, _ request: borrowing Request) {
         context.reply.array(objectHelpLines.count)
         for line in objectHelpLines { context.reply.simple(line) }
-        return .done
     }
 
     private static let objectHelpLines: [StaticString] = [

@@ -30,26 +30,21 @@ enum Memory {
     ]
 
     /// `MEMORY USAGE key [SAMPLES count]`. Sizes are always up to date, so no sampling is needed.
-    @Sendable
-    static func usage(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func usage(_ context: inout CommandContext, _ request: borrowing Request) {
         var position = 3
         while position < request.count {
             guard request.matches(position, "samples"), position + 1 < request.count else {
-                context.reply.error(ErrorText.syntax)
-                return .done
+                return context.reply.error(ErrorText.syntax)
             }
-            guard let samples = context.integer(request, position + 1) else { return .done }
+            guard let samples = context.integer(request, position + 1) else { return }
             guard samples >= 0 else {
-                context.reply.error(ErrorText.syntax)
-                return .done
+                return context.reply.error(ErrorText.syntax)
             }
             position += 2
         }
         guard let handle = context.peek(request[2]) else {
-            context.reply.null()
-            return .done
+            return context.reply.null()
         }
         context.reply.integer(Int64(context.keyspace.bytes(of: handle)))
-        return .done
     }
 }

@@ -22,26 +22,22 @@ enum Sorting {
     fileprivate static let tooLong: StaticString =
         "ERR The values that SORT would copy take more than 256 MB"
 
-    @Sendable
-    static func sort(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func sort(_ context: inout CommandContext, _ request: borrowing Request) {
         sort(&context, request, mayStore: true)
     }
 
-    @Sendable
-    static func sortReadOnly(_ context: inout CommandContext, _ request: borrowing Request)
-        -> Outcome
-    {
+    static func sortReadOnly(_ context: inout CommandContext, _ request: borrowing Request) {
         sort(&context, request, mayStore: false)
     }
 
     private static func sort(
         _ context: inout CommandContext, _ request: borrowing Request, mayStore: Bool
-    ) -> Outcome {
+    ) {
         guard var options = SortOptions(&context, request, mayStore: mayStore),
             var elements = context.sortedElements(request[1], &options)
-        else { return .done }
+        else { return }
         if !options.keepsOrder {
-            guard context.weigh(&elements, options) else { return .done }
+            guard context.weigh(&elements, options) else { return }
             elements.sort(options)
         }
         let range = options.range(of: elements.count)
@@ -61,7 +57,7 @@ enum Sorting {
                     }
                 }
             }
-            return .done
+            return
         }
         let list = ListValue()
         var headroom = context.sortBytesMax
@@ -71,14 +67,13 @@ enum Sorting {
                 let value = context.value(of: pattern, elements[index], &headroom) ?? []
                 if pattern.isElement { headroom -= value.count }
                 guard headroom >= 0 else {
-                    context.refuseLongSort()
-                    return .done
+                    return context.refuseLongSort()
                 }
                 list.pushLast(value.span)
             }
         }
         if count > 0 {
-            guard context.mayStore(list.logicalBytes, at: request[store]) else { return .done }
+            guard context.mayStore(list.logicalBytes, at: request[store]) else { return }
             context.noteIfNew(request[store])
             context.keyspace.set(request[store], in: context.database, to: list)
             context.note(.list, "sortstore", request[store])
@@ -86,7 +81,6 @@ enum Sorting {
             context.removeTarget(request[store])
         }
         context.reply.integer(Int64(count))
-        return .done
     }
 }
 

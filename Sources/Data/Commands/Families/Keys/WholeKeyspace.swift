@@ -7,9 +7,8 @@ internal import Store
 /// group to group by its cursor, and for RANDOMKEY asks a group picked with a probability
 /// proportional to its number of keys.
 enum WholeKeyspace {
-    @Sendable
-    static func keys(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
-        guard context.mayLookAt(context.keyspace.keyCount(context.database)) else { return .done }
+    static func keys(_ context: inout CommandContext, _ request: borrowing Request) {
+        guard context.mayLookAt(context.keyspace.keyCount(context.database)) else { return }
         var options = ScanOptions(pattern: request[1])
         let list = context.reply.openArray()
         var count = 0
@@ -38,21 +37,18 @@ enum WholeKeyspace {
         guard !options.isGivenUp else {
             context.reply.discard(list)
             context.reply.error(ErrorText.slowPattern)
-            return .done
+            return
         }
         context.reply.closeArray(list, count: count)
-        return .done
     }
 
-    @Sendable
-    static func scan(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func scan(_ context: inout CommandContext, _ request: borrowing Request) {
         guard let cursor = ScanOptions.cursor(request[1]) else {
-            context.reply.error("ERR invalid cursor")
-            return .done
+            return context.reply.error("ERR invalid cursor")
         }
         guard var options = ScanOptions(parsing: request, &context),
             context.mayLookAt(min(options.count, context.keyspace.keyCount(context.database)))
-        else { return .done }
+        else { return }
         var visited: [KeyHandle] = []
         let start = ScanCursor(raw: cursor)
         let next =
@@ -76,11 +72,10 @@ enum WholeKeyspace {
         guard !options.isGivenUp else {
             context.reply.discard(whole)
             context.reply.error(ErrorText.slowPattern)
-            return .done
+            return
         }
         context.reply.closeArray(list, count: count)
         context.reply.closeArray(whole, count: 2)
-        return .done
     }
 
     /// Scans only keys that begin as the pattern does, if there are not too many; see
@@ -97,26 +92,19 @@ enum WholeKeyspace {
     }
 
     /// Returns a key at a random rank in content order that is not dead.
-    @Sendable
-    static func randomkey(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome
-    {
+    static func randomkey(_ context: inout CommandContext, _ request: borrowing Request) {
         guard let handle = context.randomKey() else {
-            context.reply.null()
-            return .done
+            return context.reply.null()
         }
         context.reply.key(handle, of: context.keyspace)
-        return .done
     }
 
-    @Sendable
-    static func dbsize(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func dbsize(_ context: inout CommandContext, _ request: borrowing Request) {
         context.reply.integer(Int64(context.keyspace.keyCount(context.database)))
-        return .done
     }
 
-    @Sendable
-    static func flushall(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
-        guard isFlush(&context, request) else { return .done }
+    static func flushall(_ context: inout CommandContext, _ request: borrowing Request) {
+        guard isFlush(&context, request) else { return }
         context.noteFlush(of: nil)
         context.keyspace.removeAll()
         context.noteChangeOfAll("flush", in: nil)
@@ -124,35 +112,28 @@ enum WholeKeyspace {
             context.watched?.noteFlush(of: database, isSpeculative: context.keyspace.isSpeculating)
         }
         context.reply.ok()
-        return .done
     }
 
-    @Sendable
-    static func flushdb(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
-        guard isFlush(&context, request) else { return .done }
+    static func flushdb(_ context: inout CommandContext, _ request: borrowing Request) {
+        guard isFlush(&context, request) else { return }
         context.noteFlush(of: context.database)
         context.keyspace.removeAll(in: context.database)
         context.noteChangeOfAll("flush", in: context.database)
         context.watched?.noteFlush(
             of: context.database, isSpeculative: context.keyspace.isSpeculating)
         context.reply.ok()
-        return .done
     }
 
-    @Sendable
-    static func swapdb(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func swapdb(_ context: inout CommandContext, _ request: borrowing Request) {
         guard let first = request.integer(at: 1), Int32(exactly: first) != nil else {
-            context.reply.error("ERR invalid first DB index")
-            return .done
+            return context.reply.error("ERR invalid first DB index")
         }
         guard let second = request.integer(at: 2), Int32(exactly: second) != nil else {
-            context.reply.error("ERR invalid second DB index")
-            return .done
+            return context.reply.error("ERR invalid second DB index")
         }
         let numbers = 0..<Int64(Keyspace.databaseCount)
         guard numbers.contains(first), numbers.contains(second) else {
-            context.reply.error(ErrorText.noSuchDatabase)
-            return .done
+            return context.reply.error(ErrorText.noSuchDatabase)
         }
         context.keyspace.swapDatabases(Int(first), Int(second))
         for database in [first, second] where first != second {
@@ -161,7 +142,6 @@ enum WholeKeyspace {
                 of: Int(database), isSpeculative: context.keyspace.isSpeculating)
         }
         context.reply.ok()
-        return .done
     }
 
     /// ASYNC and SYNC do the same: memory is always freed later, in slices.

@@ -4,22 +4,19 @@ internal import Store
 
 // The list commands for single elements at any position.
 extension Lists {
-    @Sendable
-    static func lindex(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func lindex(_ context: inout CommandContext, _ request: borrowing Request) {
         // The key is checked first: if it is missing, an invalid index is not an error.
         guard let list = context.list(request[1], orElse: Missing.null)?.value,
             let index = context.integer(request, 2)
-        else { return .done }
+        else { return }
         let found: Void? = list.withElement(at: element(index, of: list)) { context.reply.bulk($0) }
         if found == nil { context.reply.null() }
-        return .done
     }
 
-    @Sendable
-    static func lset(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func lset(_ context: inout CommandContext, _ request: borrowing Request) {
         let found = context.list(request[1]) { $0.reply.error(ErrorText.noSuchKey) }
         guard let list = found?.value, let index = context.integer(request, 2) else {
-            return .done
+            return
         }
         if list.set(request[3], at: element(index, of: list)) {
             context.note(.list, "lset", request[1])
@@ -27,7 +24,6 @@ extension Lists {
         } else {
             context.reply.error("ERR index out of range")
         }
-        return .done
     }
 
     /// Converts a client's index, which may count from the end, to a position; -1 if it is out of
@@ -38,41 +34,35 @@ extension Lists {
         return index >= 0 && index < count ? Int(index) : -1
     }
 
-    @Sendable
-    static func lrem(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
-        guard let limit = context.negatable(request, 2) else { return .done }
+    static func lrem(_ context: inout CommandContext, _ request: borrowing Request) {
+        guard let limit = context.negatable(request, 2) else { return }
         guard let (handle, list) = context.list(request[1], orElse: Missing.zero) else {
-            return .done
+            return
         }
-        guard context.maySearch(list, for: request[3], upToMatch: Int(limit)) else { return .done }
+        guard context.maySearch(list, for: request[3], upToMatch: Int(limit)) else { return }
         let mayRemove = context.mayChange(
             list.count(of: request[3], limit: Int(limit)), ofKey: request[1])
-        guard mayRemove else { return .done }
+        guard mayRemove else { return }
         let removed = list.remove(equalTo: request[3], limit: Int(limit))
         if removed > 0 { context.note(.list, "lrem", request[1]) }
         context.removeIfEmpty(handle, request[1])
         context.reply.integer(Int64(removed))
-        return .done
     }
 
-    @Sendable
-    static func linsert(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func linsert(_ context: inout CommandContext, _ request: borrowing Request) {
         let after = request.matches(2, "after")
         guard after || request.matches(2, "before") else {
-            context.reply.error(ErrorText.syntax)
-            return .done
+            return context.reply.error(ErrorText.syntax)
         }
-        guard let list = context.list(request[1], orElse: Missing.zero)?.value else { return .done }
-        guard context.maySearch(list, for: request[3], upToMatch: 1) else { return .done }
+        guard let list = context.list(request[1], orElse: Missing.zero)?.value else { return }
+        guard context.maySearch(list, for: request[3], upToMatch: 1) else { return }
         let inserted = list.insert(request[4], beside: request[3], after: after)
         if inserted { context.note(.list, "linsert", request[1]) }
         context.reply.integer(inserted ? Int64(list.count) : -1)
-        return .done
     }
 
-    @Sendable
-    static func lpos(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
-        guard let options = LPosOptions(&context, request) else { return .done }
+    static func lpos(_ context: inout CommandContext, _ request: borrowing Request) {
+        guard let options = LPosOptions(&context, request) else { return }
         let found = context.list(request[1]) {
             if options.maximum == nil { $0.reply.null() } else { $0.reply.emptyArray() }
         }
@@ -80,14 +70,14 @@ extension Lists {
             context.maySearch(
                 list, for: request[2], upToMatch: options.maximum == nil ? options.rank : 0,
                 comparisons: options.comparisons)
-        else { return .done }
+        else { return }
         guard let maximum = options.maximum else {
             var first: Int?
             list.indices(
                 of: request[2], rank: options.rank, maximum: 1, comparisons: options.comparisons
             ) { first = $0 }
             if let first { context.reply.integer(Int64(first)) } else { context.reply.null() }
-            return .done
+            return
         }
         let mark = context.reply.openArray()
         var count = 0
@@ -98,7 +88,6 @@ extension Lists {
             count += 1
         }
         context.reply.closeArray(mark, count: count)
-        return .done
     }
 }
 

@@ -11,95 +11,82 @@ enum Lists {
         var popEvent: StaticString { self == .left ? "lpop" : "rpop" }
     }
 
-    @Sendable
-    static func lpush(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
-        guard let list = context.listOrNew(request[1]) else { return .done }
+    static func lpush(_ context: inout CommandContext, _ request: borrowing Request) {
+        guard let list = context.listOrNew(request[1]) else { return }
         for position in 2..<request.count { list.pushFirst(request[position]) }
         context.note(.list, "lpush", request[1])
         context.reply.integer(Int64(list.count))
-        return .done
     }
 
-    @Sendable
-    static func rpush(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
-        guard let list = context.listOrNew(request[1]) else { return .done }
+    static func rpush(_ context: inout CommandContext, _ request: borrowing Request) {
+        guard let list = context.listOrNew(request[1]) else { return }
         for position in 2..<request.count { list.pushLast(request[position]) }
         context.note(.list, "rpush", request[1])
         context.reply.integer(Int64(list.count))
-        return .done
     }
 
-    @Sendable
-    static func lpushx(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
-        guard let list = context.list(request[1], orElse: Missing.zero)?.value else { return .done }
+    static func lpushx(_ context: inout CommandContext, _ request: borrowing Request) {
+        guard let list = context.list(request[1], orElse: Missing.zero)?.value else { return }
         for position in 2..<request.count { list.pushFirst(request[position]) }
         context.note(.list, "lpush", request[1])
         context.reply.integer(Int64(list.count))
-        return .done
     }
 
-    @Sendable
-    static func rpushx(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
-        guard let list = context.list(request[1], orElse: Missing.zero)?.value else { return .done }
+    static func rpushx(_ context: inout CommandContext, _ request: borrowing Request) {
+        guard let list = context.list(request[1], orElse: Missing.zero)?.value else { return }
         for position in 2..<request.count { list.pushLast(request[position]) }
         context.note(.list, "rpush", request[1])
         context.reply.integer(Int64(list.count))
-        return .done
     }
 
-    @Sendable
-    static func lpop(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func lpop(_ context: inout CommandContext, _ request: borrowing Request) {
         pop(&context, request, .left, "lpop")
     }
 
-    @Sendable
-    static func rpop(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func rpop(_ context: inout CommandContext, _ request: borrowing Request) {
         pop(&context, request, .right, "rpop")
     }
 
     private static func pop(
         _ context: inout CommandContext, _ request: borrowing Request, _ end: End,
         _ name: StaticString
-    ) -> Outcome {
+    ) {
         guard request.count <= 3 else { return context.wrongArity(name) }
         guard request.count == 3 else {
             guard let (handle, list) = context.list(request[1], orElse: Missing.null) else {
-                return .done
+                return
             }
             list.pop(end) { context.reply.bulk($0) }
             context.note(.list, name, request[1])
             context.removeIfEmpty(handle, request[1])
-            return .done
+            return
         }
-        guard let wanted = context.count(request, 2) else { return .done }
+        guard let wanted = context.count(request, 2) else { return }
         guard let (handle, list) = context.list(request[1], orElse: Missing.nullArray) else {
-            return .done
+            return
         }
         let popped = min(wanted, list.count)
         context.reply.array(popped)
         for _ in 0..<popped { list.pop(end) { context.reply.bulk($0) } }
         if popped > 0 { context.note(.list, name, request[1]) }
         context.removeIfEmpty(handle, request[1])
-        return .done
     }
 
     /// Pops from the first key that exists.
-    @Sendable
-    static func lmpop(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func lmpop(_ context: inout CommandContext, _ request: borrowing Request) {
         guard let arguments = MultiPop(&context, request, end: { End($0, $1) }) else {
-            return .done
+            return
         }
         for position in arguments.keys {
             switch context.find(request[position], .list) {
-            case .refused: return .done
+            case .refused: return
             case .missing: continue
             case .found(let handle):
                 pop(&context, request, position, handle, arguments)
-                return .done
+                return
             }
         }
         context.reply.nullArray()
-        return .done
     }
 
     /// The part of LMPOP and BLMPOP after a key was found.
@@ -117,40 +104,34 @@ enum Lists {
         context.removeIfEmpty(handle, request[position])
     }
 
-    @Sendable
-    static func llen(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
-        guard let list = context.list(request[1], orElse: Missing.zero)?.value else { return .done }
+    static func llen(_ context: inout CommandContext, _ request: borrowing Request) {
+        guard let list = context.list(request[1], orElse: Missing.zero)?.value else { return }
         context.reply.integer(Int64(list.count))
-        return .done
     }
 
-    @Sendable
-    static func lrange(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func lrange(_ context: inout CommandContext, _ request: borrowing Request) {
         guard let start = context.integer(request, 2), let end = context.integer(request, 3) else {
-            return .done
+            return
         }
         guard let list = context.list(request[1], orElse: Missing.emptyArray)?.value else {
-            return .done
+            return
         }
         guard let range = Ranges.clamp(start, end, count: Int64(list.count)) else {
-            context.reply.emptyArray()
-            return .done
+            return context.reply.emptyArray()
         }
         context.reply.array(range.count)
         list.forEach(in: range) {
             context.reply.bulk($0)
             return !context.reply.isCut
         }
-        return .done
     }
 
-    @Sendable
-    static func ltrim(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func ltrim(_ context: inout CommandContext, _ request: borrowing Request) {
         guard let start = context.integer(request, 2), let end = context.integer(request, 3) else {
-            return .done
+            return
         }
         switch context.find(request[1], .list) {
-        case .refused: return .done
+        case .refused: return
         case .missing: break
         case .found(let handle):
             let list = context.keyspace.list(handle)
@@ -159,34 +140,29 @@ enum Lists {
             context.removeIfEmpty(handle, request[1])
         }
         context.reply.ok()
-        return .done
     }
 
-    @Sendable
-    static func lmove(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func lmove(_ context: inout CommandContext, _ request: borrowing Request) {
         guard let from = End(request, 3), let to = End(request, 4) else {
-            context.reply.error(ErrorText.syntax)
-            return .done
+            return context.reply.error(ErrorText.syntax)
         }
-        return move(&context, request, from, to)
+        move(&context, request, from, to)
     }
 
-    @Sendable
-    static func rpoplpush(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome
-    {
+    static func rpoplpush(_ context: inout CommandContext, _ request: borrowing Request) {
         move(&context, request, .right, .left)
     }
 
     static func move(
         _ context: inout CommandContext, _ request: borrowing Request, _ from: End, _ to: End
-    ) -> Outcome {
+    ) {
         guard let source = context.list(request[1], orElse: Missing.null)?.value else {
-            return .done
+            return
         }
         let bytes = source.withElement(at: from == .left ? 0 : source.count - 1) { $0.count }
-        guard context.mayLookAt(bytes: bytes ?? 0) else { return .done }
+        guard context.mayLookAt(bytes: bytes ?? 0) else { return }
         // This also rejects a target of another type before anything changes.
-        guard let target = context.listOrNew(request[2]) else { return .done }
+        guard let target = context.listOrNew(request[2]) else { return }
         // Copied, because both may be the same list, whose memory can move.
         var element = ByteBuffer()
         source.pop(from) { element.append($0) }
@@ -198,7 +174,6 @@ enum Lists {
         if case .found(let handle) = context.find(request[1], .list) {
             context.removeIfEmpty(handle, request[1])
         }
-        return .done
     }
 }
 

@@ -84,10 +84,7 @@ public enum Feed {
         return awaited
     }
 
-    @Sendable
-    private static func run(_ context: inout CommandContext, _ request: borrowing Request)
-        -> Outcome
-    {
+    private static func run(_ context: inout CommandContext, _ request: borrowing Request) {
         let number = request.count > 2 ? request.integer(at: 2) : nil
         switch (context.mode == .read ? Verb(rawValue: request[1].text) : nil, request.count) {
         case (.position, 2):
@@ -115,7 +112,6 @@ public enum Feed {
         case (.largest, 3): largest(&context, from: number ?? 0)
         default: context.reply.error(ErrorText.syntax)
         }
-        return .done
     }
 
     /// The logged command that begins or renews a watch: `SKEIN.RETAIN prefix milliseconds bytes`. It replies with the latest
@@ -124,16 +120,12 @@ public enum Feed {
         [Array("SKEIN.RETAIN".utf8), prefix, Array("\(milliseconds)".utf8), Array("\(bytes)".utf8)]
     }
 
-    @Sendable
-    private static func retain(_ context: inout CommandContext, _ request: borrowing Request)
-        -> Outcome
-    {
+    private static func retain(_ context: inout CommandContext, _ request: borrowing Request) {
         guard let milliseconds = request.integer(at: 2), let bytes = request.integer(at: 3),
             min(milliseconds, bytes) > 0, max(milliseconds, bytes) < 1 << 40,
             request[1].count <= RetainedChanges.prefixBytesMax
         else {
-            context.reply.error(ErrorText.syntax)
-            return .done
+            return context.reply.error(ErrorText.syntax)
         }
         if !context.keyspace.isSpeculating {
             let database = context.database
@@ -142,7 +134,6 @@ public enum Feed {
                 request[1], in: database, milliseconds: milliseconds, bytes: Int(bytes), now: now)
         }
         context.reply.integer(Int64(context.retained.revision))
-        return .done
     }
 
     private static func history(_ context: inout CommandContext, _ request: borrowing Request) {
@@ -244,7 +235,7 @@ public enum Feed {
         context.reply.array(3)
         context.reply.integer(checksum)
         context.reply.bulk(records.span)
-        _ = Functions.dump(&context, request)
+        Functions.dump(&context, request)
     }
 
     private static func digest(_ context: inout CommandContext, from cursor: Int64) {

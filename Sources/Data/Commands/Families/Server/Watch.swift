@@ -16,10 +16,9 @@ enum Watch {
 
     /// The leader's part: replies with the condition for EXEC, encoded as it will be logged. The
     /// client's node keeps it and replies to the client.
-    static func watch(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func watch(_ context: inout CommandContext, _ request: borrowing Request) {
         guard var mark = context.watchMark, context.mode == .read else {
-            context.reply.error("TRYAGAIN The keys cannot be watched here")
-            return .done
+            return context.reply.error("TRYAGAIN The keys cannot be watched here")
         }
         mark.database = context.database
         mark.anyKeyExists = false
@@ -33,6 +32,5 @@ enum Watch {
         var condition = ByteBuffer()
         mark.encode(request, into: &condition)
         context.reply.bulk(condition.readable)
-        return .done
     }
 }

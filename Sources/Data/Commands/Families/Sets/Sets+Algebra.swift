@@ -18,83 +18,64 @@ extension Sets {
         }
     }
 
-    @Sendable
-    static func sinter(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func sinter(_ context: inout CommandContext, _ request: borrowing Request) {
         reply(&context, request, .intersection)
     }
 
-    @Sendable
-    static func sunion(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func sunion(_ context: inout CommandContext, _ request: borrowing Request) {
         reply(&context, request, .union)
     }
 
-    @Sendable
-    static func sdiff(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func sdiff(_ context: inout CommandContext, _ request: borrowing Request) {
         reply(&context, request, .difference)
     }
 
-    @Sendable
-    static func sinterstore(_ context: inout CommandContext, _ request: borrowing Request)
-        -> Outcome
-    {
+    static func sinterstore(_ context: inout CommandContext, _ request: borrowing Request) {
         store(&context, request, .intersection)
     }
 
-    @Sendable
-    static func sunionstore(_ context: inout CommandContext, _ request: borrowing Request)
-        -> Outcome
-    {
+    static func sunionstore(_ context: inout CommandContext, _ request: borrowing Request) {
         store(&context, request, .union)
     }
 
-    @Sendable
-    static func sdiffstore(_ context: inout CommandContext, _ request: borrowing Request)
-        -> Outcome
-    {
+    static func sdiffstore(_ context: inout CommandContext, _ request: borrowing Request) {
         store(&context, request, .difference)
     }
 
-    @Sendable
-    static func sintercard(_ context: inout CommandContext, _ request: borrowing Request)
-        -> Outcome
-    {
+    static func sintercard(_ context: inout CommandContext, _ request: borrowing Request) {
         guard let keys = request.integer(at: 1), keys > 0 else {
-            context.reply.error("ERR numkeys should be greater than 0")
-            return .done
+            return context.reply.error("ERR numkeys should be greater than 0")
         }
         guard keys <= Int64(request.count - 2) else {
-            context.reply.error("ERR Number of keys can't be greater than number of args")
-            return .done
+            return context.reply.error("ERR Number of keys can't be greater than number of args")
         }
         var limit = 0
         let options = 2 + Int(keys)
         for position in stride(from: options, to: request.count, by: 2) {
             guard position + 1 < request.count, request.matches(position, "limit") else {
-                context.reply.error(ErrorText.syntax)
-                return .done
+                return context.reply.error(ErrorText.syntax)
             }
             guard
                 let given = context.count(
                     request, position + 1, error: "ERR LIMIT can't be negative")
-            else { return .done }
+            else { return }
             limit = given
         }
-        guard let sets = context.sets(request, 2..<options, .intersection) else { return .done }
+        guard let sets = context.sets(request, 2..<options, .intersection) else { return }
         var count = 0
         run(.intersection, sets) { _ in
             count += 1
             return count != limit
         }
         context.reply.integer(Int64(count))
-        return .done
     }
 
     private static func reply(
         _ context: inout CommandContext, _ request: borrowing Request, _ operation: Operation
-    ) -> Outcome {
-        guard let sets = context.sets(request, 1..<request.count, operation) else { return .done }
+    ) {
+        guard let sets = context.sets(request, 1..<request.count, operation) else { return }
         let union = operation == .union ? context.result(of: sets, operation) : nil
-        guard union != nil || operation != .union else { return .done }
+        guard union != nil || operation != .union else { return }
         let mark = context.reply.openSet()
         var count = 0
         if let union {
@@ -111,25 +92,23 @@ extension Sets {
             }
         }
         context.reply.closeSet(mark, count: count)
-        return .done
     }
 
     private static func store(
         _ context: inout CommandContext, _ request: borrowing Request, _ operation: Operation
-    ) -> Outcome {
+    ) {
         guard let sets = context.sets(request, 2..<request.count, operation),
             let result = context.result(of: sets, operation)
-        else { return .done }
+        else { return }
         if result.isEmpty {
             context.removeTarget(request[1])
         } else {
-            guard context.mayStore(result.logicalBytes, at: request[1]) else { return .done }
+            guard context.mayStore(result.logicalBytes, at: request[1]) else { return }
             context.noteIfNew(request[1])
             context.keyspace.set(request[1], in: context.database, to: result)
             context.note(.set, operation.storeEvent, request[1])
         }
         context.reply.integer(Int64(result.count))
-        return .done
     }
 
     /// Calls `body` with the members of the result, in the order of one of the sets, until it

@@ -5,9 +5,8 @@ internal import Store
 /// The commands for a single set. `Sets+Random.swift` has random picks and iteration,
 /// `Sets+Algebra.swift` intersections, unions and differences.
 enum Sets {
-    @Sendable
-    static func sadd(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
-        guard let set = context.setOrNew(request[1]) else { return .done }
+    static func sadd(_ context: inout CommandContext, _ request: borrowing Request) {
+        guard let set = context.setOrNew(request[1]) else { return }
         var added: Int64 = 0
         for position in 2..<request.count
         where set.insert(request[position], limits: context.keyspace.limits) {
@@ -15,87 +14,69 @@ enum Sets {
         }
         if added > 0 { context.note(.set, "sadd", request[1]) }
         context.reply.integer(added)
-        return .done
     }
 
-    @Sendable
-    static func srem(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func srem(_ context: inout CommandContext, _ request: borrowing Request) {
         guard let (handle, set) = context.set(request[1], orElse: Missing.zero) else {
-            return .done
+            return
         }
         var removed: Int64 = 0
         for position in 2..<request.count where set.remove(request[position]) { removed += 1 }
         if removed > 0 { context.note(.set, "srem", request[1]) }
         context.removeIfEmpty(handle, request[1])
         context.reply.integer(removed)
-        return .done
     }
 
-    @Sendable
-    static func smembers(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func smembers(_ context: inout CommandContext, _ request: borrowing Request) {
         guard let set = context.set(request[1], orElse: Missing.emptySet)?.value else {
-            return .done
+            return
         }
         context.replyMembers(of: set)
-        return .done
     }
 
-    @Sendable
-    static func sismember(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome
-    {
-        guard let set = context.set(request[1], orElse: Missing.zero)?.value else { return .done }
+    static func sismember(_ context: inout CommandContext, _ request: borrowing Request) {
+        guard let set = context.set(request[1], orElse: Missing.zero)?.value else { return }
         context.reply.integer(set.contains(request[2]) ? 1 : 0)
-        return .done
     }
 
-    @Sendable
-    static func smismember(_ context: inout CommandContext, _ request: borrowing Request)
-        -> Outcome
-    {
+    static func smismember(_ context: inout CommandContext, _ request: borrowing Request) {
         var set: SetValue?
         switch context.find(request[1], .set) {
         case .found(let handle): set = context.keyspace.set(handle)
         case .missing: break
-        case .refused: return .done
+        case .refused: return
         }
         context.reply.array(request.count - 2)
         for position in 2..<request.count {
             context.reply.integer(set?.contains(request[position]) == true ? 1 : 0)
         }
-        return .done
     }
 
-    @Sendable
-    static func scard(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
-        guard let set = context.set(request[1], orElse: Missing.zero)?.value else { return .done }
+    static func scard(_ context: inout CommandContext, _ request: borrowing Request) {
+        guard let set = context.set(request[1], orElse: Missing.zero)?.value else { return }
         context.reply.integer(Int64(set.count))
-        return .done
     }
 
-    @Sendable
-    static func smove(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func smove(_ context: inout CommandContext, _ request: borrowing Request) {
         guard let source = context.set(request[1], orElse: Missing.zero)?.value else {
-            return .done
+            return
         }
-        if case .refused = context.find(request[2], .set) { return .done }
+        if case .refused = context.find(request[2], .set) { return }
         guard !ContentEquality.equal(request[1], request[2]) else {
-            context.reply.integer(source.contains(request[3]) ? 1 : 0)
-            return .done
+            return context.reply.integer(source.contains(request[3]) ? 1 : 0)
         }
         guard source.remove(request[3]) else {
-            context.reply.integer(0)
-            return .done
+            return context.reply.integer(0)
         }
         context.note(.set, "srem", request[1])
         if case .found(let handle) = context.find(request[1], .set) {
             context.removeIfEmpty(handle, request[1])
         }
-        guard let target = context.setOrNew(request[2]) else { return .done }
+        guard let target = context.setOrNew(request[2]) else { return }
         if target.insert(request[3], limits: context.keyspace.limits) {
             context.note(.set, "sadd", request[2])
         }
         context.reply.integer(1)
-        return .done
     }
 }
 

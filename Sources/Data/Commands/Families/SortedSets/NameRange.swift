@@ -56,16 +56,13 @@ enum NameRanges {
     /// Looks at the next LIMIT names of the group. Replies with the last of them and those of living
     /// keys, or with null and these if the group has no more: `[last, name ...]`. The client's node
     /// merges the groups' replies and asks on (`NameListing`).
-    @Sendable
-    static func range(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func range(_ context: inout CommandContext, _ request: borrowing Request) {
         let range: NameRange
         do throws(NameRange.Refusal) { range = try NameRange(request) } catch {
-            context.reply.error(error.text)
-            return .done
+            return context.reply.error(error.text)
         }
         guard context.keyspace.isOrdered else {
-            context.reply.error(ErrorText.noIndex)
-            return .done
+            return context.reply.error(ErrorText.noIndex)
         }
         var visited: [KeyHandle] = []
         var (looked, bytes) = (0, 0)
@@ -94,6 +91,5 @@ enum NameRanges {
             count += 1
         }
         context.reply.closeArray(list, count: count)
-        return .done
     }
 }

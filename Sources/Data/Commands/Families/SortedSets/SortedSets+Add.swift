@@ -4,22 +4,20 @@ internal import Store
 
 // ZADD and ZINCRBY.
 extension SortedSets {
-    @Sendable
-    static func zadd(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func zadd(_ context: inout CommandContext, _ request: borrowing Request) {
         add(&context, request, [])
     }
 
     /// As in Redis, an increment that spells an option is read as that option. That is then a
     /// syntax error, because the number of arguments is fixed.
-    @Sendable
-    static func zincrby(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func zincrby(_ context: inout CommandContext, _ request: borrowing Request) {
         add(&context, request, .incr)
     }
 
     /// Parses the options, in addition to the `implied` ones, and adds the members that follow.
     private static func add(
         _ context: inout CommandContext, _ request: borrowing Request, _ implied: AddOptions
-    ) -> Outcome {
+    ) {
         var options = implied
         var position = 2
         while position < request.count, let option = AddOptions(request, position) {
@@ -28,41 +26,38 @@ extension SortedSets {
         }
         let arguments = request.count - position
         guard arguments > 0, arguments % 2 == 0 else {
-            context.reply.error(ErrorText.syntax)
-            return .done
+            return context.reply.error(ErrorText.syntax)
         }
         if let conflict = options.conflict(pairs: arguments / 2) {
-            context.reply.error(conflict)
-            return .done
+            return context.reply.error(conflict)
         }
-        return add(&context, request, from: position, options)
+        add(&context, request, from: position, options)
     }
 
     /// Adds the pairs of score and member from `start` on.
     private static func add(
         _ context: inout CommandContext, _ request: borrowing Request, from start: Int,
         _ options: AddOptions
-    ) -> Outcome {
+    ) {
         // Check all scores before changing anything.
         for position in stride(from: start, to: request.count, by: 2)
         where request.double(at: position) == nil {
-            context.reply.error(ErrorText.notAFloat)
-            return .done
+            return context.reply.error(ErrorText.notAFloat)
         }
         if options.contains(.xx) {
             switch context.find(request[1], .sortedSet) {
-            case .refused: return .done
+            case .refused: return
             case .missing:
                 if options.contains(.incr) {
                     context.reply.null()
                 } else {
                     context.reply.integer(0)
                 }
-                return .done
+                return
             case .found: break
             }
         }
-        guard let set = context.sortedSetOrNew(request[1]) else { return .done }
+        guard let set = context.sortedSetOrNew(request[1]) else { return }
         var (added, updated) = (0, 0)
         var last: Double?
         for position in stride(from: start, to: request.count, by: 2) {
@@ -72,8 +67,7 @@ extension SortedSets {
             // Not `given + (old ?? 0)`, because the reply for a new member must preserve -0.
             let score = options.contains(.incr) ? old.map { given + $0 } ?? given : given
             guard !score.isNaN else {
-                context.reply.error("ERR resulting score is not a number (NaN)")
-                return .done
+                return context.reply.error("ERR resulting score is not a number (NaN)")
             }
             last = nil
             guard options.allow(score, after: old) else { continue }
@@ -85,7 +79,6 @@ extension SortedSets {
             context.note(.sortedSet, options.contains(.incr) ? "zincr" : "zadd", request[1])
         }
         context.replyAdded(options, added: added, updated: updated, last: last)
-        return .done
     }
 }
 

@@ -11,88 +11,72 @@ extension SortedSets {
         case difference
     }
 
-    @Sendable
-    static func zunion(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func zunion(_ context: inout CommandContext, _ request: borrowing Request) {
         reply(&context, request, .union, command: "zunion")
     }
 
-    @Sendable
-    static func zinter(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func zinter(_ context: inout CommandContext, _ request: borrowing Request) {
         reply(&context, request, .intersection, command: "zinter")
     }
 
-    @Sendable
-    static func zdiff(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func zdiff(_ context: inout CommandContext, _ request: borrowing Request) {
         reply(&context, request, .difference, command: "zdiff")
     }
 
-    @Sendable
-    static func zunionstore(_ context: inout CommandContext, _ request: borrowing Request)
-        -> Outcome
-    {
+    static func zunionstore(_ context: inout CommandContext, _ request: borrowing Request) {
         store(&context, request, .union, command: "zunionstore")
     }
 
-    @Sendable
-    static func zinterstore(_ context: inout CommandContext, _ request: borrowing Request)
-        -> Outcome
-    {
+    static func zinterstore(_ context: inout CommandContext, _ request: borrowing Request) {
         store(&context, request, .intersection, command: "zinterstore")
     }
 
-    @Sendable
-    static func zdiffstore(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome
-    {
+    static func zdiffstore(_ context: inout CommandContext, _ request: borrowing Request) {
         store(&context, request, .difference, command: "zdiffstore")
     }
 
-    @Sendable
-    static func zintercard(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome
-    {
+    static func zintercard(_ context: inout CommandContext, _ request: borrowing Request) {
         guard
             let query = AlgebraQuery(
                 &context, request, .intersection, .counting, command: "zintercard")
-        else { return .done }
+        else { return }
         var count = 0
         query.intersect { _, _ in
             count += 1
             return count != query.limit
         }
         context.reply.integer(Int64(count))
-        return .done
     }
 
     private static func reply(
         _ context: inout CommandContext, _ request: borrowing Request, _ operation: Operation,
         command: StaticString
-    ) -> Outcome {
+    ) {
         guard let query = AlgebraQuery(&context, request, operation, .replying, command: command),
             let result = query.result(&context)
-        else { return .done }
+        else { return }
         context.replyMembers(of: result, 0..<result.count, withScores: query.withScores)
-        return .done
     }
 
     private static func store(
         _ context: inout CommandContext, _ request: borrowing Request, _ operation: Operation,
         command: StaticString
-    ) -> Outcome {
+    ) {
         guard let query = AlgebraQuery(&context, request, operation, .storing, command: command),
             let result = query.result(&context)
-        else { return .done }
+        else { return }
         let count = result.count
         if count == 0 {
             context.removeTarget(request[1])
         } else {
             let packed = result.packed(
                 order: context.keyspace.order, limits: context.keyspace.limits)
-            guard context.mayStore(packed.logicalBytes, at: request[1]) else { return .done }
+            guard context.mayStore(packed.logicalBytes, at: request[1]) else { return }
             context.noteIfNew(request[1])
             context.keyspace.set(request[1], in: context.database, to: packed)
             context.note(.sortedSet, command, request[1])
         }
         context.reply.integer(Int64(count))
-        return .done
     }
 }
 

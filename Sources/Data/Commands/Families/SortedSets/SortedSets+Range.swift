@@ -4,89 +4,69 @@ internal import Store
 
 // ZRANGE and its older variants.
 extension SortedSets {
-    @Sendable
-    static func zrange(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func zrange(_ context: inout CommandContext, _ request: borrowing Request) {
         range(&context, request, .init(source: 1, by: nil, isReverse: nil))
     }
 
-    @Sendable
-    static func zrevrange(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome
-    {
+    static func zrevrange(_ context: inout CommandContext, _ request: borrowing Request) {
         range(&context, request, .init(source: 1, by: .rank, isReverse: true))
     }
 
-    @Sendable
-    static func zrangebyscore(_ context: inout CommandContext, _ request: borrowing Request)
-        -> Outcome
-    {
+    static func zrangebyscore(_ context: inout CommandContext, _ request: borrowing Request) {
         range(&context, request, .init(source: 1, by: .score, isReverse: false))
     }
 
-    @Sendable
-    static func zrevrangebyscore(_ context: inout CommandContext, _ request: borrowing Request)
-        -> Outcome
-    {
+    static func zrevrangebyscore(_ context: inout CommandContext, _ request: borrowing Request) {
         range(&context, request, .init(source: 1, by: .score, isReverse: true))
     }
 
-    @Sendable
-    static func zrangebylex(_ context: inout CommandContext, _ request: borrowing Request)
-        -> Outcome
-    {
+    static func zrangebylex(_ context: inout CommandContext, _ request: borrowing Request) {
         range(&context, request, .init(source: 1, by: .lex, isReverse: false))
     }
 
-    @Sendable
-    static func zrevrangebylex(_ context: inout CommandContext, _ request: borrowing Request)
-        -> Outcome
-    {
+    static func zrevrangebylex(_ context: inout CommandContext, _ request: borrowing Request) {
         range(&context, request, .init(source: 1, by: .lex, isReverse: true))
     }
 
-    @Sendable
-    static func zrangestore(_ context: inout CommandContext, _ request: borrowing Request)
-        -> Outcome
-    {
+    static func zrangestore(_ context: inout CommandContext, _ request: borrowing Request) {
         let form = RangeForm(source: 2, by: nil, isReverse: nil)
-        guard let query = RangeQuery(&context, request, form) else { return .done }
+        guard let query = RangeQuery(&context, request, form) else { return }
         let result = SortedSetValue(order: context.keyspace.order)
         switch context.find(request[2], .sortedSet) {
-        case .refused: return .done
+        case .refused: return
         case .missing: break
         case .found(let handle):
             let set = context.keyspace.sortedSet(handle)
             let ranks = query.ranks(in: set, request)
             // Each member goes into two trees.
-            guard context.mayLookAt(2 * ranks.count) else { return .done }
+            guard context.mayLookAt(2 * ranks.count) else { return }
             var meter = ResultMeter(context)
             set.forEach(in: ranks) { member, score in
                 _ = result.set(member, score: score, limits: context.keyspace.limits)
                 return meter.add(member, trees: 2)
             }
-            guard context.isComplete(meter) else { return .done }
+            guard context.isComplete(meter) else { return }
         }
         if result.isEmpty {
             context.removeTarget(request[1])
         } else {
-            guard context.mayStore(result.logicalBytes, at: request[1]) else { return .done }
+            guard context.mayStore(result.logicalBytes, at: request[1]) else { return }
             context.noteIfNew(request[1])
             context.keyspace.set(request[1], in: context.database, to: result)
             context.note(.sortedSet, "zrangestore", request[1])
         }
         context.reply.integer(Int64(result.count))
-        return .done
     }
 
     private static func range(
         _ context: inout CommandContext, _ request: borrowing Request, _ form: RangeForm
-    ) -> Outcome {
+    ) {
         guard let query = RangeQuery(&context, request, form),
             let set = context.sortedSet(request[1], orElse: Missing.emptyArray)?.value
-        else { return .done }
+        else { return }
         context.replyMembers(
             of: set, query.ranks(in: set, request), descending: query.isReverse,
             withScores: query.withScores)
-        return .done
     }
 }
 

@@ -4,115 +4,97 @@ internal import Store
 
 // Removal by member and by range, and the ZPOP commands.
 extension SortedSets {
-    @Sendable
-    static func zrem(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func zrem(_ context: inout CommandContext, _ request: borrowing Request) {
         guard let (handle, set) = context.sortedSet(request[1], orElse: Missing.zero) else {
-            return .done
+            return
         }
         var removed: Int64 = 0
         for position in 2..<request.count where set.remove(request[position]) { removed += 1 }
         if removed > 0 { context.note(.sortedSet, "zrem", request[1]) }
         context.removeIfEmpty(handle, request[1])
         context.reply.integer(removed)
-        return .done
     }
 
-    @Sendable
-    static func zremrangebyrank(_ context: inout CommandContext, _ request: borrowing Request)
-        -> Outcome
-    {
+    static func zremrangebyrank(_ context: inout CommandContext, _ request: borrowing Request) {
         guard let start = context.integer(request, 2), let end = context.integer(request, 3),
             let (handle, set) = context.sortedSet(request[1], orElse: Missing.zero)
-        else { return .done }
+        else { return }
         let ranks = Ranges.clamp(start, end, count: Int64(set.count)) ?? 0..<0
-        return remove(&context, request, ranks, handle, set, "zremrangebyrank")
+        remove(&context, request, ranks, handle, set, "zremrangebyrank")
     }
 
-    @Sendable
-    static func zremrangebyscore(_ context: inout CommandContext, _ request: borrowing Request)
-        -> Outcome
-    {
+    static func zremrangebyscore(_ context: inout CommandContext, _ request: borrowing Request) {
         guard let bounds = ScoreBounds(&context, request, 2, 3),
             let (handle, set) = context.sortedSet(request[1], orElse: Missing.zero)
-        else { return .done }
-        return remove(
+        else { return }
+        remove(
             &context, request, bounds.ranks(in: set), handle, set, "zremrangebyscore")
     }
 
-    @Sendable
-    static func zremrangebylex(_ context: inout CommandContext, _ request: borrowing Request)
-        -> Outcome
-    {
+    static func zremrangebylex(_ context: inout CommandContext, _ request: borrowing Request) {
         guard let bounds = LexBounds(&context, request, 2, 3),
             let (handle, set) = context.sortedSet(request[1], orElse: Missing.zero)
-        else { return .done }
-        return remove(
+        else { return }
+        remove(
             &context, request, bounds.ranks(in: set, request), handle, set, "zremrangebylex")
     }
 
     private static func remove(
         _ context: inout CommandContext, _ request: borrowing Request, _ ranks: Range<Int>,
         _ handle: KeyHandle, _ set: SortedSetValue, _ event: StaticString
-    ) -> Outcome {
-        guard context.mayChange(ranks.count, ofKey: request[1]) else { return .done }
+    ) {
+        guard context.mayChange(ranks.count, ofKey: request[1]) else { return }
         for rank in ranks.reversed() { set.remove(at: rank) }
         if !ranks.isEmpty { context.note(.sortedSet, event, request[1]) }
         context.removeIfEmpty(handle, request[1])
         context.reply.integer(Int64(ranks.count))
-        return .done
     }
 
-    @Sendable
-    static func zpopmin(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func zpopmin(_ context: inout CommandContext, _ request: borrowing Request) {
         pop(&context, request, max: false)
     }
 
-    @Sendable
-    static func zpopmax(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func zpopmax(_ context: inout CommandContext, _ request: borrowing Request) {
         pop(&context, request, max: true)
     }
 
     private static func pop(
         _ context: inout CommandContext, _ request: borrowing Request, max: Bool
-    ) -> Outcome {
+    ) {
         guard request.count <= 3 else {
-            context.reply.error(ErrorText.syntax)
-            return .done
+            return context.reply.error(ErrorText.syntax)
         }
         var wanted = 1
         if request.count == 3 {
-            guard let count = context.count(request, 2) else { return .done }
+            guard let count = context.count(request, 2) else { return }
             wanted = count
         }
         guard let (handle, set) = context.sortedSet(request[1], orElse: Missing.emptyArray) else {
-            return .done
+            return
         }
         let popped = min(wanted, set.count)
-        guard context.mayChange(popped, ofKey: request[1]) else { return .done }
+        guard context.mayChange(popped, ofKey: request[1]) else { return }
         // Pairs are nested arrays only in RESP3, and only if a count was given.
         let isNested = context.reply.version == .three && request.count == 3
         context.reply.array(isNested ? popped : popped * 2)
         context.pop(popped, from: set, max: max, nested: isNested)
         if popped > 0 { context.note(.sortedSet, max ? "zpopmax" : "zpopmin", request[1]) }
         context.removeIfEmpty(handle, request[1])
-        return .done
     }
 
     /// Pops from the first key that exists.
-    @Sendable
-    static func zmpop(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
-        guard let arguments = MultiPop(&context, request, end: isMax) else { return .done }
+    static func zmpop(_ context: inout CommandContext, _ request: borrowing Request) {
+        guard let arguments = MultiPop(&context, request, end: isMax) else { return }
         for position in arguments.keys {
             switch context.find(request[position], .sortedSet) {
-            case .refused: return .done
+            case .refused: return
             case .missing: continue
             case .found(let handle):
                 pop(&context, request, position, handle, arguments)
-                return .done
+                return
             }
         }
         context.reply.nullArray()
-        return .done
     }
 
     /// MIN or MAX at `position`; nil for anything else.

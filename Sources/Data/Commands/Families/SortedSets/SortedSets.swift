@@ -6,99 +6,83 @@ internal import Store
 /// `SortedSets+Range.swift` the ranges, `SortedSets+Remove.swift` removal by range and the ZPOP
 /// commands.
 enum SortedSets {
-    @Sendable
-    static func zscore(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func zscore(_ context: inout CommandContext, _ request: borrowing Request) {
         guard let set = context.sortedSet(request[1], orElse: Missing.null)?.value else {
-            return .done
+            return
         }
         context.replyScore(set.score(of: request[2]))
-        return .done
     }
 
-    @Sendable
-    static func zmscore(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func zmscore(_ context: inout CommandContext, _ request: borrowing Request) {
         var set: SortedSetValue?
         switch context.find(request[1], .sortedSet) {
         case .found(let handle): set = context.keyspace.sortedSet(handle)
         case .missing: break
-        case .refused: return .done
+        case .refused: return
         }
         context.reply.array(request.count - 2)
         for position in 2..<request.count {
             context.replyScore(set?.score(of: request[position]))
         }
-        return .done
     }
 
-    @Sendable
-    static func zcard(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func zcard(_ context: inout CommandContext, _ request: borrowing Request) {
         guard let set = context.sortedSet(request[1], orElse: Missing.zero)?.value else {
-            return .done
+            return
         }
         context.reply.integer(Int64(set.count))
-        return .done
     }
 
-    @Sendable
-    static func zrank(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func zrank(_ context: inout CommandContext, _ request: borrowing Request) {
         rank(&context, request, descending: false)
     }
 
-    @Sendable
-    static func zrevrank(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func zrevrank(_ context: inout CommandContext, _ request: borrowing Request) {
         rank(&context, request, descending: true)
     }
 
     private static func rank(
         _ context: inout CommandContext, _ request: borrowing Request, descending: Bool
-    ) -> Outcome {
+    ) {
         guard request.count <= 4 else {
             return context.wrongArity(descending ? "zrevrank" : "zrank")
         }
         let withScore = request.count == 4
         guard !withScore || request.matches(3, "withscore") else {
-            context.reply.error(ErrorText.syntax)
-            return .done
+            return context.reply.error(ErrorText.syntax)
         }
         func missing(_ context: inout CommandContext) {
             if withScore { context.reply.nullArray() } else { context.reply.null() }
         }
-        guard let set = context.sortedSet(request[1], orElse: missing)?.value else { return .done }
+        guard let set = context.sortedSet(request[1], orElse: missing)?.value else { return }
         guard let rank = set.rank(of: request[2]) else {
             missing(&context)
-            return .done
+            return
         }
         if withScore { context.reply.array(2) }
         context.reply.integer(Int64(descending ? set.count - 1 - rank : rank))
         if withScore { context.reply.double(set.score(of: request[2]) ?? 0) }
-        return .done
     }
 
-    @Sendable
-    static func zcount(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func zcount(_ context: inout CommandContext, _ request: borrowing Request) {
         guard let bounds = ScoreBounds(&context, request, 2, 3),
             let set = context.sortedSet(request[1], orElse: Missing.zero)?.value
-        else { return .done }
+        else { return }
         context.reply.integer(Int64(bounds.ranks(in: set).count))
-        return .done
     }
 
-    @Sendable
-    static func zlexcount(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome
-    {
+    static func zlexcount(_ context: inout CommandContext, _ request: borrowing Request) {
         guard let bounds = LexBounds(&context, request, 2, 3),
             let set = context.sortedSet(request[1], orElse: Missing.zero)?.value
-        else { return .done }
+        else { return }
         context.reply.integer(Int64(bounds.ranks(in: set, request).count))
-        return .done
     }
 
-    @Sendable
-    static func zscan(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func zscan(_ context: inout CommandContext, _ request: borrowing Request) {
         guard let cursor = context.scanCursor(request),
             let set = context.sortedSet(request[1], orElse: Missing.emptyScan)?.value,
             let options = ScanOptions(parsing: request, from: 3, takesType: false, &context)
-        else { return .done }
+        else { return }
         context.replyScan(options, of: set.count) { context, options in
             var written = 0
             let next = set.scan(from: cursor, wanted: options.count) { member, score in
@@ -109,24 +93,20 @@ enum SortedSets {
             }
             return (next, written)
         }
-        return .done
     }
 
-    @Sendable
-    static func zrandmember(_ context: inout CommandContext, _ request: borrowing Request)
-        -> Outcome
-    {
+    static func zrandmember(_ context: inout CommandContext, _ request: borrowing Request) {
         guard request.count > 2 else {
             guard let set = context.sortedSet(request[1], orElse: Missing.null)?.value else {
-                return .done
+                return
             }
             let rank = Int(context.random.below(UInt64(set.count)))
             set.withMember(at: rank) { member, _ in context.reply.bulk(member) }
-            return .done
+            return
         }
-        guard let picks = PairPicks(&context, request, option: "withscores") else { return .done }
+        guard let picks = PairPicks(&context, request, option: "withscores") else { return }
         guard let set = context.sortedSet(request[1], orElse: Missing.emptyArray)?.value else {
-            return .done
+            return
         }
         picks.reply(&context, of: set.count) { context, rank in
             set.withMember(at: rank) { member, score in
@@ -134,7 +114,6 @@ enum SortedSets {
                 if picks.withSecond { context.reply.double(score) }
             }
         }
-        return .done
     }
 }
 

@@ -40,42 +40,40 @@ extension StreamReferences {
 
 extension Streams {
     /// `XDELEX key [KEEPREF | DELREF | ACKED] IDS count id ...`
-    @Sendable
-    static func xdelex(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func xdelex(_ context: inout CommandContext, _ request: borrowing Request) {
         delete(&context, request, acknowledging: false)
     }
 
     /// `XACKDEL key group [KEEPREF | DELREF | ACKED] IDS count id ...`
-    @Sendable
-    static func xackdel(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func xackdel(_ context: inout CommandContext, _ request: borrowing Request) {
         delete(&context, request, acknowledging: true)
     }
 
     /// Replies for each id with 1 if the entry is deleted, 2 if a group still needs it, and -1 if it is unknown.
     private static func delete(
         _ context: inout CommandContext, _ request: borrowing Request, acknowledging: Bool
-    ) -> Outcome {
+    ) {
         let found = context.find(request[1], .stream)
-        if case .refused = found { return .done }
+        if case .refused = found { return }
         guard
             let (references, positions) = context.deletionOptions(
                 request, from: acknowledging ? 3 : 2)
-        else { return .done }
+        else { return }
         var known: StreamValue?
         if case .found(let handle) = found { known = context.keyspace.stream(handle) }
         let group = acknowledging ? known?.group(request[2]) : nil
         guard let stream = known, group != nil || !acknowledging else {
             context.reply.array(positions.count)
             for _ in positions { context.reply.integer(-1) }
-            return .done
+            return
         }
         var ids: [StreamID] = []
         for position in positions {
-            guard let id = context.streamID(request[position]) else { return .done }
+            guard let id = context.streamID(request[position]) else { return }
             ids.append(id)
         }
         let groups = references.groups(of: stream)
-        guard context.mayLookAt(ids.count * (1 + 8 * groups.count)) else { return .done }
+        guard context.mayLookAt(ids.count * (1 + 8 * groups.count)) else { return }
         let replies: [Int64] = ids.map { id in
             if let group, !stream.removePending(id, in: group) { return -1 }
             return references.release(id, of: stream, groups) ? 1 : 2
@@ -87,7 +85,6 @@ extension Streams {
             let isUnknown = reply == 1 && !acknowledging && removed.remove(id) == nil
             context.reply.integer(isUnknown ? -1 : reply)
         }
-        return .done
     }
 }
 

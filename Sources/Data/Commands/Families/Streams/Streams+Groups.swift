@@ -22,7 +22,7 @@ extension Streams {
                     continue
                 }
                 guard position + 1 < request.count, request.matches(position, "entriesread") else {
-                    _ = context.wrongSubcommand(request, "XGROUP")
+                    context.wrongSubcommand(request, "XGROUP")
                     return nil
                 }
                 guard let count = context.integer(request, position + 1) else { return nil }
@@ -36,47 +36,39 @@ extension Streams {
         }
     }
 
-    @Sendable
-    static func createGroup(_ context: inout CommandContext, _ request: borrowing Request)
-        -> Outcome
-    {
-        guard let options = Options(&context, request, creates: true) else { return .done }
+    static func createGroup(_ context: inout CommandContext, _ request: borrowing Request) {
+        guard let options = Options(&context, request, creates: true) else { return }
         let found = context.find(request[2], .stream)
-        if case .refused = found { return .done }
+        if case .refused = found { return }
         if case .missing = found, !options.makesStream {
-            context.reply.error(needsKey)
-            return .done
+            return context.reply.error(needsKey)
         }
         // Options that are there twice.
         guard request.count <= 8 else { return context.wrongSubcommand(request, "XGROUP") }
         var id = StreamID.zero
         if !request.matches(4, "$") {
-            guard let given = context.streamID(request[4]) else { return .done }
+            guard let given = context.streamID(request[4]) else { return }
             id = given
         } else if case .found(let handle) = found {
             id = context.keyspace.stream(handle).head.lastID
         }
-        guard let stream = context.streamOrNew(request[2]) else { return .done }
+        guard let stream = context.streamOrNew(request[2]) else { return }
         guard stream.group(request[3]) == nil else {
-            context.reply.error("BUSYGROUP Consumer Group name already exists")
-            return .done
+            return context.reply.error("BUSYGROUP Consumer Group name already exists")
         }
         stream.addGroup(request[3], lastID: id, entriesRead: options.entriesRead)
         context.reply.ok()
         context.note(.stream, "xgroup-create", request[2])
-        return .done
     }
 
-    @Sendable
-    static func setGroupID(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome
-    {
+    static func setGroupID(_ context: inout CommandContext, _ request: borrowing Request) {
         guard let options = Options(&context, request, creates: false),
             case (let stream, var group)? = context.group(request)
-        else { return .done }
+        else { return }
         guard request.count <= 7 else { return context.wrongSubcommand(request, "XGROUP") }
         var id = stream.head.lastID
         if !request.matches(4, "$") {
-            guard let given = context.streamID(request[4], isStrict: false) else { return .done }
+            guard let given = context.streamID(request[4], isStrict: false) else { return }
             id = given
         }
         group.lastID = id
@@ -84,58 +76,47 @@ extension Streams {
         stream.set(group, request[3])
         context.reply.ok()
         context.note(.stream, "xgroup-setid", request[2])
-        return .done
     }
 
-    @Sendable
     static func destroyGroup(
         _ context: inout CommandContext, _ request: borrowing Request
-    ) -> Outcome {
+    ) {
         guard let stream = context.stream(request[2], orElse: { $0.reply.error(needsKey) }) else {
-            return .done
+            return
         }
         guard let group = stream.group(request[3]) else {
-            context.reply.integer(0)
-            return .done
+            return context.reply.integer(0)
         }
-        guard context.mayLookAt(4 * stream.pendingCount(of: group)) else { return .done }
+        guard context.mayLookAt(4 * stream.pendingCount(of: group)) else { return }
         stream.removeGroup(request[3])
         context.reply.integer(1)
         context.note(.stream, "xgroup-destroy", request[2])
-        return .done
     }
 
-    @Sendable
     static func createConsumer(
         _ context: inout CommandContext, _ request: borrowing Request
-    ) -> Outcome {
-        guard let (stream, group) = context.group(request) else { return .done }
+    ) {
+        guard let (stream, group) = context.group(request) else { return }
         let isNew = stream.consumer(request[4], of: group) == nil
         if isNew { _ = context.consumer(request[4], of: group, stream, request[2]) }
         context.reply.integer(isNew ? 1 : 0)
-        return .done
     }
 
-    @Sendable
     static func removeConsumer(
         _ context: inout CommandContext, _ request: borrowing Request
-    ) -> Outcome {
-        guard let (stream, group) = context.group(request) else { return .done }
+    ) {
+        guard let (stream, group) = context.group(request) else { return }
         guard let consumer = stream.consumer(request[4], of: group) else {
-            context.reply.integer(0)
-            return .done
+            return context.reply.integer(0)
         }
         let pending = stream.pendingCount(of: consumer)
-        guard context.mayLookAt(4 * pending) else { return .done }
+        guard context.mayLookAt(4 * pending) else { return }
         stream.removeConsumer(request[4], of: group)
         context.reply.integer(Int64(pending))
         context.note(.stream, "xgroup-delconsumer", request[2])
-        return .done
     }
 
-    @Sendable
-    static func groupHelp(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome
-    {
+    static func groupHelp(_ context: inout CommandContext, _ request: borrowing Request) {
         context.reply.help([
             "XGROUP <subcommand>:",
             "CREATE <key> <group> (<id>|$) [MKSTREAM] [ENTRIESREAD <count>]",
@@ -153,21 +134,17 @@ extension Streams {
             "HELP",
             "    Show this text.",
         ])
-        return .done
     }
 
-    @Sendable
-    static func xack(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
-        guard let stream = context.stream(request[1], orElse: Missing.zero) else { return .done }
+    static func xack(_ context: inout CommandContext, _ request: borrowing Request) {
+        guard let stream = context.stream(request[1], orElse: Missing.zero) else { return }
         guard let group = stream.group(request[2]) else {
-            context.reply.integer(0)
-            return .done
+            return context.reply.integer(0)
         }
-        guard let ids = context.streamIDs(request, from: 3) else { return .done }
+        guard let ids = context.streamIDs(request, from: 3) else { return }
         var count: Int64 = 0
         for id in ids where stream.removePending(id, in: group) { count += 1 }
         context.reply.integer(count)
-        return .done
     }
 }
 
@@ -180,7 +157,7 @@ extension CommandContext {
             return nil
         }
         if let group = stream.group(request[3]) { return (stream, group) }
-        _ = noGroup(request[3], forKey: request[2])
+        noGroup(request[3], forKey: request[2])
         return nil
     }
 

@@ -4,30 +4,24 @@ internal import Store
 
 // XINFO.
 extension Streams {
-    @Sendable
-    static func infoStream(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome
-    {
-        guard let stream = context.existingStream(request[2]) else { return .done }
+    static func infoStream(_ context: inout CommandContext, _ request: borrowing Request) {
+        guard let stream = context.existingStream(request[2]) else { return }
         guard request.count > 3 else {
-            context.reply.info(of: stream)
-            return .done
+            return context.reply.info(of: stream)
         }
         var limit = 10
         guard request.count == 4 || request.count == 6, request.matches(3, "full"),
             request.count == 4 || request.matches(4, "count")
         else { return context.wrongSubcommand(request, "XINFO") }
         if request.count == 6 {
-            guard let count = context.integer(request, 5) else { return .done }
+            guard let count = context.integer(request, 5) else { return }
             if count >= 0 { limit = count == 0 ? .max : Int(count) }
         }
         context.reply.fullInfo(of: stream, limit: limit)
-        return .done
     }
 
-    @Sendable
-    static func infoGroups(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome
-    {
-        guard let stream = context.existingStream(request[2]) else { return .done }
+    static func infoGroups(_ context: inout CommandContext, _ request: borrowing Request) {
+        guard let stream = context.existingStream(request[2]) else { return }
         context.reply.array(stream.groupCount)
         stream.forEachGroup { name, group in
             context.reply.map(6)
@@ -38,14 +32,12 @@ extension Streams {
             context.reply.progress(of: group, stream)
             return !context.reply.isCut
         }
-        return .done
     }
 
-    @Sendable
     static func infoConsumers(
         _ context: inout CommandContext, _ request: borrowing Request
-    ) -> Outcome {
-        guard let stream = context.existingStream(request[2]) else { return .done }
+    ) {
+        guard let stream = context.existingStream(request[2]) else { return }
         guard let group = stream.group(request[3]) else {
             return context.noGroup(request[3], forKey: request[2])
         }
@@ -61,11 +53,9 @@ extension Streams {
                 "inactive", consumer.active < 0 ? -1 : Int(max(now &- consumer.active, 0)))
             return !context.reply.isCut
         }
-        return .done
     }
 
-    @Sendable
-    static func infoHelp(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func infoHelp(_ context: inout CommandContext, _ request: borrowing Request) {
         context.reply.help([
             "XINFO <subcommand>:",
             "CONSUMERS <key> <group>",
@@ -78,7 +68,6 @@ extension Streams {
             "HELP",
             "    Show this text.",
         ])
-        return .done
     }
 }
 
@@ -191,7 +180,7 @@ extension CommandContext {
     /// Writes the error for a subcommand with wrong options.
     mutating func wrongSubcommand(
         _ request: borrowing Request, _ container: StaticString
-    ) -> Outcome {
+    ) {
         reply.openError("ERR unknown subcommand or wrong number of arguments for '")
         let name = request[1].beforeZero
         reply.errorText(name.extracting(first: 128))
@@ -199,17 +188,15 @@ extension CommandContext {
         reply.errorText(container)
         reply.errorText(" HELP.")
         reply.closeError()
-        return .done
     }
 
     /// Writes the error for a group that does not exist.
-    mutating func noGroup(_ name: Span<UInt8>, forKey key: Span<UInt8>) -> Outcome {
+    mutating func noGroup(_ name: Span<UInt8>, forKey key: Span<UInt8>) {
         reply.openError("NOGROUP No such consumer group '")
         reply.errorText(name.beforeZero)
         reply.errorText("' for key name '")
         reply.errorText(key.beforeZero)
         reply.errorText("'")
         reply.closeError()
-        return .done
     }
 }

@@ -4,26 +4,23 @@ internal import Store
 
 // XPENDING, XCLAIM and XAUTOCLAIM.
 extension Streams {
-    @Sendable
-    static func xpending(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func xpending(_ context: inout CommandContext, _ request: borrowing Request) {
         guard request.count == 3 || 6...9 ~= request.count else {
-            context.reply.error(ErrorText.syntax)
-            return .done
+            return context.reply.error(ErrorText.syntax)
         }
         guard request.count > 3 else {
             guard let (stream, group) = context.group(request[2], ofKey: request[1]) else {
-                return .done
+                return
             }
             context.reply.summary(of: group, stream)
-            return .done
+            return
         }
         var start = 3
         var idleMin: Int64 = 0
         if request.matches(3, "idle") {
-            guard let idle = context.integer(request, 4) else { return .done }
+            guard let idle = context.integer(request, 4) else { return }
             guard request.count >= 8 else {
-                context.reply.error(ErrorText.syntax)
-                return .done
+                return context.reply.error(ErrorText.syntax)
             }
             idleMin = idle
             start = 5
@@ -32,18 +29,17 @@ extension Streams {
             let first = context.firstID(request[start]),
             let last = context.lastID(request[start + 1]),
             let (stream, group) = context.group(request[2], ofKey: request[1])
-        else { return .done }
+        else { return }
         var consumer: StreamConsumer?
         if start + 3 < request.count {
             consumer = stream.consumer(request[start + 3], of: group)
             guard consumer != nil else {
-                context.reply.emptyArray()
-                return .done
+                return context.reply.emptyArray()
             }
         }
         // Entries that are not idle for long enough write nothing that could end the search.
         guard idleMin == 0 || context.mayLookAt(stream.pendingCount(of: group)) else {
-            return .done
+            return
         }
         let list = context.reply.openArray()
         var count = 0
@@ -75,7 +71,6 @@ extension Streams {
             stream.forEachPending(from: first, through: last, in: group, add)
         }
         context.reply.closeArray(list, count: count)
-        return .done
     }
 
     /// How XCLAIM and XAUTOCLAIM change the entries that they give to a consumer.
@@ -88,26 +83,24 @@ extension Streams {
         var onlyIDs = false
     }
 
-    @Sendable
-    static func xclaim(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func xclaim(_ context: inout CommandContext, _ request: borrowing Request) {
         guard case (let stream, var group)? = context.group(request[2], ofKey: request[1]) else {
-            return .done
+            return
         }
         guard let idleMin = request.integer(at: 4) else {
-            context.reply.error("ERR Invalid min-idle-time argument for XCLAIM")
-            return .done
+            return context.reply.error("ERR Invalid min-idle-time argument for XCLAIM")
         }
         // Ids in no order each need a search in their block.
         guard context.mayLookAt(32 * (request.count - 5)),
             context.mayAllocateForConsumer(named: request[3], entries: request.count - 5)
-        else { return .done }
+        else { return }
         var ids: [StreamID] = []
         while 5 + ids.count < request.count,
             let id = StreamIDText.parse(request[5 + ids.count])
         { ids.append(id) }
         var claim = Claim(idleMin: max(idleMin, 0), time: context.now)
         var lastID = StreamID.zero
-        guard context.readClaim(&claim, &lastID, request, from: 5 + ids.count) else { return .done }
+        guard context.readClaim(&claim, &lastID, request, from: 5 + ids.count) else { return }
         if lastID > group.lastID {
             group.lastID = lastID
             stream.set(group, request[2])
@@ -130,47 +123,40 @@ extension Streams {
             count += 1
         }
         context.reply.closeArray(list, count: count)
-        return .done
     }
 
-    @Sendable
-    static func xautoclaim(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome
-    {
+    static func xautoclaim(_ context: inout CommandContext, _ request: borrowing Request) {
         guard let idleMin = request.integer(at: 4) else {
-            context.reply.error("ERR Invalid min-idle-time argument for XAUTOCLAIM")
-            return .done
+            return context.reply.error("ERR Invalid min-idle-time argument for XAUTOCLAIM")
         }
         guard let first = context.firstID(request[5]),
             context.mayAllocateForConsumer(named: request[3], entries: 0)
-        else { return .done }
+        else { return }
         var claim = Claim(idleMin: max(idleMin, 0), time: context.now)
         var limit = 100
         var position = 6
         while position < request.count {
             if position + 1 < request.count, request.matches(position, "count") {
                 guard let count = request.integer(at: position + 1), 1...(.max / 16) ~= count else {
-                    context.reply.error("ERR COUNT must be > 0")
-                    return .done
+                    return context.reply.error("ERR COUNT must be > 0")
                 }
                 limit = Int(count)
                 position += 1
             } else if request.matches(position, "justid") {
                 claim.onlyIDs = true
             } else {
-                context.reply.error(ErrorText.syntax)
-                return .done
+                return context.reply.error(ErrorText.syntax)
             }
             position += 1
         }
         guard let (stream, group) = context.group(request[2], ofKey: request[1]) else {
-            return .done
+            return
         }
         var attempts = 10 * limit
-        guard context.mayLookAt(min(attempts, stream.pendingCount(of: group))) else { return .done }
+        guard context.mayLookAt(min(attempts, stream.pendingCount(of: group))) else { return }
         _ = context.consumer(request[3], of: group, stream, request[1])
         context.claimAll(
             claim, from: first, limit, &attempts, request[3], group, stream, request[1])
-        return .done
     }
 }
 

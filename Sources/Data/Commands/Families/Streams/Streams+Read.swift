@@ -152,11 +152,10 @@ public enum StreamWait {
 
 // XREAD and XREADGROUP. With BLOCK they wait like the commands in `Blocking.swift`.
 extension Streams {
-    @Sendable
-    static func xread(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func xread(_ context: inout CommandContext, _ request: borrowing Request) {
         guard let options = StreamReadOptions(&context, request, isGroup: false),
             let ids = context.knownIDs(request, options)
-        else { return .done }
+        else { return }
         let limit = context.limit(options)
         let list = context.reply.openArray()
         var count = 0
@@ -170,15 +169,13 @@ extension Streams {
             context.reply.name(ofPair: request[position])
             context.reply.entries(of: stream, from: first, limit: limit)
         }
-        return context.endReading(list, count)
+        context.endReading(list, count)
     }
 
-    @Sendable
-    static func xreadgroup(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome
-    {
+    static func xreadgroup(_ context: inout CommandContext, _ request: borrowing Request) {
         guard let options = StreamReadOptions(&context, request, isGroup: true),
             let name = options.group, let ids = context.groupIDs(request, options, name)
-        else { return .done }
+        else { return }
         let limit = context.limit(options)
         let list = context.reply.openArray()
         var count = 0
@@ -223,7 +220,7 @@ extension Streams {
                     from: ids[index].next ?? .zero, of: consumer, group, stream, limit: limit)
             }
         }
-        return context.endReading(list, count)
+        context.endReading(list, count)
     }
 }
 
@@ -363,14 +360,12 @@ extension CommandContext {
     }
 
     /// Ends the reply, or lets the client wait if no stream had anything.
-    fileprivate mutating func endReading(_ list: AggregateMark, _ count: Int) -> Outcome {
+    fileprivate mutating func endReading(_ list: AggregateMark, _ count: Int) {
         guard count == 0 else {
-            reply.closePairs(list, count: count)
-            return .done
+            return reply.closePairs(list, count: count)
         }
         reply.discard(list)
         if attempt == nil { reply.nullArray() } else { attempt?.mustWait = true }
-        return .done
     }
 }
 

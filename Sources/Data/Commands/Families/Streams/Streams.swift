@@ -5,10 +5,9 @@ internal import Store
 /// The stream commands for entries. `Streams+Read.swift` has XREAD and XREADGROUP, `Streams+Groups.swift`
 /// the groups, `Streams+Pending.swift` what was delivered, `Streams+Info.swift` XINFO.
 enum Streams {
-    @Sendable
-    static func xadd(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func xadd(_ context: inout CommandContext, _ request: borrowing Request) {
         guard let options = StreamTrimOptions(&context, request, isAdding: true) else {
-            return .done
+            return
         }
         let fields = options.end + 1
         guard request.count - fields >= 2, (request.count - fields) % 2 == 0 else {
@@ -16,18 +15,16 @@ enum Streams {
         }
         let given = StreamIDText.parse(request[options.end])
         guard given != .zero else {
-            context.reply.error("ERR The ID specified in XADD must be greater than 0-0")
-            return .done
+            return context.reply.error("ERR The ID specified in XADD must be greater than 0-0")
         }
         var draft = StreamDraft()
         for position in stride(from: fields, to: request.count, by: 2) {
             draft.append(request[position], request[position + 1])
         }
         let found = context.find(request[1], .stream)
-        if case .refused = found { return .done }
+        if case .refused = found { return }
         if case .missing = found, options.mustExist {
-            context.reply.null()
-            return .done
+            return context.reply.null()
         }
         var known: StreamValue?
         if case .found(let handle) = found { known = context.keyspace.stream(handle) }
@@ -35,134 +32,113 @@ enum Streams {
             let id = context.newID(
                 request[options.end], given, after: known?.head.lastID ?? .zero, draft.textBytes),
             let stream = known ?? context.streamOrNew(request[1])
-        else { return .done }
+        else { return }
         stream.append(id, draft, limits: context.keyspace.limits)
         context.reply.id(id)
         context.note(.stream, "xadd", request[1])
         _ = options.trim(stream, request[1], &context)
-        return .done
     }
 
-    @Sendable
-    static func xtrim(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func xtrim(_ context: inout CommandContext, _ request: borrowing Request) {
         guard let options = StreamTrimOptions(&context, request, isAdding: false),
             let stream = context.stream(request[1], orElse: Missing.zero)
-        else { return .done }
+        else { return }
         context.reply.integer(Int64(options.trim(stream, request[1], &context)))
-        return .done
     }
 
-    @Sendable
-    static func xlen(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
-        guard let stream = context.stream(request[1], orElse: Missing.zero) else { return .done }
+    static func xlen(_ context: inout CommandContext, _ request: borrowing Request) {
+        guard let stream = context.stream(request[1], orElse: Missing.zero) else { return }
         context.reply.integer(Int64(stream.count))
-        return .done
     }
 
-    @Sendable
-    static func xrange(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func xrange(_ context: inout CommandContext, _ request: borrowing Request) {
         range(&context, request, descending: false)
     }
 
-    @Sendable
-    static func xrevrange(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome
-    {
+    static func xrevrange(_ context: inout CommandContext, _ request: borrowing Request) {
         range(&context, request, descending: true)
     }
 
     private static func range(
         _ context: inout CommandContext, _ request: borrowing Request, descending: Bool
-    ) -> Outcome {
+    ) {
         guard let first = context.firstID(request[descending ? 3 : 2]),
             let last = context.lastID(request[descending ? 2 : 3])
-        else { return .done }
+        else { return }
         var limit: Int64?
         for position in stride(from: 4, to: request.count, by: 2) {
             guard request.matches(position, "count"), position + 1 < request.count else {
-                context.reply.error(ErrorText.syntax)
-                return .done
+                return context.reply.error(ErrorText.syntax)
             }
-            guard let count = context.integer(request, position + 1) else { return .done }
+            guard let count = context.integer(request, position + 1) else { return }
             limit = max(count, 0)
         }
         guard let stream = context.stream(request[1], orElse: Missing.emptyArray) else {
-            return .done
+            return
         }
         guard limit != 0 else {
-            context.reply.nullArray()
-            return .done
+            return context.reply.nullArray()
         }
         context.reply.entries(
             of: stream, from: first, through: last, limit: Int(limit ?? .max),
             descending: descending)
-        return .done
     }
 
-    @Sendable
-    static func xdel(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func xdel(_ context: inout CommandContext, _ request: borrowing Request) {
         guard let stream = context.stream(request[1], orElse: Missing.zero),
             let ids = context.streamIDs(request, from: 2)
-        else { return .done }
+        else { return }
         let removed = stream.remove(ids).count
         if removed > 0 { context.note(.stream, "xdel", request[1]) }
         context.reply.integer(Int64(removed))
-        return .done
     }
 
-    @Sendable
-    static func xsetid(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
-        guard let id = context.streamID(request[2]) else { return .done }
+    static func xsetid(_ context: inout CommandContext, _ request: borrowing Request) {
+        guard let id = context.streamID(request[2]) else { return }
         var added: Int64?
         var deleted: StreamID?
         for position in stride(from: 3, to: request.count, by: 2) {
             let hasValue = position + 1 < request.count
             if hasValue, request.matches(position, "entriesadded") {
-                guard let count = context.integer(request, position + 1) else { return .done }
+                guard let count = context.integer(request, position + 1) else { return }
                 guard count >= 0 else {
-                    context.reply.error("ERR entries_added must be positive")
-                    return .done
+                    return context.reply.error("ERR entries_added must be positive")
                 }
                 added = count
             } else if hasValue, request.matches(position, "maxdeletedid") {
-                guard let last = context.streamID(request[position + 1]) else { return .done }
+                guard let last = context.streamID(request[position + 1]) else { return }
                 guard last <= id else {
-                    context.reply.error(
+                    return context.reply.error(
                         "ERR The ID specified in XSETID is smaller than the provided max_deleted_entry_id"
                     )
-                    return .done
                 }
                 deleted = last
             } else {
-                context.reply.error(ErrorText.syntax)
-                return .done
+                return context.reply.error(ErrorText.syntax)
             }
         }
         let missing = { (context: inout CommandContext) in context.reply.error(ErrorText.noSuchKey)
         }
-        guard let stream = context.stream(request[1], orElse: missing) else { return .done }
+        guard let stream = context.stream(request[1], orElse: missing) else { return }
         guard id >= stream.head.maxDeletedID else {
-            context.reply.error(
+            return context.reply.error(
                 "ERR The ID specified in XSETID is smaller than current max_deleted_entry_id")
-            return .done
         }
         if let last = stream.lastEntryID {
             guard id >= last else {
-                context.reply.error(
+                return context.reply.error(
                     "ERR The ID specified in XSETID is smaller than the target stream top item")
-                return .done
             }
             guard added ?? .max >= Int64(stream.count) else {
-                context.reply.error(
+                return context.reply.error(
                     "ERR The entries_added specified in XSETID is smaller than the target stream length"
                 )
-                return .done
             }
         }
         stream.setHead(
             lastID: id, entriesAdded: added, maxDeletedID: deleted == .zero ? nil : deleted)
         context.reply.ok()
         context.note(.stream, "xsetid", request[1])
-        return .done
     }
 }
 

@@ -4,14 +4,11 @@ internal import Store
 
 // BITFIELD and BITFIELD_RO.
 extension Bitmaps {
-    @Sendable
-    static func bitfield(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func bitfield(_ context: inout CommandContext, _ request: borrowing Request) {
         fields(&context, request, isReadOnly: false)
     }
 
-    @Sendable
-    static func bitfieldRO(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome
-    {
+    static func bitfieldRO(_ context: inout CommandContext, _ request: borrowing Request) {
         fields(&context, request, isReadOnly: true)
     }
 
@@ -33,14 +30,13 @@ extension Bitmaps {
 
     private static func fields(
         _ context: inout CommandContext, _ request: borrowing Request, isReadOnly: Bool
-    ) -> Outcome {
-        guard let steps = context.fieldSteps(request) else { return .done }
+    ) {
+        guard let steps = context.fieldSteps(request) else { return }
         let written = steps.lazy.filter(\.writes).map { $0.field.end }.max()
         let values: [Int64?]?
         if let written {
             guard !isReadOnly else {
-                context.reply.error("ERR BITFIELD_RO only supports the GET subcommand")
-                return .done
+                return context.reply.error("ERR BITFIELD_RO only supports the GET subcommand")
             }
             let grows = context.mustGrow(request[1], to: (written + 7) >> 3)
             var isChanged = false
@@ -70,12 +66,11 @@ extension Bitmaps {
             case .refused: values = nil
             }
         }
-        guard let values else { return .done }
+        guard let values else { return }
         context.reply.array(values.count)
         for value in values {
             if let value { context.reply.integer(value) } else { context.reply.null() }
         }
-        return .done
     }
 }
 

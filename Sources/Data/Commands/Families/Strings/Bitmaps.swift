@@ -4,12 +4,10 @@ internal import Store
 
 /// The commands on single bits and ranges of bits in strings.
 enum Bitmaps {
-    @Sendable
-    static func setbit(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
-        guard let offset = context.bitOffset(request, 2) else { return .done }
+    static func setbit(_ context: inout CommandContext, _ request: borrowing Request) {
+        guard let offset = context.bitOffset(request, 2) else { return }
         guard let bit = request.integer(at: 3), bit == 0 || bit == 1 else {
-            context.reply.error("ERR bit is not an integer or out of range")
-            return .done
+            return context.reply.error("ERR bit is not an integer or out of range")
         }
         let mask: UInt8 = 0x80 >> UInt8(offset & 7)
         let at = offset >> 3
@@ -19,70 +17,62 @@ enum Bitmaps {
             bytes[at] = bit == 1 ? old | mask : old & ~mask
             return old & mask != 0
         }
-        guard let old else { return .done }
+        guard let old else { return }
         if grows || old != (bit == 1) { context.note(.string, "setbit", request[1]) }
         context.reply.integer(old ? 1 : 0)
-        return .done
     }
 
-    @Sendable
-    static func getbit(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func getbit(_ context: inout CommandContext, _ request: borrowing Request) {
         guard let offset = context.bitOffset(request, 2),
             let handle = context.string(request[1], orElse: Missing.zero)
-        else { return .done }
+        else { return }
         let isSet = context.keyspace.withBytes(of: handle) { bytes in
             offset >> 3 < bytes.count && bytes[offset >> 3] & 0x80 >> UInt8(offset & 7) != 0
         }
         context.reply.integer(isSet ? 1 : 0)
-        return .done
     }
 
-    @Sendable
-    static func bitcount(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
-        guard request.count <= 5, request.count != 3 else { return context.syntaxError() }
+    static func bitcount(_ context: inout CommandContext, _ request: borrowing Request) {
+        guard request.count <= 5, request.count != 3 else {
+            return context.reply.error(ErrorText.syntax)
+        }
         guard let start = request.count > 2 ? context.integer(request, 2) : 0,
             let end = request.count > 2 ? context.integer(request, 3) : -1
-        else { return .done }
-        guard let unit = BitUnit(request, 4) else { return context.syntaxError() }
-        guard let handle = context.string(request[1], orElse: Missing.zero) else { return .done }
+        else { return }
+        guard let unit = BitUnit(request, 4) else { return context.reply.error(ErrorText.syntax) }
+        guard let handle = context.string(request[1], orElse: Missing.zero) else { return }
         let bytes = context.keyspace.string(handle).count
-        guard context.mayLookAt(bytes: bytes) else { return .done }
+        guard context.mayLookAt(bytes: bytes) else { return }
         let range = start < 0 && end < 0 && start > end ? nil : unit.range(start, end, bytes: bytes)
         let count = range.map { range in
             context.keyspace.withBytes(of: handle) { Bits.count($0, in: range) }
         }
         context.reply.integer(Int64(count ?? 0))
-        return .done
     }
 
-    @Sendable
-    static func bitpos(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
-        guard let bit = context.integer(request, 2) else { return .done }
+    static func bitpos(_ context: inout CommandContext, _ request: borrowing Request) {
+        guard let bit = context.integer(request, 2) else { return }
         guard bit == 0 || bit == 1 else {
-            context.reply.error("ERR The bit argument must be 1 or 0.")
-            return .done
+            return context.reply.error("ERR The bit argument must be 1 or 0.")
         }
-        guard request.count <= 6 else { return context.syntaxError() }
-        guard let start = request.count > 3 ? context.integer(request, 3) : 0 else { return .done }
-        guard let unit = BitUnit(request, 5) else { return context.syntaxError() }
+        guard request.count <= 6 else { return context.reply.error(ErrorText.syntax) }
+        guard let start = request.count > 3 ? context.integer(request, 3) : 0 else { return }
+        guard let unit = BitUnit(request, 5) else { return context.reply.error(ErrorText.syntax) }
         guard let end = request.count > 4 ? context.integer(request, 4) : -1,
             let handle = context.string(request[1], orElse: { $0.reply.integer(-bit) })
-        else { return .done }
+        else { return }
         let bytes = context.keyspace.string(handle).count
-        guard context.mayLookAt(bytes: bytes) else { return .done }
+        guard context.mayLookAt(bytes: bytes) else { return }
         guard let range = unit.range(start, end, bytes: bytes), !range.isEmpty else {
-            context.reply.integer(-1)
-            return .done
+            return context.reply.integer(-1)
         }
         let first = context.keyspace.withBytes(of: handle) { Bits.first(bit == 1, $0, in: range) }
         // Without an end, clear bits follow the string.
         let none = bit == 0 && request.count < 5 ? bytes * 8 : -1
         context.reply.integer(Int64(first ?? none))
-        return .done
     }
 
-    @Sendable
-    static func bitop(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func bitop(_ context: inout CommandContext, _ request: borrowing Request) {
         let operation: Bits.Operation?
         if request.matches(1, "and") {
             operation = .and
@@ -93,11 +83,10 @@ enum Bitmaps {
         } else if request.matches(1, "not") {
             operation = nil
         } else {
-            return context.syntaxError()
+            return context.reply.error(ErrorText.syntax)
         }
         guard operation != nil || request.count == 4 else {
-            context.reply.error("ERR BITOP NOT must be called with a single source key.")
-            return .done
+            return context.reply.error("ERR BITOP NOT must be called with a single source key.")
         }
         var result = ByteBuffer()
         for position in 3..<request.count {
@@ -105,13 +94,12 @@ enum Bitmaps {
             switch context.find(request[position], .string) {
             case .found(let handle): source = handle
             case .missing: break
-            case .refused: return .done
+            case .refused: return
             }
             let count = source.map { context.keyspace.string($0).count } ?? 0
-            guard context.mayLookAt(bytes: max(count, result.count)) else { return .done }
+            guard context.mayLookAt(bytes: max(count, result.count)) else { return }
             guard count <= context.scratchBytesMax else {
-                context.refuseAllocation()
-                return .done
+                return context.refuseAllocation()
             }
             func add(_ bytes: Span<UInt8>) {
                 if let operation, position > 3 {
@@ -126,7 +114,7 @@ enum Bitmaps {
         if operation == nil { Bits.invert(&result) }
         let count = result.count
         if count > 0 {
-            guard context.mayStore(count, at: request[2]) else { return .done }
+            guard context.mayStore(count, at: request[2]) else { return }
             let owner = SharedBytes(result.take())
             context.noteIfNew(request[2])
             context.keyspace.set(
@@ -136,7 +124,6 @@ enum Bitmaps {
             context.removeTarget(request[2])
         }
         context.reply.integer(Int64(count))
-        return .done
     }
 }
 
@@ -232,10 +219,5 @@ extension CommandContext {
             return nil
         }
         return Int(offset)
-    }
-
-    mutating func syntaxError() -> Outcome {
-        reply.error(ErrorText.syntax)
-        return .done
     }
 }

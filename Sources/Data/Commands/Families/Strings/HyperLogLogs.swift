@@ -4,9 +4,8 @@ internal import Store
 
 /// The HyperLogLog commands.
 enum HyperLogLogs {
-    @Sendable
-    static func pfadd(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
-        guard var (log, isChanged) = context.hyperLogLogOrNew(request[1]) else { return .done }
+    static func pfadd(_ context: inout CommandContext, _ request: borrowing Request) {
+        guard var (log, isChanged) = context.hyperLogLogOrNew(request[1]) else { return }
         log.sparseBytesMax = context.keyspace.limits.hllSparseMaxBytes
         for position in 2..<request.count {
             guard let raised = log.add(request[position]) else { return context.damaged() }
@@ -14,44 +13,38 @@ enum HyperLogLogs {
         }
         if isChanged { context.store(log, at: request[1]) }
         context.reply.integer(isChanged ? 1 : 0)
-        return .done
     }
 
     /// Unlike Redis this does not store the estimate in the key, because a read changes nothing.
-    @Sendable
-    static func pfcount(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func pfcount(_ context: inout CommandContext, _ request: borrowing Request) {
         if request.count == 2 {
             guard let handle = context.string(request[1], orElse: Missing.zero) else {
-                return .done
+                return
             }
             let cached = context.keyspace.withBytes(of: handle) {
                 HyperLogLog.isValid($0) ? HyperLogLog.cachedCount($0) : nil
             }
             if let cached {
-                context.reply.integer(cached)
-                return .done
+                return context.reply.integer(cached)
             }
         }
-        guard let union = context.union(request) else { return .done }
+        guard let union = context.union(request) else { return }
         context.reply.integer(HyperLogLog.estimate(union.registers))
-        return .done
     }
 
     /// The result is dense if one of the sources is.
-    @Sendable
-    static func pfmerge(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func pfmerge(_ context: inout CommandContext, _ request: borrowing Request) {
         guard let union = context.union(request),
             var (log, _) = context.hyperLogLogOrNew(request[1])
-        else { return .done }
+        else { return }
         log.sparseBytesMax = context.keyspace.limits.hllSparseMaxBytes
         guard !union.isDense || log.makeDense() else { return context.damaged() }
         for (register, value) in union.registers.enumerated() where value > 0 {
             _ = log.raise(register, to: value)
         }
-        guard context.mayStore(log.bytes.count, at: request[1]) else { return .done }
+        guard context.mayStore(log.bytes.count, at: request[1]) else { return }
         context.store(log, at: request[1])
         context.reply.ok()
-        return .done
     }
 }
 
@@ -100,7 +93,7 @@ extension CommandContext {
                 return nil
             }
             guard isSound else {
-                _ = damaged()
+                damaged()
                 return nil
             }
         }
@@ -119,8 +112,7 @@ extension CommandContext {
         reply.error("WRONGTYPE Key is not a valid HyperLogLog string value.")
     }
 
-    fileprivate mutating func damaged() -> Outcome {
+    fileprivate mutating func damaged() {
         reply.error("INVALIDOBJ Corrupted HLL object detected")
-        return .done
     }
 }

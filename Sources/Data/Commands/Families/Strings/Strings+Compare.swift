@@ -5,31 +5,27 @@ internal import Store
 // Compare-and-delete, for clients that hold a lock or have read a value: DELIFEQ as in Valkey 9, DELEX
 // and DIGEST as in Redis 8.4. SET has IFEQ for compare-and-set.
 extension Strings {
-    @Sendable
-    static func delifeq(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func delifeq(_ context: inout CommandContext, _ request: borrowing Request) {
         switch context.find(request[1], .string) {
         case .refused: break
         case .missing: context.reply.integer(0)
         case .found(let handle):
             context.remove(handle, request[1], if: context.holds(handle, request[2]))
         }
-        return .done
     }
 
-    @Sendable
-    static func delex(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func delex(_ context: inout CommandContext, _ request: borrowing Request) {
         guard request.count == 2 || request.count == 4 else { return context.wrongArity("delex") }
         guard let handle = context.find(request[1]) else {
-            context.reply.integer(0)
-            return .done
+            return context.reply.integer(0)
         }
         guard request.count == 4 else {
             context.remove(handle, request[1], if: true)
-            return .done
+            return
         }
         guard context.keyspace.kind(of: handle) == .string else {
-            context.reply.error("ERR Key should be of string type if conditions are specified")
-            return .done
+            return context.reply.error(
+                "ERR Key should be of string type if conditions are specified")
         }
         if request.matches(2, "ifeq") {
             context.remove(handle, request[1], if: context.holds(handle, request[3]))
@@ -37,11 +33,10 @@ extension Strings {
             context.remove(handle, request[1], if: !context.holds(handle, request[3]))
         } else if request.matches(2, "ifdeq") || request.matches(2, "ifdne") {
             guard request[3].count == 16 else {
-                context.reply.error("ERR must be exactly 16 hexadecimal characters")
-                return .done
+                return context.reply.error("ERR must be exactly 16 hexadecimal characters")
             }
             guard context.mayLookAt(bytes: context.keyspace.string(handle).count) else {
-                return .done
+                return
             }
             let digest = String(decoding: request[3].copied, as: UTF8.self).lowercased()
             let isEqual = digest == context.digest(handle)
@@ -49,11 +44,9 @@ extension Strings {
         } else {
             context.reply.error("ERR Invalid condition. Use IFEQ, IFNE, IFDEQ, or IFDNE")
         }
-        return .done
     }
 
-    @Sendable
-    static func digest(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func digest(_ context: inout CommandContext, _ request: borrowing Request) {
         switch context.find(request[1], .string) {
         case .refused: break
         case .missing: context.reply.null()
@@ -61,7 +54,6 @@ extension Strings {
             guard context.mayLookAt(bytes: context.keyspace.string(handle).count) else { break }
             context.reply.bulk(context.digest(handle))
         }
-        return .done
     }
 }
 

@@ -4,17 +4,15 @@ internal import Store
 
 // LCS, the longest common subsequence of two strings.
 extension Strings {
-    @Sendable
-    static func lcs(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func lcs(_ context: inout CommandContext, _ request: borrowing Request) {
         // Looking for one key may remove the other if that has expired, and then handles are stale.
         _ = context.find(request[1])
         let second = context.find(request[2])
         let keys = [context.find(request[1]), second]
         for case let key? in keys where context.keyspace.kind(of: key) != .string {
-            context.reply.error("ERR The specified keys must contain string values")
-            return .done
+            return context.reply.error("ERR The specified keys must contain string values")
         }
-        guard let options = LCSOptions(&context, request) else { return .done }
+        guard let options = LCSOptions(&context, request) else { return }
         let counts = keys.map { $0.map { context.keyspace.string($0).count } ?? 0 }
         // Redis makes a table of 32-bit numbers, and limits its size.
         let cells = (counts[0] + 1) * (counts[1] + 1)
@@ -23,14 +21,13 @@ extension Strings {
                 """
                 ERR Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len
                 """)
-            return .done
+            return
         }
         // A cell takes much less time than an element of a collection.
-        guard context.mayLookAt(cells / 16) else { return .done }
+        guard context.mayLookAt(cells / 16) else { return }
         // Two rows of the table, the copies, and a bit for each cell.
         guard 9 * (counts[0] + counts[1]) + cells / 8 <= context.scratchBytesMax else {
-            context.refuseAllocation()
-            return .done
+            return context.refuseAllocation()
         }
         let texts = keys.map { $0.map { context.keyspace.copyString($0) } ?? [] }
         let common = CommonSubsequence(texts[0], texts[1], withPath: !options.wantsLength)
@@ -41,7 +38,6 @@ extension Strings {
         } else {
             context.reply.bulk(common.text.span)
         }
-        return .done
     }
 }
 

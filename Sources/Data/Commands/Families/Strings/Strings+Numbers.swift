@@ -3,51 +3,44 @@ internal import RESP
 internal import Store
 
 extension Strings {
-    @Sendable
-    static func incr(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func incr(_ context: inout CommandContext, _ request: borrowing Request) {
         increment(&context, request[1], by: 1)
     }
 
-    @Sendable
-    static func decr(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func decr(_ context: inout CommandContext, _ request: borrowing Request) {
         increment(&context, request[1], by: -1)
     }
 
-    @Sendable
-    static func incrby(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
-        guard let increment = context.integer(request, 2) else { return .done }
-        return Self.increment(&context, request[1], by: increment)
+    static func incrby(_ context: inout CommandContext, _ request: borrowing Request) {
+        guard let increment = context.integer(request, 2) else { return }
+        Self.increment(&context, request[1], by: increment)
     }
 
-    @Sendable
-    static func decrby(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
-        guard let decrement = context.integer(request, 2) else { return .done }
+    static func decrby(_ context: inout CommandContext, _ request: borrowing Request) {
+        guard let decrement = context.integer(request, 2) else { return }
         guard decrement != .min else {
-            context.reply.error("ERR decrement would overflow")
-            return .done
+            return context.reply.error("ERR decrement would overflow")
         }
-        return increment(&context, request[1], by: -decrement)
+        increment(&context, request[1], by: -decrement)
     }
 
     private static func increment(
         _ context: inout CommandContext, _ key: Span<UInt8>, by increment: Int64
-    ) -> Outcome {
+    ) {
         let found = context.find(key, .string)
         let old: Int64
         switch found {
-        case .refused: return .done
+        case .refused: return
         case .missing: old = 0
         case .found(let handle):
             guard let number = context.keyspace.string(handle).integer else {
-                context.reply.error(ErrorText.notAnInteger)
-                return .done
+                return context.reply.error(ErrorText.notAnInteger)
             }
             old = number
         }
         let (sum, overflow) = old.addingReportingOverflow(increment)
         guard !overflow else {
-            context.reply.error(ErrorText.overflow)
-            return .done
+            return context.reply.error(ErrorText.overflow)
         }
         if case .found(let handle) = found {
             context.keyspace.setInteger(handle, to: sum)
@@ -57,16 +50,12 @@ extension Strings {
         }
         context.note(.string, "incrby", key)
         context.reply.integer(sum)
-        return .done
     }
 
-    @Sendable
-    static func incrbyfloat(_ context: inout CommandContext, _ request: borrowing Request)
-        -> Outcome
-    {
+    static func incrbyfloat(_ context: inout CommandContext, _ request: borrowing Request) {
         let old: LongDouble?
         switch context.find(request[1], .string) {
-        case .refused: return .done
+        case .refused: return
         case .missing: old = 0
         case .found(let handle):
             switch context.keyspace.string(handle) {
@@ -75,13 +64,11 @@ extension Strings {
             }
         }
         guard let old, let increment = FloatText.parseLongDouble(request[2]) else {
-            context.reply.error(ErrorText.notAFloat)
-            return .done
+            return context.reply.error(ErrorText.notAFloat)
         }
         let sum = old + increment
         guard sum.isFinite else {
-            context.reply.error("ERR increment would produce NaN or Infinity")
-            return .done
+            return context.reply.error("ERR increment would produce NaN or Infinity")
         }
         var text = ByteBuffer()
         LongDoubleText.append(sum, to: &text)
@@ -90,7 +77,6 @@ extension Strings {
             request[1], in: context.database, to: text.readable, as: .bytes, expiry: .keep)
         context.note(.string, "incrbyfloat", request[1])
         context.reply.bulk(text.readable)
-        return .done
     }
 }
 

@@ -4,79 +4,68 @@ internal import Store
 // SET and its variants with an expiry. As in Redis, options are parsed before any lookup, so that a
 // syntax error takes precedence over WRONGTYPE.
 extension Strings {
-    @Sendable
-    static func set(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func set(_ context: inout CommandContext, _ request: borrowing Request) {
         guard request.count > 3 else {
             // The hot path: one lookup, no options.
             context.setString(request[1], to: request[2])
             context.note(.string, "set", request[1])
             context.reply.ok()
-            return .done
+            return
         }
         guard let options = SetOptions(parsing: request, from: 3, getex: false) else {
-            context.reply.error(ErrorText.syntax)
-            return .done
+            return context.reply.error(ErrorText.syntax)
         }
         var change = options.keepsExpiry ? ExpiryChange.keep : .remove
         if let expiry = options.expiry {
-            guard let time = expiry.time(&context, request, command: "set") else { return .done }
+            guard let time = expiry.time(&context, request, command: "set") else { return }
             change = .set(time)
         }
         if options.returnsOld {
-            guard context.replyOldString(request[1]) else { return .done }
+            guard context.replyOldString(request[1]) else { return }
         }
-        guard let isMet = context.allows(options, request) else { return .done }
+        guard let isMet = context.allows(options, request) else { return }
         guard isMet else {
             if !options.returnsOld { context.reply.null() }
-            return .done
+            return
         }
         context.setString(request[1], to: request[2], expiry: change)
         context.note(.string, "set", request[1])
         if options.expiry != nil { context.note(.generic, "expire", request[1]) }
         if !options.returnsOld { context.reply.ok() }
-        return .done
     }
 
-    @Sendable
-    static func setnx(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func setnx(_ context: inout CommandContext, _ request: borrowing Request) {
         guard context.find(request[1]) == nil else {
-            context.reply.integer(0)
-            return .done
+            return context.reply.integer(0)
         }
         context.setString(request[1], to: request[2])
         context.note(.string, "set", request[1])
         context.reply.integer(1)
-        return .done
     }
 
-    @Sendable
-    static func setex(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func setex(_ context: inout CommandContext, _ request: borrowing Request) {
         setExpiring(&context, request, .seconds, command: "setex")
     }
 
-    @Sendable
-    static func psetex(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func psetex(_ context: inout CommandContext, _ request: borrowing Request) {
         setExpiring(&context, request, .milliseconds, command: "psetex")
     }
 
     private static func setExpiring(
         _ context: inout CommandContext, _ request: borrowing Request, _ unit: ExpiryOption.Unit,
         command: StaticString
-    ) -> Outcome {
+    ) {
         let option = ExpiryOption.relative(unit, at: 2)
-        guard let time = option.time(&context, request, command: command) else { return .done }
+        guard let time = option.time(&context, request, command: command) else { return }
         context.setString(request[1], to: request[3], expiry: .set(time))
         context.note(.string, "set", request[1])
         context.note(.generic, "expire", request[1])
         context.reply.ok()
-        return .done
     }
 
-    @Sendable
-    static func getex(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func getex(_ context: inout CommandContext, _ request: borrowing Request) {
         guard let options = SetOptions(parsing: request, from: 2, getex: true) else {
-            context.reply.error(ErrorText.syntax)
-            return .done
+            return context.reply.error(ErrorText.syntax)
         }
         switch context.find(request[1], .string) {
         case .missing: context.reply.null()
@@ -94,7 +83,6 @@ extension Strings {
             context.replyString(handle)
             context.expire(handle, request[1], at: time)
         }
-        return .done
     }
 }
 
@@ -175,16 +163,13 @@ private struct SetOptions {
 
 extension Strings {
     /// `MSETEX count key value ... [NX | XX] [EX s | PX ms | EXAT s | PXAT ms | KEEPTTL]`
-    @Sendable
-    static func msetex(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func msetex(_ context: inout CommandContext, _ request: borrowing Request) {
         guard let count = request.integer(at: 1), 1...Int64(Int32.max) ~= count else {
-            context.reply.error("ERR invalid numkeys value")
-            return .done
+            return context.reply.error("ERR invalid numkeys value")
         }
         let end = 2 + 2 * Int(count)
         guard end <= request.count else {
-            context.reply.error("ERR wrong number of key-value pairs")
-            return .done
+            return context.reply.error("ERR wrong number of key-value pairs")
         }
         var mustExist: Bool?
         var option: ExpiryOption?
@@ -204,18 +189,16 @@ extension Strings {
                 option = next
                 position += 1
             } else {
-                context.reply.error(ErrorText.syntax)
-                return .done
+                return context.reply.error(ErrorText.syntax)
             }
             position += 1
         }
         let time = option?.time(&context, request, command: "msetex")
-        guard option == nil || time != nil else { return .done }
+        guard option == nil || time != nil else { return }
         let keys = stride(from: 2, to: end, by: 2)
         if let mustExist {
             for key in keys where (context.find(request[key]) != nil) != mustExist {
-                context.reply.integer(0)
-                return .done
+                return context.reply.integer(0)
             }
         }
         for key in keys {
@@ -226,7 +209,6 @@ extension Strings {
             if time != nil { context.note(.generic, "expire", request[key]) }
         }
         context.reply.integer(1)
-        return .done
     }
 }
 

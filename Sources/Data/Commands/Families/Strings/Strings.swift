@@ -8,18 +8,15 @@ enum Strings {
     /// when applied, which must be equal on all nodes.
     static let bytesMax = 512 << 20
 
-    @Sendable
-    static func get(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func get(_ context: inout CommandContext, _ request: borrowing Request) {
         switch context.find(request[1], .string) {
         case .found(let handle): context.replyString(handle)
         case .missing: context.reply.null()
         case .refused: break
         }
-        return .done
     }
 
-    @Sendable
-    static func mget(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func mget(_ context: inout CommandContext, _ request: borrowing Request) {
         context.reply.array(request.count - 1)
         for position in 1..<request.count {
             // A key of another type is not an error here.
@@ -32,43 +29,35 @@ enum Strings {
                 context.reply.null()
             }
         }
-        return .done
     }
 
-    @Sendable
-    static func strlen(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func strlen(_ context: inout CommandContext, _ request: borrowing Request) {
         switch context.find(request[1], .string) {
         case .found(let handle):
             context.reply.integer(Int64(context.keyspace.length(ofString: handle)))
         case .missing: context.reply.integer(0)
         case .refused: break
         }
-        return .done
     }
 
-    @Sendable
-    static func getrange(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func getrange(_ context: inout CommandContext, _ request: borrowing Request) {
         guard let start = context.integer(request, 2), let end = context.integer(request, 3) else {
-            return .done
+            return
         }
         switch context.find(request[1], .string) {
         case .found(let handle): context.replyString(handle, from: start, through: end)
         case .missing: context.reply.bulk("")
         case .refused: break
         }
-        return .done
     }
 
-    @Sendable
-    static func getset(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
-        guard context.replyOldString(request[1]) else { return .done }
+    static func getset(_ context: inout CommandContext, _ request: borrowing Request) {
+        guard context.replyOldString(request[1]) else { return }
         context.setString(request[1], to: request[2])
         context.note(.string, "set", request[1])
-        return .done
     }
 
-    @Sendable
-    static func getdel(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func getdel(_ context: inout CommandContext, _ request: borrowing Request) {
         switch context.find(request[1], .string) {
         case .found(let handle):
             context.replyString(handle)
@@ -76,28 +65,22 @@ enum Strings {
         case .missing: context.reply.null()
         case .refused: break
         }
-        return .done
     }
 
-    @Sendable
-    static func mset(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func mset(_ context: inout CommandContext, _ request: borrowing Request) {
         guard request.count % 2 == 1 else { return context.wrongArity("mset") }
         setAll(&context, request)
         context.reply.ok()
-        return .done
     }
 
-    @Sendable
-    static func msetnx(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func msetnx(_ context: inout CommandContext, _ request: borrowing Request) {
         guard request.count % 2 == 1 else { return context.wrongArity("msetnx") }
         for position in stride(from: 1, to: request.count, by: 2)
         where context.find(request[position]) != nil {
-            context.reply.integer(0)
-            return .done
+            return context.reply.integer(0)
         }
         setAll(&context, request)
         context.reply.integer(1)
-        return .done
     }
 
     private static func setAll(_ context: inout CommandContext, _ request: borrowing Request) {
@@ -107,8 +90,7 @@ enum Strings {
         }
     }
 
-    @Sendable
-    static func append(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
+    static func append(_ context: inout CommandContext, _ request: borrowing Request) {
         switch context.find(request[1], .string) {
         case .missing:
             context.setString(request[1], to: request[2])
@@ -117,25 +99,21 @@ enum Strings {
         case .found(let handle):
             let count = context.keyspace.string(handle).count
             guard request[2].count <= bytesMax - count else {
-                context.reply.error(ErrorText.stringTooLong)
-                return .done
+                return context.reply.error(ErrorText.stringTooLong)
             }
             context.reply.integer(Int64(context.keyspace.append(handle, request[2])))
             context.note(.string, "append", request[1])
         case .refused: break
         }
-        return .done
     }
 
-    @Sendable
-    static func setrange(_ context: inout CommandContext, _ request: borrowing Request) -> Outcome {
-        guard let offset = context.integer(request, 2) else { return .done }
+    static func setrange(_ context: inout CommandContext, _ request: borrowing Request) {
+        guard let offset = context.integer(request, 2) else { return }
         guard offset >= 0 else {
-            context.reply.error("ERR offset is out of range")
-            return .done
+            return context.reply.error("ERR offset is out of range")
         }
         let found = context.find(request[1], .string)
-        if case .refused = found { return .done }
+        if case .refused = found { return }
         let value = request[3]
         guard !value.isEmpty else {
             // Nothing to write: reply with the current length, and create no key.
@@ -144,13 +122,12 @@ enum Strings {
             } else {
                 context.reply.integer(0)
             }
-            return .done
+            return
         }
         guard offset <= Int64(bytesMax - value.count) else {
-            context.reply.error(ErrorText.stringTooLong)
-            return .done
+            return context.reply.error(ErrorText.stringTooLong)
         }
-        guard context.mayExtend(found, to: Int(offset) + value.count) else { return .done }
+        guard context.mayExtend(found, to: Int(offset) + value.count) else { return }
         if case .missing = found {
             context.noteIfNew(request[1])
             context.keyspace.set(request[1], in: context.database, to: Span(), as: .raw)
@@ -161,7 +138,6 @@ enum Strings {
         let count = context.keyspace.overwrite(handle, at: Int(offset), with: value)
         context.note(.string, "setrange", request[1])
         context.reply.integer(Int64(count))
-        return .done
     }
 }
 
@@ -214,9 +190,8 @@ extension CommandContext {
     }
 
     /// Writes the arity error of a command that checks the number of its arguments itself.
-    mutating func wrongArity(_ name: StaticString) -> Outcome {
+    mutating func wrongArity(_ name: StaticString) {
         CommandTable.writeWrongArity(name, to: &reply)
-        return .done
     }
 }
 
