@@ -77,6 +77,16 @@ public struct ByteReader: ~Escapable {
         return count
     }
 
+    /// Reads a byte that must be the raw value of a case; `field` names it in the error.
+    @inlinable
+    @_lifetime(self: copy self)
+    public mutating func readCase<T: RawRepresentable<UInt8>>(_ field: StaticString)
+        throws(DecodeError) -> T
+    {
+        guard let value = T(rawValue: try read()) else { throw .invalid(field) }
+        return value
+    }
+
     /// Borrows the next `count` bytes.
     @inlinable
     @_lifetime(copy self)

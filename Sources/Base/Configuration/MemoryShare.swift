@@ -1,5 +1,3 @@
-internal import Bytes
-
 /// An amount of memory: a number of bytes, or a share of the node's memory.
 public enum MemoryShare: Sendable, Equatable {
     /// 0 means no limit.

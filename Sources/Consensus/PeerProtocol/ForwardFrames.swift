@@ -92,10 +92,7 @@ public struct ReplyRecord: ~Escapable {
     @_lifetime(copy reader)
     public init(from reader: inout ByteReader) throws(DecodeError) {
         sequence = try reader.readVarint()
-        guard let status = ReplyStatus(rawValue: try reader.read()) else {
-            throw .invalid("reply status")
-        }
-        self.status = status
+        status = try reader.readCase("reply status")
         offset = try reader.readCount()
         bytes = try reader.readLengthPrefixed()
     }

@@ -247,10 +247,7 @@ public struct Hello: Equatable, Sendable {
         node = try reader.read()
         storeID = StoreID(try reader.read())
         boot = try reader.read()
-        guard let membership = MembershipState(rawValue: try reader.read()) else {
-            throw .invalid("membership")
-        }
-        self.membership = membership
+        membership = try reader.readCase("membership")
         cluster0 = try reader.read()
         cluster1 = try reader.read()
         name = try Hello.text(reader.readLengthPrefixed())
@@ -305,8 +302,6 @@ public struct Hello: Equatable, Sendable {
 
     private static func text(_ bytes: Span<UInt8>) throws(DecodeError) -> String {
         guard bytes.count <= PeerLimits.nameBytesMax else { throw .invalid("name") }
-        var array: [UInt8] = []
-        for index in bytes.indices { array.append(bytes[index]) }
-        return String(decoding: array, as: UTF8.self)
+        return bytes.text
     }
 }

@@ -32,10 +32,7 @@ public struct RemovalNotice: Equatable, Sendable {
     /// Reads a body.
     public init(decoding body: Span<UInt8>) throws(DecodeError) {
         var reader = ByteReader(body)
-        guard let reason = Expulsion(rawValue: try reader.read()) else {
-            throw .invalid("removal notice")
-        }
-        self.reason = reason
+        reason = try reader.readCase("removal notice")
         cluster0 = try reader.read()
         cluster1 = try reader.read()
         guard reader.remaining == 0 else { throw .invalid("length of a removal notice") }

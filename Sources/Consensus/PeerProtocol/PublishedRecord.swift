@@ -35,8 +35,7 @@ public struct PublishedRecord: ~Escapable {
     public init?(in input: Span<UInt8>) throws(DecodeError) {
         var reader = ByteReader(input)
         do throws(DecodeError) {
-            guard let kind = Kind(rawValue: try reader.read()) else { throw .invalid("record") }
-            self.kind = kind
+            kind = try reader.readCase("record")
             topic = try reader.read()
             number = try reader.readVarint()
             let names = try reader.readCount()

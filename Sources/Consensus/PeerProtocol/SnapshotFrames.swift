@@ -101,10 +101,7 @@ public struct SnapshotProgressFrame: Equatable, Sendable {
 
     public init(from reader: inout ByteReader) throws(DecodeError) {
         header = try SnapshotFrameHeader(from: &reader)
-        guard let status = Status(rawValue: try reader.read()) else {
-            throw .invalid("snapshot status")
-        }
-        self.status = status
+        status = try reader.readCase("snapshot status")
         offset = try reader.readVarint()
     }
 }
@@ -122,9 +119,6 @@ public enum SnapshotPermit: UInt8, Sendable {
     public func encode(into bytes: inout ByteBuffer) { bytes.append(rawValue) }
 
     public init(from reader: inout ByteReader) throws(DecodeError) {
-        guard let permit = SnapshotPermit(rawValue: try reader.read()) else {
-            throw .invalid("snapshot permit")
-        }
-        self = permit
+        self = try reader.readCase("snapshot permit")
     }
 }

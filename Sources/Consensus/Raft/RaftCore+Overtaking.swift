@@ -1,5 +1,3 @@
-internal import Bytes
-
 // What happens when two diverged histories were both committed. That is possible if a majority of
 // machines loses acknowledged entries at the same time (`RaftConfiguration.mayLoseEntries`). Those
 // machines elect a leader among themselves and continue with what they have left. A replica that

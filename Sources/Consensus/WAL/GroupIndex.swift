@@ -142,20 +142,6 @@ struct GroupIndex {
     }
 }
 
-extension Array {
-    /// The position of the first element for which `belongsAfter` is true. It must be false for all
-    /// elements before that and true for all after.
-    func partitionPoint(_ belongsAfter: (Element) -> Bool) -> Int {
-        var low = 0
-        var high = count
-        while low < high {
-            let middle = low + (high - low) / 2
-            if belongsAfter(self[middle]) { high = middle } else { low = middle + 1 }
-        }
-        return low
-    }
-}
-
 /// The sparse indexes of all groups, in group order, bounded together.
 struct LogIndexes {
     private(set) var groups: [GroupIndex] = []

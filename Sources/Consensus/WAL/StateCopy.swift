@@ -1,5 +1,4 @@
 public import Bytes
-internal import Raft
 
 // Peers cannot restore a node's votes, and a node that forgets one may vote twice in a term. So the
 // contents of a checkpoint (terms, votes, the node's own records) are stored a second time, outside

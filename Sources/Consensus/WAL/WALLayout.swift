@@ -1,5 +1,4 @@
 internal import Bytes
-internal import Raft
 
 /// A map of the contents of a log's segments, for tests that damage specific parts.
 ///

@@ -1,6 +1,3 @@
-internal import Bytes
-internal import Raft
-
 /// How a damaged log is repaired for a start, in a cluster whose other members have what is lost.
 ///
 /// The log is cut before the damage. The files after it are set aside, and the lost entries come

@@ -84,16 +84,7 @@ public struct UserTable: Sendable {
     }
 
     private func position(of name: Word) -> Int {
-        var (low, high) = (0, all.count)
-        while low < high {
-            let middle = (low + high) / 2
-            if all[middle].name.lexicographicallyPrecedes(name) {
-                low = middle + 1
-            } else {
-                high = middle
-            }
-        }
-        return low
+        all.partitionPoint { !$0.name.lexicographicallyPrecedes(name) }
     }
 
     // MARK: Changes

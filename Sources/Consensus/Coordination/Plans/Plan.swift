@@ -1,4 +1,3 @@
-internal import Bytes
 internal import Replication
 
 /// How a command goes on, in terms of commands that each concern one group.

@@ -353,17 +353,7 @@ public struct ClientSessions {
 
     /// The position of the first reply whose sequence is not lower.
     private func position(of sequence: UInt64, in at: Int) -> Int {
-        var low = 0
-        var high = entries[at].replies.count
-        while low < high {
-            let middle = (low + high) / 2
-            if entries[at].replies[middle].sequence < sequence {
-                low = middle + 1
-            } else {
-                high = middle
-            }
-        }
-        return low
+        entries[at].replies.indices.partitionPoint { entries[at].replies[$0].sequence >= sequence }
     }
 
     private mutating func mix(_ word: UInt64) {

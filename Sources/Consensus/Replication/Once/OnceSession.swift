@@ -1,5 +1,4 @@
 internal import Bytes
-internal import RESP
 
 /// A client session of SKEIN.ONCE, as encoded in its id:
 ///

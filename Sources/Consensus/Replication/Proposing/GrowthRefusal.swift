@@ -111,9 +111,7 @@ extension ReplicatedState {
         _ command: borrowing LoggedCommand, origin: Origin
     ) throws(DecodeError) {
         var reader = ByteReader(command.arguments)
-        guard let refusal = GrowthRefusal(rawValue: try reader.read()) else {
-            throw .invalid("refusal")
-        }
+        let refusal: GrowthRefusal = try reader.readCase("refusal")
         try dropFragments(of: command, from: origin)
         context.reply.error(text: refusal.error)
     }

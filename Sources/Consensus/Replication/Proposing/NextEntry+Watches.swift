@@ -2,7 +2,6 @@ internal import Bytes
 internal import Commands
 internal import RESP
 internal import Raft
-internal import Store
 
 /// The leader's part in WATCH.
 ///

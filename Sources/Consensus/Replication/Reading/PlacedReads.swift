@@ -3,9 +3,7 @@ internal import Commands
 internal import DequeModule
 internal import PeerProtocol
 internal import RESP
-internal import Raft
 internal import Store
-internal import Tiering
 
 /// Reads that a client sent between its writes. They are not logged: this node's replica executes
 /// each of them just before it applies the next write that this node sends to the group.

@@ -1,6 +1,5 @@
 internal import Bytes
 internal import Commands
-internal import Raft
 
 /// Commands, some of which run scripts or have undecided conditions of WATCH, that a leader executes
 /// speculatively before it logs them.

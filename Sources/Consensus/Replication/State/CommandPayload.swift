@@ -206,10 +206,7 @@ public struct LoggedCommand: ~Escapable {
 
     @_lifetime(copy reader)
     public init(from reader: inout ByteReader) throws(DecodeError) {
-        guard let kind = CommandKind(rawValue: try reader.read()) else {
-            throw .invalid("command kind")
-        }
-        self.kind = kind
+        kind = try reader.readCase("command kind")
         let (byte, place): (UInt8, UInt8) = (try reader.read(), try reader.read())
         let user = place & Self.hasUser == 0 ? 0 : try reader.readVarint()
         let importID: UInt32 = place & Self.hasImport == 0 ? 0 : try reader.readNumber()

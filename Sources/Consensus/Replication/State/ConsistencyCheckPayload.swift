@@ -1,7 +1,6 @@
 internal import Bytes
 internal import Cluster
 internal import Commands
-internal import PeerProtocol
 internal import Raft
 internal import Store
 

@@ -61,8 +61,7 @@ struct FragmentPayload: ~Escapable {
     ) {
         bytes.append(CommandPayload.version)
         time.encode(into: &bytes)
-        bytes.append(varint: UInt64(origin.node))
-        bytes.append(varint: origin.boot)
+        origin.encode(into: &bytes)
         bytes.append(varint: command)
         bytes.append(varint: offset)
         bytes.append(piece)
@@ -73,8 +72,7 @@ struct FragmentPayload: ~Escapable {
         var reader = ByteReader(payload)
         try reader.expectVersion()
         time = try LogTime(from: &reader)
-        guard let node = UInt16(exactly: try reader.readVarint()) else { throw .invalid("origin") }
-        origin = Origin(node: node, boot: try reader.readVarint())
+        origin = try Origin(from: &reader)
         command = try reader.readVarint()
         offset = try reader.readVarint()
         let rest = reader.remaining

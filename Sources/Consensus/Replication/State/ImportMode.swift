@@ -1,4 +1,3 @@
-internal import Bytes
 public import Commands
 internal import RESP
 internal import Store

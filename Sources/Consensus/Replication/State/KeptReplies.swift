@@ -36,14 +36,9 @@ struct KeptReplies {
 
     /// The position of the first reply whose number is not lower.
     private func position(of number: UInt64) -> Int {
-        var low = 0
-        var high = replies.count - 1
-        guard high >= 0, number <= replies[high].number else { return replies.count }
-        while low < high {
-            let middle = (low + high) / 2
-            if replies[middle].number < number { low = middle + 1 } else { high = middle }
-        }
-        return low
+        let last = replies.count - 1
+        guard last >= 0, number <= replies[last].number else { return replies.count }
+        return (0..<last).partitionPoint { replies[$0].number >= number }
     }
 
     private func find(_ number: UInt64) -> KeptReply? {

@@ -1,6 +1,5 @@
 internal import Bytes
 internal import Commands
-internal import Raft
 public import Store
 
 /// Settings that affect applied state, and the payload of the entry of kind `configuration` that changes them:

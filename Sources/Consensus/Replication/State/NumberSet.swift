@@ -26,13 +26,7 @@ public struct NumberSet: Equatable {
 
     /// The position of the first range that ends at `bound` or later.
     private func firstRange(reaching bound: UInt64) -> Int {
-        var low = 0
-        var high = ranges.count
-        while low < high {
-            let middle = (low + high) / 2
-            if ranges[middle].upperBound < bound { low = middle + 1 } else { high = middle }
-        }
-        return low
+        ranges.partitionPoint { $0.upperBound >= bound }
     }
 
     public mutating func insert(_ numbers: Range<UInt64>) {

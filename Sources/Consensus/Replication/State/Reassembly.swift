@@ -34,14 +34,24 @@ struct Reassembly: UninheritedPart {
 
     init() {}
 
+    private func position(of command: UInt64, from origin: Origin) -> Int? {
+        partials.firstIndex { $0.origin == origin && $0.command == command }
+    }
+
+    /// The command, if all of it has arrived.
+    private func complete(_ reference: LargeReference, from origin: Origin) -> PartialCommand? {
+        guard let at = position(of: reference.command, from: origin) else { return nil }
+        return UInt64(partials[at].bytes.count) == reference.length ? partials[at] : nil
+    }
+
     /// Adds a fragment. Returns how many bytes of the command have arrived.
     mutating func add(
         _ piece: Span<UInt8>, origin: Origin, command: UInt64, offset: UInt64, time: Int64
     ) -> UInt64 {
         removeStale(before: time, newest: origin)
         let partial: PartialCommand
-        if let known = partials.first(where: { $0.origin == origin && $0.command == command }) {
-            partial = known
+        if let at = position(of: command, from: origin) {
+            partial = partials[at]
         } else {
             guard offset == 0 else { return 0 }
             partial = PartialCommand(origin: origin, command: command, time: time)
@@ -60,11 +70,7 @@ struct Reassembly: UninheritedPart {
 
     /// Takes a command out. Nil if it is incomplete, because it was dropped.
     mutating func take(origin: Origin, reference: LargeReference) -> SharedBytes? {
-        guard
-            let at = partials.firstIndex(where: {
-                $0.origin == origin && $0.command == reference.command
-            })
-        else { return nil }
+        guard let at = position(of: reference.command, from: origin) else { return nil }
         let partial = partials.remove(at: at)
         byteCount -= partial.bytes.count
         guard UInt64(partial.bytes.count) == reference.length else { return nil }
@@ -77,21 +83,13 @@ struct Reassembly: UninheritedPart {
     func lend<R>(
         origin: Origin, _ reference: LargeReference, _ body: (Request) -> R
     ) -> R? {
-        guard
-            let partial = partials.first(where: {
-                $0.origin == origin && $0.command == reference.command
-            }), UInt64(partial.bytes.count) == reference.length
-        else { return nil }
+        guard let partial = complete(reference, from: origin) else { return nil }
         return Self.lend(partial.bytes, body)
     }
 
     /// A copy of a complete large command; nil if it is incomplete.
     func copy(origin: Origin, _ reference: LargeReference) -> ByteBuffer? {
-        guard
-            let partial = partials.first(where: {
-                $0.origin == origin && $0.command == reference.command
-            }), UInt64(partial.bytes.count) == reference.length
-        else { return nil }
+        guard let partial = complete(reference, from: origin) else { return nil }
         return ByteBuffer(copying: partial.bytes.readable)
     }
 
@@ -104,19 +102,11 @@ struct Reassembly: UninheritedPart {
     /// Whether a complete large command may add data; true if it cannot be decoded.
     func startsGrowth(origin: Origin, _ reference: LargeReference, _ kind: CommandKind) -> Bool {
         // Looking into a large transaction would take long.
-        guard kind == .command,
-            let partial = partials.first(where: {
-                $0.origin == origin && $0.command == reference.command
-            })
-        else { return true }
-        return Self.startsGrowth(partial.bytes)
-    }
-
-    private static func startsGrowth(_ bytes: borrowing ByteBuffer) -> Bool {
-        var parser = RequestParser(limits: ReplicatedState.anyLength)
-        guard parser.parse(bytes.readable) == .request,
-            case .found(let spec) = CommandTable.resolve(parser.request(over: bytes.readable))
-        else { return true }
+        guard kind == .command, let at = position(of: reference.command, from: origin) else {
+            return true
+        }
+        let resolution = Self.lend(partials[at].bytes) { CommandTable.resolve($0) }
+        guard case .found(let spec) = resolution else { return true }
         return spec.flags.contains(.denyoom)
     }
 
@@ -190,8 +180,7 @@ struct Reassembly: UninheritedPart {
     func encode(into image: inout ByteBuffer) {
         image.append(varint: UInt64(partials.count))
         for partial in partials {
-            image.append(varint: UInt64(partial.origin.node))
-            image.append(varint: partial.origin.boot)
+            partial.origin.encode(into: &image)
             image.append(varint: partial.command)
             image.append(varint: UInt64(partial.bytes.count))
             image.append(littleEndian: partial.checksum)
@@ -203,18 +192,13 @@ struct Reassembly: UninheritedPart {
     /// length. Memory is only allocated as bytes arrive, and an image without them is incomplete.
     init(decoding reader: inout ByteReader) throws(DecodeError) {
         for _ in 0..<(try reader.readCount()) {
-            guard let node = UInt16(exactly: try reader.readVarint()) else {
-                throw .invalid("origin")
-            }
-            let boot = try reader.readVarint()
+            let origin = try Origin(from: &reader)
             let command = try reader.readVarint()
             guard let count = Int(exactly: try reader.readVarint()) else {
                 throw .invalid("partial command size")
             }
             let checksum: UInt32 = try reader.read()
-            let partial = PartialCommand(
-                origin: Origin(node: node, boot: boot), command: command,
-                time: try reader.read())
+            let partial = PartialCommand(origin: origin, command: command, time: try reader.read())
             partial.checksum = checksum
             partial.missing = count
             partials.append(partial)

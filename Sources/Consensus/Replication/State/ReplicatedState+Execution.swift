@@ -54,18 +54,15 @@ extension ReplicatedState {
         }
         // Check the reassembled command here, because only its origin has seen all of it before.
         var parser = RequestParser(limits: Self.anyLength)
-        guard parser.parse(owner.span) == .request, parser.consumed == owner.count else {
-            context.reply.error("ERR unreadable command")
-            return .complete
-        }
-        let request = parser.request(over: owner.span)
-        guard command.kind.version(for: request) != nil else {
+        guard parser.parse(owner.span) == .request, parser.consumed == owner.count,
+            command.kind.version(for: parser.request(over: owner.span)) != nil
+        else {
             context.reply.error("ERR unreadable command")
             return .complete
         }
         context.argumentOwner = owner
         defer { context.argumentOwner = nil }
-        return run(request, command.kind)
+        return run(parser.request(over: owner.span), command.kind)
     }
 
     private mutating func run(_ request: Request, _ kind: CommandKind) -> ReplyStatus {

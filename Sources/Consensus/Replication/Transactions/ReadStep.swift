@@ -34,7 +34,7 @@ public enum ReadStep {
     {
         var reader = ByteReader(step)
         while reader.remaining > 0 {
-            guard let action = Action(rawValue: try reader.read()) else { throw .invalid("step") }
+            let action: Action = try reader.readCase("step")
             body(action, try reader.readLengthPrefixed())
         }
     }

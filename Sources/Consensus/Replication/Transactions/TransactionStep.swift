@@ -99,7 +99,7 @@ public struct TransactionStep {
 
     /// Leaves the reader at the operations or the reply.
     init(from reader: inout ByteReader) throws(DecodeError) {
-        guard let action = Action(rawValue: try reader.read()) else { throw .invalid("step") }
+        let action: Action = try reader.readCase("step")
         self.init(action, try TransactionID(from: &reader))
         if action == .prepare {
             options = Options(rawValue: try reader.read())

@@ -20,9 +20,6 @@ public enum WaiterNews: UInt8 {
     /// The client is gone. There is no reply.
     case isGone = 2
 
-    /// The most bytes that a record has besides its command.
-    public static let overheadBytes = 1 + 10 + 10 + 5
-
     public static func encodeBeginning(
         of number: UInt64, waited: Interval, _ command: Span<UInt8>, into bytes: inout ByteBuffer
     ) {

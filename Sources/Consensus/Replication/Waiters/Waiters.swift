@@ -105,7 +105,6 @@ struct Waiters: ~Copyable {
     init(term: Term = 0) { self.term = term }
 
     var isEmpty: Bool { waiters.isEmpty }
-    var count: Int { waiters.count }
     var hasDue: Bool { !due.isEmpty || !wanted.isEmpty }
     subscript(id: WaiterID) -> Waiter? { waiters[id] }
 
@@ -194,15 +193,11 @@ struct Waiters: ~Copyable {
     }
 
     private static func position(of priority: Priority, in queue: Queue) -> Int {
-        var (low, high) = (0, queue.waiters.count)
-        while low < high {
-            let middle = (low + high) / 2
-            if queue.waiters[middle].priority < priority { low = middle + 1 } else { high = middle }
-        }
+        let at = queue.waiters.indices.partitionPoint { queue.waiters[$0].priority >= priority }
         invariant(
-            low < queue.waiters.count && queue.waiters[low].priority == priority,
+            at < queue.waiters.count && queue.waiters[at].priority == priority,
             "a waiter is missing in its queue")
-        return low
+        return at
     }
 
     /// The link to a node is gone, or is a new one: the node will tell again who waits.
