@@ -1,5 +1,3 @@
-internal import Bytes
-
 /// The lexicographic order of bytes; it decides wherever hashes or times are equal.
 public enum ContentOrder {
     case before

@@ -1,5 +1,3 @@
-internal import Bytes
-
 /// The decimal digits of an integer, on the stack: the text of a string stored as an integer.
 struct DecimalText {
     private var digits = InlineArray<20, UInt8>(repeating: 0)

@@ -1,5 +1,3 @@
-internal import Bytes
-
 /// Removed data that is not freed yet: whole databases after FLUSHALL, large collections, and what
 /// an image had kept.
 ///

@@ -1,4 +1,3 @@
-internal import Bytes
 internal import CSkein
 
 /// Loads the keys that the next commands will use into the processor's caches.

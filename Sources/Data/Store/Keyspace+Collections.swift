@@ -43,48 +43,18 @@ extension Keyspace {
             CollectionPlace.Home(core: core, item: handle.item, site: handle.site))
     }
 
-    /// Sets `key` to a list, replacing any value and removing the expiry. All other handles are
+    /// Sets `key` to a collection, replacing any value and removing the expiry. All other handles are
     /// stale afterwards.
+    @inlinable
     @discardableResult
-    public mutating func set(_ key: Span<UInt8>, in database: Int, to list: ListValue) -> KeyHandle
-    {
-        store(list.place, at: key, in: database)
-    }
-
-    /// Sets `key` to a hash, replacing any value and removing the expiry. All other handles are
-    /// stale afterwards.
-    @discardableResult
-    public mutating func set(_ key: Span<UInt8>, in database: Int, to hash: HashValue) -> KeyHandle
-    {
-        store(hash.place, at: key, in: database)
-    }
-
-    /// Sets `key` to a set, replacing any value and removing the expiry. All other handles are
-    /// stale afterwards.
-    @discardableResult
-    public mutating func set(_ key: Span<UInt8>, in database: Int, to set: SetValue) -> KeyHandle {
-        store(set.place, at: key, in: database)
-    }
-
-    /// Sets `key` to a sorted set, replacing any value and removing the expiry. All other handles
-    /// are stale afterwards.
-    @discardableResult
-    public mutating func set(_ key: Span<UInt8>, in database: Int, to set: SortedSetValue)
-        -> KeyHandle
-    {
-        store(set.place, at: key, in: database)
-    }
-
-    /// Sets `key` to a composite value, replacing any value and removing the expiry. All other handles are
-    /// stale afterwards.
-    @discardableResult
-    public mutating func set(_ key: Span<UInt8>, in database: Int, to value: some CompositeHandle)
+    public mutating func set(_ key: Span<UInt8>, in database: Int, to value: some CollectionHandle)
         -> KeyHandle
     {
         store(value.place, at: key, in: database)
     }
 
-    private mutating func store(
+    @usableFromInline
+    mutating func store(
         _ place: CollectionPlace, at key: Span<UInt8>, in database: Int
     ) -> KeyHandle {
         let site = site(of: key, in: database)

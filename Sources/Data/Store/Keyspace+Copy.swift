@@ -1,5 +1,4 @@
 internal import Bytes
-internal import Tiering
 
 extension Keyspace {
     /// Sets `name` in `database` to a copy of a key's value, with the same encoding and expiry,
@@ -44,11 +43,7 @@ extension Keyspace {
 }
 
 // The same for collections that have no key yet.
-extension ListValue { public var logicalBytes: Int { place.item.logicalBytes } }
-extension HashValue { public var logicalBytes: Int { place.item.logicalBytes } }
-extension SetValue { public var logicalBytes: Int { place.item.logicalBytes } }
-extension SortedSetValue { public var logicalBytes: Int { place.item.logicalBytes } }
-extension CompositeHandle { public var logicalBytes: Int { place.item.logicalBytes } }
+extension CollectionHandle { public var logicalBytes: Int { item.logicalBytes } }
 
 extension Item {
     fileprivate var logicalBytes: Int {

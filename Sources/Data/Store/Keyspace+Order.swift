@@ -1,4 +1,3 @@
-internal import Bytes
 internal import Cluster
 
 /// The position of a SCAN: the next slot, and the next hash in it.

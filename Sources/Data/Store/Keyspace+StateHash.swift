@@ -1,5 +1,4 @@
 internal import Bytes
-internal import Cluster
 
 extension Keyspace {
     /// A digest of all keys, values, encodings, expiries and the log time: equal on replicas that

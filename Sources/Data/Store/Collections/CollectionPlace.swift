@@ -1,7 +1,22 @@
 internal import Bytes
 
-/// The location of the collection behind a `ListValue`, `HashValue`, `SetValue`, `SortedSetValue` or
-/// `CompositeHandle`: a key's item, or an item of its own until a key gets the collection.
+/// Refers to a list, hash, set, sorted set or composite value.
+public protocol CollectionHandle {
+    var place: CollectionPlace { get }
+}
+
+extension CollectionHandle {
+    var item: Item { place.item }
+
+    /// The name for OBJECT ENCODING.
+    public var encodingName: StaticString { item.encodingName }
+
+    /// Feeds the encoding, then the elements in order.
+    public func feed(_ hash: inout StateHash) { item.feedCollection(&hash) }
+}
+
+/// The location of the collection behind a `CollectionHandle`: a key's item, or an item of its own
+/// until a key gets the collection.
 ///
 /// Every change goes through `change`, so that the current image and the memory accounting notice
 /// it.

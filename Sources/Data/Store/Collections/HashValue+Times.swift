@@ -129,12 +129,7 @@ extension HashValue {
 
     /// The rank among all fields of the one at `rank` among those that are not in `due`.
     static func rank(_ rank: Int, skipping due: [Int]) -> Int {
-        var (low, high) = (0, due.count)
-        while low < high {
-            let middle = (low + high) / 2
-            if due[middle] - middle <= rank { low = middle + 1 } else { high = middle }
-        }
-        return rank + low
+        rank + due.indices.partitionPoint { due[$0] - $0 > rank }
     }
 
     func checkTimes() {

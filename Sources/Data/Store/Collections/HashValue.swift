@@ -6,8 +6,8 @@ public import Bytes
 /// A small hash is one listpack of field, value, field, value in insertion order. Beyond
 /// `EncodingLimits` it becomes a tree in content order (SipHash of the field, field), and stays
 /// one. `HashValue+Times.swift` is about fields that expire.
-public struct HashValue {
-    let place: CollectionPlace
+public struct HashValue: CollectionHandle {
+    public let place: CollectionPlace
     let order: SipHash
     /// Log time. Fields that have expired by then are treated as absent.
     let now: Int64
@@ -25,11 +25,6 @@ public struct HashValue {
         self.order = order
         self.now = now
     }
-
-    var item: Item { place.item }
-
-    /// The name for OBJECT ENCODING.
-    public var encodingName: StaticString { item.encodingName }
 
     /// The number of fields.
     public var count: Int { item.elementCount - dueCount }
@@ -171,9 +166,6 @@ public struct HashValue {
         }
         open.setBoxed(tree, form: .hashTree)
     }
-
-    /// Feeds the encoding, then fields and values in order.
-    public func feed(_ hash: inout StateHash) { item.feedCollection(&hash) }
 
     /// Checks the whole structure. O(n), for tests and the simulator.
     public func checkInvariants() {

@@ -46,13 +46,8 @@ struct IntegerRun {
 
     /// The index of the first integer that is not below `number`, and whether it equals `number`.
     func search(_ number: Int64) -> (index: Int, found: Bool) {
-        var low = 0
-        var high = count
-        while low < high {
-            let middle = (low + high) / 2
-            if self[middle] < number { low = middle + 1 } else { high = middle }
-        }
-        return (low, low < count && self[low] == number)
+        let index = (0..<count).partitionPoint { self[$0] >= number }
+        return (index, index < count && self[index] == number)
     }
 
     /// Inserts an integer before the one at `index`; the caller keeps the order.

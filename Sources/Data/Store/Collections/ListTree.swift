@@ -11,6 +11,8 @@ internal import Bytes
 /// Invariants: no node is empty; a root branch has at least two children; `count` and the branches'
 /// sizes agree with the leaves' counts.
 struct ListTree: ~Copyable {
+    private typealias Nodes = TreeNodes<Listpack>
+
     private(set) var root: TreeNode?
     /// Levels of branches above the leaves.
     private(set) var height = 0
@@ -37,7 +39,7 @@ struct ListTree: ~Copyable {
     deinit {
         var all = Int.max
         var ignored = 0
-        if let root { Self.free(root, height, &all, &ignored) }
+        if let root { Nodes.free(root, height, &all, &ignored) }
     }
 
     /// Takes the only leaf out of the tree, which is then empty. Returns an empty pack if there is
@@ -70,42 +72,8 @@ struct ListTree: ~Copyable {
     /// Frees at most `budget` nodes; returns true when none is left. After the first call the tree
     /// may only be freed further.
     mutating func free(_ budget: inout Int) -> Bool {
-        if let root, Self.free(root, height, &budget, &bytes) { self.root = nil }
+        if let root, Nodes.free(root, height, &budget, &bytes) { self.root = nil }
         return root == nil
-    }
-
-    @discardableResult
-    private static func free(
-        _ node: TreeNode, _ height: Int, _ budget: inout Int, _ bytes: inout Int
-    ) -> Bool {
-        guard budget > 0 else { return false }
-        if node.isShared {
-            node.dropOwner()
-            budget -= 1
-            return true
-        }
-        if height > 0 {
-            let branch = TreeBranch(node)
-            while branch.count > 0 {
-                guard free(branch.child(branch.count - 1), height - 1, &budget, &bytes) else {
-                    return false
-                }
-                branch.forgetLast()
-            }
-        }
-        budget -= 1
-        destroy(node, height, &bytes)
-        return true
-    }
-
-    private static func destroy(_ node: TreeNode, _ height: Int, _ bytes: inout Int) {
-        bytes -= nodeBytes(node, height)
-        if height > 0 {
-            TreeBranch(node).destroy()
-        } else {
-            var pack = Listpack(node)
-            pack.destroy()
-        }
     }
 
     /// Lets a pass move the nodes.
@@ -119,15 +87,7 @@ struct ListTree: ~Copyable {
     /// The leaf that holds the element at `rank`, and the element's index in that leaf.
     func leaf(ofRank rank: Int) -> (pack: Listpack, entry: Int) {
         invariant(rank >= 0 && rank < count, "list index out of bounds")
-        var node = root!
-        var rank = rank
-        for _ in 0..<height {
-            let branch = TreeBranch(node)
-            let place = branch.child(ofRank: rank)
-            node = branch.child(place.index)
-            rank = place.rank
-        }
-        return (Listpack(node), rank)
+        return Nodes.leaf(ofRank: rank, root!, height)
     }
 
     /// Calls `body` with the elements of `ranks` in order, until it returns false.
@@ -173,8 +133,8 @@ struct ListTree: ~Copyable {
         guard let split else { return }
         let branch = TreeBranch.empty()
         bytes += TreeBranch.allocatedBytes
-        branch.insert(node, prefix: 0, size: Self.size(node, height), at: 0)
-        branch.insert(split, prefix: 0, size: Self.size(split, height), at: 1)
+        branch.insert(node, prefix: 0, size: Nodes.size(node, height), at: 0)
+        branch.insert(split, prefix: 0, size: Nodes.size(split, height), at: 1)
         root = branch.node
         height += 1
     }
@@ -187,7 +147,7 @@ struct ListTree: ~Copyable {
         if height == 0 {
             return insert(inLeaf: node, element, rank, isFirst: isFirst, isLast: isLast)
         }
-        let node = owned(node, height)
+        let node = Nodes.owned(node, height, &copiedBytes)
         let branch = TreeBranch(node)
         let place =
             rank == branch.total
@@ -201,7 +161,7 @@ struct ListTree: ~Copyable {
         change.node = node
         guard let split = change.split else { return change }
         change.split = nil
-        branch.insert(split, prefix: 0, size: Self.size(split, height - 1), at: place.index + 1)
+        branch.insert(split, prefix: 0, size: Nodes.size(split, height - 1), at: place.index + 1)
         guard branch.count == TreeBranch.childrenMax else { return change }
         // Leave full branches behind, because pushes come in runs.
         let cut = isLast ? branch.count - 2 : isFirst ? 2 : branch.count / 2
@@ -224,7 +184,7 @@ struct ListTree: ~Copyable {
                 ? Insertion(node: fresh.node, split: node)
                 : Insertion(node: node, split: fresh.node)
         }
-        var left = Listpack(owned(node, 0))
+        var left = Listpack(Nodes.owned(node, 0, &copiedBytes))
         let before = left.allocatedBytes
         let offset = left.offset(ofEntry: entry)
         if fits {
@@ -256,14 +216,14 @@ struct ListTree: ~Copyable {
         invariant(rank >= 0 && rank < count, "list index out of bounds")
         root = edit(root!, height, rank, joins, body)
         collapse()
-        count = root.map { Self.size($0, height) } ?? 0
+        count = root.map { Nodes.size($0, height) } ?? 0
     }
 
     private mutating func edit(
         _ node: TreeNode, _ height: Int, _ rank: Int, _ joins: Bool,
         _ body: (inout Listpack, Int) -> Void
     ) -> TreeNode? {
-        let node = owned(node, height)
+        let node = Nodes.owned(node, height, &copiedBytes)
         if height == 0 {
             var pack = Listpack(node)
             bytes -= pack.allocatedBytes
@@ -297,9 +257,9 @@ struct ListTree: ~Copyable {
             ? TreeBranch(left).count + TreeBranch(right).count <= TreeBranch.childrenMax / 2
             : Listpack(left).byteCount + Listpack(right).byteCount <= Self.nodeBytesMax / 2
         guard fits else { return }
-        let one = owned(left, height)
-        let other = owned(right, height)
-        let before = Self.nodeBytes(one, height) + Self.nodeBytes(other, height)
+        let one = Nodes.owned(left, height, &copiedBytes)
+        let other = Nodes.owned(right, height, &copiedBytes)
+        let before = Nodes.nodeBytes(one, height) + Nodes.nodeBytes(other, height)
         let joined: TreeNode
         if height > 0 {
             TreeBranch(one).absorb(TreeBranch(other))
@@ -311,7 +271,7 @@ struct ListTree: ~Copyable {
             rest.destroy()
             joined = pack.node
         }
-        bytes += Self.nodeBytes(joined, height) - before
+        bytes += Nodes.nodeBytes(joined, height) - before
         branch.remove(index + 1)
         Self.update(branch, index, joined, height)
     }
@@ -320,7 +280,7 @@ struct ListTree: ~Copyable {
     private mutating func collapse() {
         while height > 0, let root, TreeBranch(root).count == 1 {
             // Only a branch without other owners may give its child away.
-            let own = owned(root, height)
+            let own = Nodes.owned(root, height, &copiedBytes)
             self.root = TreeBranch(own).child(0)
             TreeBranch(own).destroy()
             bytes -= TreeBranch.allocatedBytes
@@ -348,7 +308,7 @@ struct ListTree: ~Copyable {
         right.count = count - rank
         count = rank
         let isRightShorter = right.count < count
-        let shorter = Self.countBytes(isRightShorter ? cut.right : cut.left, height)
+        let shorter = Nodes.countBytes(isRightShorter ? cut.right : cut.left, height)
         right.bytes = isRightShorter ? shorter : bytes - shorter
         bytes -= right.bytes
         collapse()
@@ -359,7 +319,7 @@ struct ListTree: ~Copyable {
     private mutating func split(
         _ node: TreeNode, _ height: Int, _ rank: Int
     ) -> (left: TreeNode, right: TreeNode) {
-        let node = owned(node, height)
+        let node = Nodes.owned(node, height, &copiedBytes)
         if height == 0 {
             var left = Listpack(node)
             bytes -= left.allocatedBytes
@@ -374,40 +334,16 @@ struct ListTree: ~Copyable {
         let cut = split(branch.child(place.index), height - 1, place.rank)
         Self.update(branch, place.index, cut.left, height - 1)
         let right = branch.split(at: place.index + 1)
-        right.insert(cut.right, prefix: 0, size: Self.size(cut.right, height - 1), at: 0)
+        right.insert(cut.right, prefix: 0, size: Nodes.size(cut.right, height - 1), at: 0)
         return (node, right.node)
     }
 
     // MARK: Nodes of either kind
 
-    private mutating func owned(_ node: TreeNode, _ height: Int) -> TreeNode {
-        guard node.isShared else { return node }
-        let copy = height > 0 ? TreeBranch(node).copied().node : Listpack(node).copied().node
-        node.dropOwner()
-        copiedBytes += Self.nodeBytes(copy, height)
-        return copy
-    }
-
-    private static func size(_ node: TreeNode, _ height: Int) -> Int {
-        height > 0 ? TreeBranch(node).total : Listpack(node).count
-    }
-
-    private static func nodeBytes(_ node: TreeNode, _ height: Int) -> Int {
-        height > 0 ? TreeBranch.allocatedBytes : Listpack(node).allocatedBytes
-    }
-
     private static func update(
         _ branch: TreeBranch, _ index: Int, _ child: TreeNode, _ childHeight: Int
     ) {
-        branch.update(index, child, prefix: 0, size: size(child, childHeight))
-    }
-
-    private static func countBytes(_ node: TreeNode, _ height: Int) -> Int {
-        var sum = nodeBytes(node, height)
-        guard height > 0 else { return sum }
-        let branch = TreeBranch(node)
-        for child in 0..<branch.count { sum += countBytes(branch.child(child), height - 1) }
-        return sum
+        branch.update(index, child, prefix: 0, size: Nodes.size(child, childHeight))
     }
 
     /// Checks the whole tree. O(n), for tests and the simulator.
@@ -418,7 +354,7 @@ struct ListTree: ~Copyable {
         }
         invariant(height == 0 || TreeBranch(root).count > 1, "the root has one child")
         invariant(Self.check(root, height) == count, "a list's count is wrong")
-        invariant(Self.countBytes(root, height) == bytes, "a list's bytes are wrong")
+        invariant(Nodes.countBytes(root, height) == bytes, "a list's bytes are wrong")
     }
 
     private static func check(_ node: TreeNode, _ height: Int) -> Int {

@@ -5,14 +5,12 @@ internal import Bytes
 ///
 /// A short list is one listpack; beyond `ListTree.nodeBytesMax` it is a tree of them. Access to
 /// both ends and by index takes O(log n) in the number of leaves.
-public struct ListValue {
-    let place: CollectionPlace
+public struct ListValue: CollectionHandle {
+    public let place: CollectionPlace
 
     public init() { place = CollectionPlace(empty: .listPack) }
 
     init(_ place: CollectionPlace) { self.place = place }
-
-    private var item: Item { place.item }
 
     /// The number of elements.
     public var count: Int { item.elementCount }
@@ -256,15 +254,6 @@ public struct ListValue {
         place.dispose(of: back)
     }
 
-    /// Feeds the elements in order.
-    public func feed(_ hash: inout StateHash) { item.feedCollection(&hash) }
-
     /// Checks the whole structure against its counts. O(n), for tests and the simulator.
-    public func checkInvariants() {
-        if item.form == .listPack {
-            item.pack.checkInvariants()
-        } else {
-            unsafe item.listTree.pointee.checkInvariants()
-        }
-    }
+    public func checkInvariants() { item.checkValue() }
 }

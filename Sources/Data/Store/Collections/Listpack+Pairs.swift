@@ -1,5 +1,3 @@
-internal import Bytes
-
 /// A small hash: a listpack of field, value, field, value.
 extension Listpack {
     /// The offset of `field`; nil if it does not exist.

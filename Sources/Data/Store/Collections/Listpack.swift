@@ -20,7 +20,7 @@ internal import Bytes
 ///
 /// Invariants: `0 <= head <= tail <= capacity`; the bytes between hold exactly `count` entries.
 @safe
-struct Listpack {
+struct Listpack: LeafNode {
     // @safe: every offset is checked against head and tail; only the owner frees the memory.
     private var block: UnsafeMutableRawPointer?
 

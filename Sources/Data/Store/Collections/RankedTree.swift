@@ -17,6 +17,8 @@ internal import Bytes
 /// prefixes; no node is empty; a root branch has at least two children. Small neighbours are merged
 /// when they fit into three quarters of a node, so at least about a third of the space is used.
 public struct RankedTree: ~Copyable {
+    private typealias Nodes = TreeNodes<TreeLeaf>
+
     private var root: TreeNode?
     /// Levels of branches above the leaves.
     private var height = 0
@@ -35,7 +37,7 @@ public struct RankedTree: ~Copyable {
     deinit {
         var all = Int.max
         var ignored = 0
-        if let root { Self.free(root, height, &all, &ignored) }
+        if let root { Nodes.free(root, height, &all, &ignored) }
     }
 
     /// A read-only copy that shares all nodes: O(1). Later changes of this tree do not affect it.
@@ -57,7 +59,7 @@ public struct RankedTree: ~Copyable {
     /// Frees at most `budget` nodes, last entries first; returns true when none is left. After the
     /// first call the tree may only be freed further.
     mutating func free(_ budget: inout Int) -> Bool {
-        if let root, Self.free(root, height, &budget, &bytes) { self.root = nil }
+        if let root, Nodes.free(root, height, &budget, &bytes) { self.root = nil }
         return root == nil
     }
 
@@ -65,32 +67,6 @@ public struct RankedTree: ~Copyable {
     mutating func takeCopiedBytes() -> Int { exchange(&copiedBytes, with: 0) }
 
     var isFreed: Bool { root == nil }
-
-    /// Frees the nodes below `node`, then `node`. Returns false if the budget ran out first.
-    @discardableResult
-    private static func free(
-        _ node: TreeNode, _ height: Int, _ budget: inout Int, _ bytes: inout Int
-    ) -> Bool {
-        guard budget > 0 else { return false }
-        if node.isShared {
-            node.dropOwner()
-            budget -= 1
-            return true
-        }
-        if height > 0 {
-            let branch = TreeBranch(node)
-            while branch.count > 0 {
-                guard free(branch.child(branch.count - 1), height - 1, &budget, &bytes) else {
-                    return false
-                }
-                branch.forgetLast()
-            }
-        }
-        budget -= 1
-        bytes -= nodeBytes(node, height)
-        if height > 0 { TreeBranch(node).destroy() } else { TreeLeaf(node).destroy() }
-        return true
-    }
 
     /// Lets a pass move the nodes.
     mutating func defragment(_ pass: inout Defragmentation) -> Bool {
@@ -136,21 +112,16 @@ public struct RankedTree: ~Copyable {
     private static func child(
         of branch: TreeBranch, _ level: Int, _ prefix: UInt64, _ key: Span<UInt8>
     ) -> Int {
-        var high = branch.childrenBeginning(below: prefix, orAt: true)
+        let high = branch.childrenBeginning(below: prefix, orAt: true)
         if high == 0 { return 0 }
         if branch.prefix(high - 1) < prefix { return high - 1 }
         // Several children begin with exactly this prefix, so compare their first keys.
-        var low = branch.childrenBeginning(below: prefix, orAt: false)
-        while low < high {
-            let middle = (low + high) / 2
-            let first = leftmostLeaf(branch.child(middle), level - 1)
-            if ContentOrder.compare(first.key(0), key) != .after {
-                low = middle + 1
-            } else {
-                high = middle
-            }
+        let low = branch.childrenBeginning(below: prefix, orAt: false)
+        let next = (low..<high).partitionPoint {
+            let first = leftmostLeaf(branch.child($0), level - 1)
+            return ContentOrder.compare(first.key(0), key) == .after
         }
-        return max(low - 1, 0)
+        return max(next - 1, 0)
     }
 
     private static func leftmostLeaf(_ node: TreeNode, _ height: Int) -> TreeLeaf {
@@ -166,16 +137,8 @@ public struct RankedTree: ~Copyable {
         at rank: Int, _ body: (_ prefix: UInt64, _ key: Span<UInt8>, _ value: Span<UInt8>) -> R
     ) -> R {
         invariant(rank >= 0 && rank < count, "rank out of range")
-        var node = root!
-        var rank = rank
-        for _ in 0..<height {
-            let branch = TreeBranch(node)
-            let place = branch.child(ofRank: rank)
-            node = branch.child(place.index)
-            rank = place.rank
-        }
-        let leaf = TreeLeaf(node)
-        return body(leaf.prefix(rank), leaf.key(rank), leaf.value(rank))
+        let (leaf, entry) = Nodes.leaf(ofRank: rank, root!, height)
+        return body(leaf.prefix(entry), leaf.key(entry), leaf.value(entry))
     }
 
     /// Calls `body` with the entries in `ranks`, in either direction, until it returns false.
@@ -269,9 +232,9 @@ public struct RankedTree: ~Copyable {
             bytes += TreeBranch.allocatedBytes
             branch.insert(
                 change.node, prefix: Self.prefix(change.node, height),
-                size: Self.size(change.node, height), at: 0)
+                size: Nodes.size(change.node, height), at: 0)
             branch.insert(
-                split, prefix: Self.prefix(split, height), size: Self.size(split, height), at: 1)
+                split, prefix: Self.prefix(split, height), size: Nodes.size(split, height), at: 1)
             self.root = branch.node
             height += 1
         }
@@ -284,7 +247,7 @@ public struct RankedTree: ~Copyable {
         _ node: TreeNode, _ height: Int, _ rightmost: Bool,
         _ prefix: UInt64, _ key: Span<UInt8>, _ value: Span<UInt8>
     ) -> (node: TreeNode, split: TreeNode?) {
-        let node = owned(node, height)
+        let node = Nodes.owned(node, height, &copiedBytes)
         if height == 0 { return insert(inLeaf: TreeLeaf(node), rightmost, prefix, key, value) }
         let branch = TreeBranch(node)
         let child = Self.child(of: branch, height, prefix, key)
@@ -294,7 +257,7 @@ public struct RankedTree: ~Copyable {
         Self.update(branch, child, change.node, height - 1)
         guard let split = change.split else { return (node, nil) }
         branch.insert(
-            split, prefix: Self.prefix(split, height - 1), size: Self.size(split, height - 1),
+            split, prefix: Self.prefix(split, height - 1), size: Nodes.size(split, height - 1),
             at: child + 1)
         guard branch.count == TreeBranch.childrenMax else { return (node, nil) }
         let cut = rightmost ? branch.count - 2 : branch.count / 2
@@ -331,15 +294,6 @@ public struct RankedTree: ~Copyable {
         return (left.node, right.node)
     }
 
-    /// Returns the node, or a copy of it if a frozen copy of the tree also owns it.
-    private mutating func owned(_ node: TreeNode, _ height: Int) -> TreeNode {
-        guard node.isShared else { return node }
-        let copy = height > 0 ? TreeBranch(node).copied().node : TreeLeaf(node).copied().node
-        node.dropOwner()
-        copiedBytes += Self.nodeBytes(copy, height)
-        return copy
-    }
-
     // MARK: Removal
 
     /// Removes (prefix, key). Returns false if it does not exist.
@@ -366,7 +320,7 @@ public struct RankedTree: ~Copyable {
 
     /// Removes an entry below `node`. Returns the replacement of `node`, nil if nothing is left.
     private mutating func remove(_ node: TreeNode, _ height: Int, _ rank: Int) -> TreeNode? {
-        let node = owned(node, height)
+        let node = Nodes.owned(node, height, &copiedBytes)
         if height == 0 {
             let leaf = TreeLeaf(node)
             let before = leaf.allocatedBytes
@@ -421,9 +375,9 @@ public struct RankedTree: ~Copyable {
                 && one.used + other.used <= TreeLeaf.heapMax * 3 / 4
         }
         guard fits else { return }
-        let one = owned(left, height)
-        let other = owned(right, height)
-        let before = Self.nodeBytes(one, height) + Self.nodeBytes(other, height)
+        let one = Nodes.owned(left, height, &copiedBytes)
+        let other = Nodes.owned(right, height, &copiedBytes)
+        let before = Nodes.nodeBytes(one, height) + Nodes.nodeBytes(other, height)
         let joined: TreeNode
         if height > 0 {
             TreeBranch(one).absorb(TreeBranch(other))
@@ -432,7 +386,7 @@ public struct RankedTree: ~Copyable {
             joined = TreeLeaf(one).appending(TreeLeaf(other)).node
             TreeLeaf(other).destroy()
         }
-        bytes += Self.nodeBytes(joined, height) - before
+        bytes += Nodes.nodeBytes(joined, height) - before
         branch.remove(index + 1)
         Self.update(branch, index, joined, height)
     }
@@ -443,20 +397,11 @@ public struct RankedTree: ~Copyable {
         height > 0 ? TreeBranch(node).prefix(0) : TreeLeaf(node).prefix(0)
     }
 
-    private static func size(_ node: TreeNode, _ height: Int) -> Int {
-        height > 0 ? TreeBranch(node).total : TreeLeaf(node).count
-    }
-
     private static func update(
         _ branch: TreeBranch, _ index: Int, _ child: TreeNode, _ childHeight: Int
     ) {
         branch.update(
-            index, child, prefix: prefix(child, childHeight), size: size(child, childHeight))
-    }
-
-    /// Heap bytes of a node.
-    private static func nodeBytes(_ node: TreeNode, _ height: Int) -> Int {
-        height > 0 ? TreeBranch.allocatedBytes : TreeLeaf(node).allocatedBytes
+            index, child, prefix: prefix(child, childHeight), size: Nodes.size(child, childHeight))
     }
 
     // MARK: Invariants
@@ -468,7 +413,7 @@ public struct RankedTree: ~Copyable {
             invariant(bytes == 0, "an empty tree has bytes")
             return
         }
-        invariant(Self.countBytes(root, height) == bytes, "a tree's bytes are wrong")
+        invariant(Nodes.countBytes(root, height) == bytes, "a tree's bytes are wrong")
         invariant(height == 0 || TreeBranch(root).count > 1, "the root has one child")
         invariant(Self.check(root, height) == count, "a tree's count is wrong")
         var previous = ByteBuffer()
@@ -486,15 +431,6 @@ public struct RankedTree: ~Copyable {
             first = false
             return true
         }
-    }
-
-    /// Heap bytes of all nodes, counted anew.
-    private static func countBytes(_ node: TreeNode, _ height: Int) -> Int {
-        var sum = nodeBytes(node, height)
-        guard height > 0 else { return sum }
-        let branch = TreeBranch(node)
-        for child in 0..<branch.count { sum += countBytes(branch.child(child), height - 1) }
-        return sum
     }
 
     private static func check(_ node: TreeNode, _ height: Int) -> Int {

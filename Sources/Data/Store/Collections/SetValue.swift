@@ -5,8 +5,8 @@ public import Bytes
 ///
 /// A set of few integers is a sorted run of them; any other set is a tree in content order (SipHash
 /// of the member, member), and stays one.
-public struct SetValue {
-    let place: CollectionPlace
+public struct SetValue: CollectionHandle {
+    public let place: CollectionPlace
     private let order: SipHash
 
     /// Redis caps `set-max-intset-entries` at this value.
@@ -24,11 +24,7 @@ public struct SetValue {
         self.order = order
     }
 
-    private var item: Item { place.item }
     private var isIntegers: Bool { item.form == .intset }
-
-    /// The name for OBJECT ENCODING.
-    public var encodingName: StaticString { item.encodingName }
 
     /// The number of members.
     public var count: Int { item.elementCount }
@@ -158,9 +154,6 @@ public struct SetValue {
         }
         open.setBoxed(tree, form: .setTree)
     }
-
-    /// Feeds the encoding, then the members in order.
-    public func feed(_ hash: inout StateHash) { item.feedCollection(&hash) }
 
     /// Checks the whole structure. O(n), for tests and the simulator.
     public func checkInvariants() {

@@ -7,8 +7,8 @@ public import Bytes
 /// A small sorted set is one listpack in that order; each entry is the score's eight bytes and the
 /// member. Beyond `EncodingLimits` it becomes two trees (`SortedSetTrees`), one by (score, member)
 /// for ranks and ranges and one by (SipHash of the member, member) for scores, and stays so.
-public struct SortedSetValue {
-    let place: CollectionPlace
+public struct SortedSetValue: CollectionHandle {
+    public let place: CollectionPlace
     private let order: SipHash
 
     /// An empty sorted set; `order` is the cluster's hash function, which determines the order of
@@ -23,15 +23,11 @@ public struct SortedSetValue {
         self.order = order
     }
 
-    private var item: Item { place.item }
     private var pack: Listpack { item.pack }
     private var trees: UnsafeMutablePointer<SortedSetTrees> { unsafe item.sortedSetTrees }
 
     /// Whether the set is a listpack.
     public var isPacked: Bool { item.form == .sortedSetPack }
-
-    /// The name for OBJECT ENCODING.
-    public var encodingName: StaticString { item.encodingName }
 
     /// The number of members.
     public var count: Int { item.elementCount }
@@ -141,19 +137,9 @@ public struct SortedSetValue {
             }
         }
         if isPacked { return pack.partition { member, _ in isBelow(member) } }
-        var low = 0
-        var high = count
-        while low < high {
-            let middle = (low + high) / 2
-            if unsafe trees.pointee.byScore.withEntry(
-                at: middle, { _, member, _ in isBelow(member) })
-            {
-                low = middle + 1
-            } else {
-                high = middle
-            }
+        return (0..<count).partitionPoint {
+            unsafe trees.pointee.byScore.withEntry(at: $0) { _, member, _ in !isBelow(member) }
         }
-        return low
     }
 
     /// Calls `body` with the members in `ranks`, in either direction, until it returns false.
@@ -233,9 +219,6 @@ public struct SortedSetValue {
         }
         open.setBoxed(trees, form: .sortedSetTrees)
     }
-
-    /// Feeds the encoding, then members and scores in order.
-    public func feed(_ hash: inout StateHash) { item.feedCollection(&hash) }
 
     /// Checks the whole structure. O(n log n), for tests and the simulator.
     public func checkInvariants() {

@@ -93,19 +93,11 @@ struct TreeBranch {
 
     /// The number of children whose first prefix is below `prefix`, or at most `prefix` if `orAt`.
     func childrenBeginning(below prefix: UInt64, orAt: Bool) -> Int {
-        var low = 0
-        var high = count
         let prefixes = unsafe prefixes
-        while low < high {
-            let middle = (low + high) / 2
-            let first = unsafe prefixes[middle]
-            if first < prefix || (orAt && first == prefix) {
-                low = middle + 1
-            } else {
-                high = middle
-            }
+        return (0..<count).partitionPoint {
+            let first = unsafe prefixes[$0]
+            return orAt ? first > prefix : first >= prefix
         }
-        return low
     }
 
     /// The child that holds the entry at `rank`, and the entry's rank in that child.

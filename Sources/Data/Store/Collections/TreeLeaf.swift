@@ -9,7 +9,7 @@ internal import Bytes
 /// `ends[i]` is the offset in the heap at which entry i ends. A handle, not an owner: operations
 /// that may reallocate return the new handle.
 @safe
-struct TreeLeaf {
+struct TreeLeaf: LeafNode {
     // @safe: every index is checked against count; the heap is addressed only through `ends`.
     private struct Header {
         var owners: UInt32 = 1
@@ -138,14 +138,8 @@ struct TreeLeaf {
     }
 
     private func firstIndex(notBelow prefix: UInt64) -> Int {
-        var low = 0
-        var high = count
         let prefixes = unsafe prefixes
-        while low < high {
-            let middle = (low + high) / 2
-            if unsafe prefixes[middle] < prefix { low = middle + 1 } else { high = middle }
-        }
-        return low
+        return (0..<count).partitionPoint { unsafe prefixes[$0] >= prefix }
     }
 
     // MARK: Changing

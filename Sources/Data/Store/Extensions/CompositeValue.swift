@@ -37,8 +37,7 @@ public protocol CompositeValue: ~Copyable {
 public typealias CompositeType = any (CompositeValue & ~Copyable).Type
 
 /// Refers to the composite value of a key, or to one without a key. Valid until the key is removed or gets another value.
-public protocol CompositeHandle {
-    var place: CollectionPlace { get }
+public protocol CompositeHandle: CollectionHandle {
     init(_ place: CollectionPlace)
 }
 

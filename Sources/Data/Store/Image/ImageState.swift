@@ -1,5 +1,4 @@
 internal import Bytes
-internal import Cluster
 internal import Tiering
 
 /// An image in progress: its position, and the old contents of keys that have changed since it

@@ -1,5 +1,4 @@
 internal import Bytes
-internal import Cluster
 
 /// Fills an empty keyspace from an image (`ImageFormat`) that arrives in arbitrary pieces.
 ///

@@ -1,5 +1,3 @@
-internal import Bytes
-
 /// The id of a stream's entry: a time in milliseconds, and a number within that millisecond.
 public struct StreamID: Comparable, Hashable, Sendable {
     public var milliseconds: UInt64

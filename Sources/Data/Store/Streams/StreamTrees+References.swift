@@ -1,5 +1,3 @@
-internal import Bytes
-
 /// What the deletion of an entry does about consumer groups, as in Redis 8.2.
 public enum StreamReferences: Sendable {
     /// KEEPREF: the entry stays pending where it is.

@@ -1,5 +1,3 @@
-internal import Bytes
-internal import Cluster
 internal import Tiering
 
 /// One turn's share of moving values out of memory, by the generalized CLOCK algorithm (Smith, 1978): each use of a key
