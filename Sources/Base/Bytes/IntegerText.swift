@@ -21,6 +21,27 @@ public enum IntegerText {
         return magnitude <= Int64.min.magnitude ? Int64(truncatingIfNeeded: 0 &- magnitude) : nil
     }
 
+    /// A number as C's strtoull reads it: with blanks or zeros in front, and a sign. As in Redis, a
+    /// negative integer that `parse` accepts is refused.
+    public static func parseUnsigned(_ text: Span<UInt8>) -> UInt64? {
+        if let number = parse(text) { return UInt64(exactly: number) }
+        var at = 0
+        while at < text.count, text[at] == 0x20 || text[at] &- 0x09 < 5 { at += 1 }
+        let isNegative = at < text.count && text[at] == UInt8(ascii: "-")
+        if isNegative || at < text.count && text[at] == UInt8(ascii: "+") { at += 1 }
+        guard at < text.count else { return nil }
+        var value: UInt64 = 0
+        while at < text.count {
+            guard text[at] &- 0x30 <= 9 else { return nil }
+            let (scaled, overflow) = value.multipliedReportingOverflow(by: 10)
+            let (sum, isTooLarge) = scaled.addingReportingOverflow(UInt64(text[at] - 0x30))
+            if overflow || isTooLarge { return nil }
+            value = sum
+            at += 1
+        }
+        return isNegative ? 0 &- value : value
+    }
+
     /// The length of `value` in decimal, including its sign.
     @inlinable
     public static func decimalCount(_ value: Int64) -> Int {

@@ -14,4 +14,15 @@ extension Span<UInt8> {
         for at in 0..<count where self[at] != other[at] { return false }
         return true
     }
+
+    /// The bytes before the first zero. Where Redis uses C's functions for texts, it sees no more.
+    @inlinable
+    public var beforeZero: Span<UInt8> {
+        @_lifetime(copy self)
+        get {
+            var end = 0
+            while end < count, self[end] != 0 { end += 1 }
+            return extracting(0..<end)
+        }
+    }
 }

@@ -33,12 +33,11 @@ public enum FloatText {
     }
 
     private static func parseCString(_ text: Span<UInt8>, refusesOutOfRange: Bool) -> Double? {
-        var end = 0
-        while end < text.count, text[end] != 0 { end += 1 }
-        guard end > 0 else { return 0 }
+        let text = text.beforeZero
+        guard !text.isEmpty else { return 0 }
         var start = 0
-        while start < end, text[start] == 0x20 || text[start] &- 0x09 < 5 { start += 1 }
-        let number = text.extracting(start..<end)
+        while start < text.count, text[start] == 0x20 || text[start] &- 0x09 < 5 { start += 1 }
+        let number = text.extracting(droppingFirst: start)
         guard let shape = NumberShape(number) else { return nil }
         switch shape.kind {
         case .infinity: return shape.isNegative ? -.infinity : .infinity

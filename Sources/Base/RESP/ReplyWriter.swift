@@ -217,6 +217,16 @@ extension ReplyWriter {
         closeError()
     }
 
+    /// An error that quotes a name or an argument between two constant texts.
+    public mutating func error(
+        _ start: StaticString, _ quote: Span<UInt8>, _ end: StaticString = ""
+    ) {
+        openError(start)
+        errorText(quote)
+        errorText(end)
+        closeError()
+    }
+
     /// Begins an error composed of parts: call `errorText` any number of times, then `closeError`.
     public mutating func openError(_ text: StaticString) {
         invariant(errorStart < 0, "an error within an error")
@@ -233,9 +243,6 @@ extension ReplyWriter {
 
     /// Adds text to the open error.
     public mutating func errorText(_ text: String) { bytes.append(text) }
-
-    /// Adds a number to the open error.
-    public mutating func errorText(decimal value: Int64) { bytes.append(decimal: value) }
 
     /// Ends the open error. Trailing line ends are removed, others become blanks, as in Redis.
     public mutating func closeError() {

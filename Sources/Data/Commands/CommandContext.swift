@@ -223,6 +223,8 @@ public enum Found {
     case found(KeyHandle)
     /// The key holds another type; the error reply is written.
     case refused
+
+    var handle: KeyHandle? { if case .found(let handle) = self { handle } else { nil } }
 }
 
 /// What the engine must do after a command has run.

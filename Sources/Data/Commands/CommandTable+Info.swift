@@ -70,7 +70,7 @@ extension CommandTable {
         return flags
     }
 
-    private static func writeFlags(
+    static func writeFlags(
         _ bits: UInt32, _ names: [StaticString], to reply: inout ReplyWriter
     ) {
         reply.set(bits.nonzeroBitCount)
@@ -107,10 +107,10 @@ extension CommandTable {
             reply.map(2)
             reply.bulk("keyword")
             reply.bulk(keyword)
-            write("startfrom", Int(keys.begin), to: &reply)
+            reply.field("startfrom", Int(keys.begin))
         } else {
             reply.map(1)
-            write("index", Int(keys.begin), to: &reply)
+            reply.field("index", Int(keys.begin))
         }
         reply.bulk("find_keys")
         reply.map(2)
@@ -119,19 +119,14 @@ extension CommandTable {
         reply.bulk("spec")
         reply.map(3)
         if keys.search == .counted {
-            write("keynumidx", 0, to: &reply)
-            write("firstkey", 1, to: &reply)
-            write("keystep", Int(keys.step), to: &reply)
+            reply.field("keynumidx", 0)
+            reply.field("firstkey", 1)
+            reply.field("keystep", Int(keys.step))
         } else {
-            write("lastkey", Int(keys.last), to: &reply)
-            write("keystep", Int(keys.step), to: &reply)
-            write("limit", keys.search == .streams ? 2 : 0, to: &reply)
+            reply.field("lastkey", Int(keys.last))
+            reply.field("keystep", Int(keys.step))
+            reply.field("limit", keys.search == .streams ? 2 : 0)
         }
-    }
-
-    private static func write(_ name: StaticString, _ value: Int, to reply: inout ReplyWriter) {
-        reply.bulk(name)
-        reply.integer(Int64(value))
     }
 
     /// COMMAND GETKEYS and GETKEYSANDFLAGS: the keys of the command that starts at argument `start`

@@ -18,6 +18,20 @@ struct ExpiryOption {
         ExpiryOption(position: position, unit: unit, isRelative: true)
     }
 
+    /// The option in an argument, if it is one. Its number is the next argument.
+    static func named(_ request: borrowing Request, _ position: Int) -> ExpiryOption? {
+        let number = position + 1
+        if request.matches(position, "ex") { return .relative(.seconds, at: number) }
+        if request.matches(position, "px") { return .relative(.milliseconds, at: number) }
+        if request.matches(position, "exat") {
+            return ExpiryOption(position: number, unit: .seconds, isRelative: false)
+        }
+        if request.matches(position, "pxat") {
+            return ExpiryOption(position: number, unit: .milliseconds, isRelative: false)
+        }
+        return nil
+    }
+
     /// The expiry in log time. If the argument is not a number or does not fit into 64 bits, writes
     /// the error reply and returns nil. Numbers that are not positive are errors, as in SET.
     func time(
@@ -42,9 +56,6 @@ struct ExpiryOption {
     }
 
     static func writeInvalid(_ context: inout CommandContext, _ command: StaticString) {
-        context.reply.openError("ERR invalid expire time in '")
-        context.reply.errorText(command)
-        context.reply.errorText("' command")
-        context.reply.closeError()
+        context.reply.error("ERR invalid expire time in '", CommandName.bytes(command), "' command")
     }
 }

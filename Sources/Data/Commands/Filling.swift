@@ -1,5 +1,4 @@
 public import RESP
-internal import Store
 
 /// What a write may put into keys that had no elements. A leader chooses by it the clients that wait
 /// for elements and that replicas shall serve next; too few of them are served a little later.

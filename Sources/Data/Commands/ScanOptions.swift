@@ -3,9 +3,11 @@ internal import RESP
 internal import Store
 
 extension CommandTable {
-    /// Parses SCAN's cursor argument; nil if it is invalid. The command itself writes the error
-    /// reply.
-    public static func scanCursor(_ text: Span<UInt8>) -> UInt64? { ScanOptions.cursor(text) }
+    /// Parses SCAN's cursor argument as Redis does, up to a zero byte; nil if it is invalid. The command itself writes
+    /// the error reply.
+    public static func scanCursor(_ text: Span<UInt8>) -> UInt64? {
+        IntegerText.parseUnsigned(text.beforeZero)
+    }
 }
 
 /// The options MATCH, COUNT and TYPE of SCAN; HSCAN, SSCAN and ZSCAN take the first two.
@@ -53,30 +55,6 @@ struct ScanOptions {
             }
             position += 2
         }
-    }
-
-    /// Parses a cursor as Redis does: a negative integer is refused, and the rest is left to C's strtoull, which allows
-    /// leading blanks and a sign, and ends at a zero byte.
-    static func cursor(_ argument: Span<UInt8>) -> UInt64? {
-        let whole = CommandTable.printed(argument)
-        var start = 0
-        while start < whole.count, whole[start] == 0x20 || whole[start] &- 0x09 < 5 { start += 1 }
-        let text = whole.extracting(droppingFirst: start)
-        guard !text.isEmpty, IntegerText.parse(whole) ?? 0 >= 0 else { return nil }
-        let hasSign = text[0] == UInt8(ascii: "-") || text[0] == UInt8(ascii: "+")
-        var at = hasSign ? 1 : 0
-        guard at < text.count else { return nil }
-        var value: UInt64 = 0
-        while at < text.count {
-            let digit = text[at] &- 0x30
-            guard digit <= 9 else { return nil }
-            let (product, one) = value.multipliedReportingOverflow(by: 10)
-            let (sum, other) = product.addingReportingOverflow(UInt64(digit))
-            if one || other { return nil }
-            value = sum
-            at += 1
-        }
-        return text[0] == UInt8(ascii: "-") ? 0 &- value : value
     }
 
     /// Whether a key passes all filters.

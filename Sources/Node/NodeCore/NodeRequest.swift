@@ -30,7 +30,7 @@ public struct NodeRequest {
     /// The argument as Redis prints it in errors: up to the first zero byte.
     public func shown(_ position: Int) -> String {
         let argument = arguments[position]
-        return CommandTable.printed(argument.span).text
+        return argument.span.beforeZero.text
     }
 
     public func integer(_ position: Int) -> Int64? {

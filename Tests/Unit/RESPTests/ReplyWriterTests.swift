@@ -91,7 +91,7 @@ import Testing
             $0.openError("ERR unknown command '")
             $0.errorText(bytes("a\r\n+OK\r\nb").span)
             $0.errorText("', number ")
-            $0.errorText(decimal: 7)
+            $0.errorText(String(7))
             $0.closeError()
             $0.error(text: "ERR one\ntwo\r\n\r\n")
         }

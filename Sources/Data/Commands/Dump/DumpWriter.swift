@@ -41,13 +41,6 @@ struct DumpWriter: ~Copyable {
         }
     }
 
-    mutating func append(_ number: Int64) {
-        if append(small: number) { return }
-        var digits = ByteBuffer()
-        digits.append(decimal: number)
-        append(digits.readable)
-    }
-
     private mutating func append(small number: Int64) -> Bool {
         if let number = Int8(exactly: number) {
             bytes.append(0xc0)

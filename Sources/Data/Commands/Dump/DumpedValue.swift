@@ -1,5 +1,4 @@
 public import Bytes
-internal import RESP
 internal import Store
 
 /// A value of Redis, Valkey or Skein outside any keyspace, for `skein import`.

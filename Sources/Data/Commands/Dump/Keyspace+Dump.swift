@@ -9,10 +9,7 @@ extension Keyspace {
         switch kind(of: handle) {
         case .string:
             var writer = DumpWriter(.string)
-            switch string(handle) {
-            case .integer(let number): writer.append(number)
-            case .bytes(let bytes): writer.append(bytes)
-            }
+            withBytes(of: handle) { writer.append($0) }
             return writer.finish()
         case .list:
             let list = list(handle)

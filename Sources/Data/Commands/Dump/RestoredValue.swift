@@ -1,5 +1,4 @@
 internal import Bytes
-internal import RESP
 internal import Store
 
 /// A value from a payload of RESTORE, not yet at a key.

@@ -8,66 +8,75 @@ extension CommandContext {
     /// For commands that add elements: the list, created if it is missing.
     mutating func listOrNew(_ key: Span<UInt8>) -> ListValue? {
         switch find(key, .list) {
-        case .found(let handle): return keyspace.list(handle)
-        case .refused: return nil
-        case .missing:
-            let list = ListValue()
-            noteIfNew(key)
-            keyspace.set(key, in: database, to: list)
-            return list
+        case .found(let handle): keyspace.list(handle)
+        case .refused: nil
+        case .missing: create(ListValue(), at: key)
         }
     }
 
     /// For commands that add fields: the hash, created if it is missing.
     mutating func hashOrNew(_ key: Span<UInt8>) -> HashValue? {
         switch find(key, .hash) {
-        case .found(let handle): return keyspace.hash(handle)
-        case .refused: return nil
-        case .missing:
-            let hash = HashValue(order: keyspace.order)
-            noteIfNew(key)
-            keyspace.set(key, in: database, to: hash)
-            return hash
+        case .found(let handle): keyspace.hash(handle)
+        case .refused: nil
+        case .missing: create(HashValue(order: keyspace.order), at: key)
         }
     }
 
     /// For commands that add members: the set, created if it is missing.
     mutating func setOrNew(_ key: Span<UInt8>) -> SetValue? {
         switch find(key, .set) {
-        case .found(let handle): return keyspace.set(handle)
-        case .refused: return nil
-        case .missing:
-            let set = SetValue(order: keyspace.order)
-            noteIfNew(key)
-            keyspace.set(key, in: database, to: set)
-            return set
+        case .found(let handle): keyspace.set(handle)
+        case .refused: nil
+        case .missing: create(SetValue(order: keyspace.order), at: key)
         }
     }
 
     /// For commands that add members: the sorted set, created if it is missing.
     mutating func sortedSetOrNew(_ key: Span<UInt8>) -> SortedSetValue? {
         switch find(key, .sortedSet) {
-        case .found(let handle): return keyspace.sortedSet(handle)
-        case .refused: return nil
-        case .missing:
-            let set = SortedSetValue(order: keyspace.order)
-            noteIfNew(key)
-            keyspace.set(key, in: database, to: set)
-            return set
+        case .found(let handle): keyspace.sortedSet(handle)
+        case .refused: nil
+        case .missing: create(SortedSetValue(order: keyspace.order), at: key)
         }
     }
 
     /// For commands that add entries: the stream, created if it is missing.
     mutating func streamOrNew(_ key: Span<UInt8>) -> StreamValue? {
         switch find(key, .stream) {
-        case .found(let handle): return keyspace.stream(handle)
-        case .refused: return nil
-        case .missing:
-            let stream = StreamValue()
-            noteIfNew(key)
-            keyspace.set(key, in: database, to: stream)
-            return stream
+        case .found(let handle): keyspace.stream(handle)
+        case .refused: nil
+        case .missing: create(StreamValue(), at: key)
         }
+    }
+
+    @discardableResult
+    private mutating func create<T: CollectionHandle>(_ value: T, at key: Span<UInt8>) -> T {
+        noteIfNew(key)
+        keyspace.set(key, in: database, to: value)
+        return value
+    }
+
+    /// Ends a STORE command: sets the key to the result, or removes it if that is empty, and replies with its `count`.
+    mutating func store(
+        _ result: some CollectionHandle, count: Int, at key: Span<UInt8>,
+        _ kind: KeyspaceEvents.Kind, _ event: StaticString
+    ) {
+        if count == 0 {
+            removeTarget(key)
+        } else {
+            guard mayStore(result.logicalBytes, at: key) else { return }
+            create(result, at: key)
+            note(kind, event, key)
+        }
+        reply.integer(Int64(count))
+    }
+
+    /// The handle of a string key; `missing` writes the reply if there is none.
+    mutating func string(
+        _ key: Span<UInt8>, orElse missing: (inout CommandContext) -> Void
+    ) -> KeyHandle? {
+        found(key, .string, missing)
     }
 
     /// The list of a key; `missing` writes the reply if there is none.

@@ -15,15 +15,13 @@ extension CommandContext {
         return Int(number)
     }
 
-    /// The count of random picks; a negative count allows repeated picks.
+    /// A count or rank whose sign has a meaning, so it must be possible to negate it.
     mutating func signedCount(_ request: borrowing Request, _ position: Int) -> Int? {
         guard let number = integer(request, position) else { return nil }
         guard number > .min else {
-            reply.openError("ERR value is out of range, value must between ")
-            reply.errorText(decimal: -Int64.max)
-            reply.errorText(" and ")
-            reply.errorText(decimal: .max)
-            reply.closeError()
+            reply.error(
+                text: "ERR value is out of range, value must between \(-Int64.max) and \(Int64.max)"
+            )
             return nil
         }
         return Int(number)

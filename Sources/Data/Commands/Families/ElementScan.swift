@@ -1,13 +1,12 @@
 internal import Bytes
 internal import RESP
-internal import Store
 
 // Shared code of HSCAN, SSCAN and ZSCAN.
 extension CommandContext {
     /// Parses the cursor argument, which Redis checks before the key. Writes the error reply and
     /// returns nil if it is invalid.
-    mutating func scanCursor(_ request: borrowing Request) -> UInt64? {
-        if let cursor = ScanOptions.cursor(request[2]) { return cursor }
+    mutating func scanCursor(_ request: borrowing Request, at position: Int = 2) -> UInt64? {
+        if let cursor = CommandTable.scanCursor(request[position]) { return cursor }
         reply.error("ERR invalid cursor")
         return nil
     }

@@ -1,4 +1,3 @@
-internal import Bytes
 internal import Store
 
 /// An input of a union, an intersection or a difference: a sorted set, a set, whose members have the score 1, or a

@@ -22,8 +22,7 @@ public struct Announcement: ~Escapable {
     @_lifetime(copy reader)
     public init(from reader: inout ByteReader) throws(DecodeError) {
         place = try reader.readCount()
-        guard let kind = TopicKind(rawValue: try reader.read()) else { throw .invalid("topic") }
-        self.kind = kind
+        kind = try reader.readCase("topic")
         channel = try reader.readLengthPrefixed()
         text = try reader.readLengthPrefixed()
     }

@@ -86,11 +86,7 @@ public enum Functions {
                 reply.null()
             }
             reply.bulk("flags")
-            reply.set(function.flags.rawValue.nonzeroBitCount)
-            for (bit, name) in ScriptFlags.names.enumerated()
-            where function.flags.rawValue >> UInt8(bit) & 1 == 1 {
-                reply.simple(name)
-            }
+            CommandTable.writeFlags(UInt32(function.flags.rawValue), ScriptFlags.names, to: &reply)
         }
         guard withCode else { return }
         reply.bulk("library_code")
@@ -125,10 +121,8 @@ public enum Functions {
         reply.map(1)
         reply.bulk("LUA")
         reply.map(2)
-        reply.bulk("libraries_count")
-        reply.integer(Int64(scripts.libraries.count))
-        reply.bulk("functions_count")
-        reply.integer(Int64(scripts.functionCount))
+        reply.field("libraries_count", scripts.libraries.count)
+        reply.field("functions_count", scripts.functionCount)
     }
 
     // MARK: Dumps

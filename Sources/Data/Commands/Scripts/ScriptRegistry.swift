@@ -119,16 +119,7 @@ public struct ScriptRegistry: StatePart {
 
     /// The position of the first library whose name is not smaller.
     private func insertionPoint(for name: [UInt8]) -> Int {
-        var (low, high) = (0, libraries.count)
-        while low < high {
-            let middle = (low + high) / 2
-            if libraries[middle].name.lexicographicallyPrecedes(name) {
-                low = middle + 1
-            } else {
-                high = middle
-            }
-        }
-        return low
+        libraries.partitionPoint { !$0.name.lexicographicallyPrecedes(name) }
     }
 
     /// Why a library cannot be added; nil if it can.

@@ -96,7 +96,7 @@ extension Engine {
             let bytes = request.arguments[at]
             return reply(index) {
                 $0.openError("ERR Unknown option or number of arguments for CONFIG SET - '")
-                $0.errorText(CommandTable.printed(bytes.span))
+                $0.errorText(bytes.span.beforeZero)
                 $0.errorText("'")
                 $0.closeError()
             }

@@ -31,12 +31,9 @@ extension Geo {
     private static func search(
         _ context: inout CommandContext, _ request: borrowing Request, _ form: GeoForm
     ) {
-        var set: SortedSetValue?
-        switch context.find(request[form.source], .sortedSet) {
-        case .found(let handle): set = context.keyspace.sortedSet(handle)
-        case .missing: break
-        case .refused: return
-        }
+        let found = context.find(request[form.source], .sortedSet)
+        if case .refused = found { return }
+        let set = found.handle.map { context.keyspace.sortedSet($0) }
         guard let query = GeoQuery(&context, request, form, set),
             let hits = context.hits(query, set)
         else { return }
@@ -51,17 +48,8 @@ extension Geo {
             _ = result.set(hits.member(hit), score: score, limits: context.keyspace.limits)
         }
         guard context.isComplete(meter) else { return }
-        if !result.isEmpty {
-            guard context.mayStore(result.logicalBytes, at: request[target]) else { return }
-            context.noteIfNew(request[target])
-            context.keyspace.set(request[target], in: context.database, to: result)
-            context.note(
-                .sortedSet, form.kind == .search ? "geosearchstore" : "georadiusstore",
-                request[target])
-        } else {
-            context.removeTarget(request[target])
-        }
-        context.reply.integer(Int64(result.count))
+        let event: StaticString = form.kind == .search ? "geosearchstore" : "georadiusstore"
+        context.store(result, count: result.count, at: request[target], .sortedSet, event)
     }
 }
 
@@ -195,21 +183,19 @@ private struct GeoQuery {
             position += 1
         }
         if target != nil, withDistance || withHash || withCoordinates {
-            context.reply.openError("ERR ")
-            context.reply.errorText(
-                form.kind == .search ? "GEOSEARCHSTORE" : "STORE option in GEORADIUS")
-            context.reply.errorText(
-                " is not compatible with WITHDIST, WITHHASH and WITHCOORD options")
-            context.reply.closeError()
+            let subject = form.kind == .search ? "GEOSEARCHSTORE" : "STORE option in GEORADIUS"
+            context.reply.error(
+                text:
+                    "ERR \(subject) is not compatible with WITHDIST, WITHHASH and WITHCOORD options"
+            )
             return nil
         }
         guard form.kind != .search || isFromMember != nil && isBox != nil else {
-            context.reply.openError(
+            context.reply.error(
                 isFromMember != nil
                     ? "ERR exactly one of BYRADIUS and BYBOX can be specified for "
-                    : "ERR exactly one of FROMMEMBER or FROMLONLAT can be specified for ")
-            context.reply.errorText(request[0])
-            context.reply.closeError()
+                    : "ERR exactly one of FROMMEMBER or FROMLONLAT can be specified for ",
+                request[0])
             return nil
         }
         guard !takesAny || count != nil else {

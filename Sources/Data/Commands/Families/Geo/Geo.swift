@@ -51,11 +51,7 @@ enum Geo {
 
     static func geodist(_ context: inout CommandContext, _ request: borrowing Request) {
         guard request.count <= 5 else { return context.reply.error(ErrorText.syntax) }
-        var unit = 1.0
-        if request.count == 5 {
-            guard let given = context.geoUnit(request, 4) else { return }
-            unit = given
-        }
+        guard let unit = request.count == 5 ? context.geoUnit(request, 4) : 1 else { return }
         guard let set = context.sortedSet(request[1], orElse: Missing.null)?.value else {
             return
         }
@@ -68,13 +64,13 @@ enum Geo {
     }
 
     static func geopos(_ context: inout CommandContext, _ request: borrowing Request) {
-        forEachScore(&context, request) { reply, score in
+        SortedSets.forEachScore(&context, request) { reply, score in
             if let score { reply.point(GeoPoint(score: score)) } else { reply.nullArray() }
         }
     }
 
     static func geohash(_ context: inout CommandContext, _ request: borrowing Request) {
-        forEachScore(&context, request) { reply, score in
+        SortedSets.forEachScore(&context, request) { reply, score in
             guard let score else { return reply.null() }
             // The usual geohash divides the whole globe, and not only up to 85 degrees.
             let code = GeoCell(containing: GeoPoint(score: score), latitudeMax: 90).code
@@ -89,24 +85,6 @@ enum Geo {
     }
 
     private static let geohashAlphabet = Array("0123456789bcdefghjkmnpqrstuvwxyz".utf8)
-
-    /// Replies with an array that has a value for each member in the request; `body` writes it and
-    /// gets the member's score, if it exists.
-    private static func forEachScore(
-        _ context: inout CommandContext, _ request: borrowing Request,
-        _ body: (inout ReplyWriter, Double?) -> Void
-    ) {
-        var set: SortedSetValue?
-        switch context.find(request[1], .sortedSet) {
-        case .found(let handle): set = context.keyspace.sortedSet(handle)
-        case .missing: break
-        case .refused: return
-        }
-        context.reply.array(request.count - 2)
-        for position in 2..<request.count {
-            body(&context.reply, set?.score(of: request[position]))
-        }
-    }
 }
 
 // Parsing of arguments. Each writes the error reply and returns nil if they are invalid.

@@ -16,10 +16,10 @@ extension FieldExpiry {
     static func hgetex(_ context: inout CommandContext, _ request: borrowing Request) {
         let found = context.find(request[1], .hash)
         if case .refused = found { return }
-        let option = FieldTimeOption(request, 2)
+        let option = ExpiryOption.named(request, 2)
         var time: Int64?
         if let option {
-            time = option.time(&context, request, 3, command: "hgetex")
+            time = context.fieldTime(request, option, command: "hgetex")
             if time == nil { return }
         }
         let persists = option == nil && request.matches(2, "persist")
@@ -75,34 +75,6 @@ extension FieldExpiry {
     }
 }
 
-/// EX, PX, EXAT or PXAT.
-private struct FieldTimeOption {
-    private let unit: ExpiryOption.Unit
-    private let isRelative: Bool
-
-    /// Nil if the argument is something else.
-    init?(_ request: borrowing Request, _ position: Int) {
-        if request.matches(position, "ex") {
-            (unit, isRelative) = (.seconds, true)
-        } else if request.matches(position, "px") {
-            (unit, isRelative) = (.milliseconds, true)
-        } else if request.matches(position, "exat") {
-            (unit, isRelative) = (.seconds, false)
-        } else if request.matches(position, "pxat") {
-            (unit, isRelative) = (.milliseconds, false)
-        } else {
-            return nil
-        }
-    }
-
-    func time(
-        _ context: inout CommandContext, _ request: borrowing Request, _ position: Int,
-        command: StaticString
-    ) -> Int64? {
-        context.fieldTime(request, position, unit, isRelative: isRelative, command: command)
-    }
-}
-
 /// The arguments of HSETEX behind the key.
 private struct SetFieldsOptions {
     enum Existence {
@@ -123,7 +95,7 @@ private struct SetFieldsOptions {
     init?(_ context: inout CommandContext, _ request: borrowing Request) {
         var position = 2
         while position < request.count, !request.matches(position, "fields") {
-            let option = FieldTimeOption(request, position)
+            let option = ExpiryOption.named(request, position)
             let keeps = request.matches(position, "keepttl")
             let mustExist = request.matches(position, "fxx")
             if option != nil || keeps {
@@ -141,9 +113,7 @@ private struct SetFieldsOptions {
                 }
                 existence = mustExist ? .all : .none
             } else {
-                context.reply.openError("ERR unknown argument: ")
-                context.reply.errorText(CommandTable.printed(request[position]))
-                context.reply.closeError()
+                context.reply.error("ERR unknown argument: ", request[position].beforeZero)
                 return nil
             }
             position += 1
@@ -152,7 +122,7 @@ private struct SetFieldsOptions {
                 context.reply.error("ERR missing expire time")
                 return nil
             }
-            time = option.time(&context, request, position, command: "hsetex")
+            time = context.fieldTime(request, option, command: "hsetex")
             if time == nil { return nil }
             position += 1
         }

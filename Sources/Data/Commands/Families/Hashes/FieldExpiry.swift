@@ -28,9 +28,8 @@ enum FieldExpiry {
         let found = context.find(request[1], .hash)
         if case .refused = found { return }
         let conditions = ExpireConditions.named(request, 3)
-        guard
-            let time = context.fieldTime(
-                request, 2, unit, isRelative: isRelative, command: command),
+        let option = ExpiryOption(position: 2, unit: unit, isRelative: isRelative)
+        guard let time = context.fieldTime(request, option, command: command),
             let fields = context.fields(
                 request, from: conditions == nil ? 3 : 4,
                 noCount: "ERR Parameter `numFields` should be greater than 0")
@@ -151,16 +150,15 @@ extension CommandContext {
     /// The time in an argument, as log time. Writes the error reply and returns nil if it is
     /// invalid. Times in the past are valid.
     mutating func fieldTime(
-        _ request: borrowing Request, _ position: Int, _ unit: ExpiryOption.Unit, isRelative: Bool,
-        command: StaticString
+        _ request: borrowing Request, _ option: ExpiryOption, command: StaticString
     ) -> Int64? {
-        guard let number = integer(request, position) else { return nil }
+        guard let number = integer(request, option.position) else { return nil }
         guard number >= 0 else {
             reply.error("ERR invalid expire time, must be >= 0")
             return nil
         }
-        let scale: Int64 = unit == .seconds ? 1000 : 1
-        let base = isRelative ? now - keyspace.ahead : 0
+        let scale: Int64 = option.unit == .seconds ? 1000 : 1
+        let base = option.isRelative ? now - keyspace.ahead : 0
         guard number <= Self.lastFieldTime / scale, number * scale <= Self.lastFieldTime - base
         else {
             ExpiryOption.writeInvalid(&self, command)
@@ -191,8 +189,8 @@ extension CommandContext {
         return first..<request.count
     }
 
-    /// Replies with the same number for each field, because there is no key.
-    fileprivate mutating func replyToEach(_ fields: Range<Int>, _ number: Int64) {
+    /// Replies with the same number for each field or id, because there is no key.
+    mutating func replyToEach(_ fields: Range<Int>, _ number: Int64) {
         reply.array(fields.count)
         for _ in fields { reply.integer(number) }
     }

@@ -69,11 +69,7 @@ struct PairPicks {
             return nil
         }
         withSecond = request.count == 4
-        guard !withSecond || count.magnitude <= UInt(Int.max / 2) else {
-            context.reply.error("ERR value is out of range")
-            return nil
-        }
-        guard count >= -Self.repeatedMax else {
+        guard count >= -Self.repeatedMax, !withSecond || count <= Int.max / 2 else {
             context.reply.error("ERR value is out of range")
             return nil
         }

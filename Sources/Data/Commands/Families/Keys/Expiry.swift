@@ -1,3 +1,4 @@
+internal import Bytes
 internal import RESP
 internal import Store
 
@@ -117,9 +118,7 @@ extension CommandContext {
         var conditions: ExpireConditions = []
         for position in stride(from: 3, to: request.count, by: 1) {
             guard let condition = ExpireConditions.named(request, position) else {
-                reply.openError("ERR Unsupported option ")
-                reply.errorText(CommandTable.printed(request[position]))
-                reply.closeError()
+                reply.error("ERR Unsupported option ", request[position].beforeZero)
                 return nil
             }
             conditions.insert(condition)

@@ -1,3 +1,4 @@
+internal import Bytes
 internal import RESP
 internal import Store
 
@@ -19,14 +20,14 @@ extension Keys {
             }
             position += 1
         }
-        guard database != context.database || !ContentEquality.equal(request[1], request[2]) else {
+        guard database != context.database || !request[1].hasSameBytes(as: request[2]) else {
             return context.reply.error(ErrorText.sameObject)
         }
-        guard context.find(request[1]) != nil else { return context.copied(false) }
+        guard context.find(request[1]) != nil else { return context.reply.integer(0) }
         let isTaken = context.exists(request[2], in: database)
         // Looking for the other key may have removed it, which makes earlier handles stale.
         guard !isTaken || replaces, let source = context.find(request[1]) else {
-            return context.copied(false)
+            return context.reply.integer(0)
         }
         guard context.mayLookAt(context.keyspace.copyingEffort(source)) else { return }
         let bytes = context.keyspace.logicalBytes(source)
@@ -35,7 +36,7 @@ extension Keys {
         context.events?.add(.new, "new", request[2], in: database)
         context.announce(.generic, "copy_to", request[2], in: database)
         context.noteChange(of: request[2], in: database)
-        context.copied(true)
+        context.reply.integer(1)
     }
 
     static func move(_ context: inout CommandContext, _ request: borrowing Request) {
@@ -45,13 +46,13 @@ extension Keys {
         }
         guard context.find(request[1]) != nil, !context.exists(request[1], in: database),
             let source = context.find(request[1])
-        else { return context.copied(false) }
+        else { return context.reply.integer(0) }
         context.keyspace.move(source, to: database)
         context.events?.add(.new, "new", request[1], in: database)
         context.note(.generic, "move_from", request[1])
         context.announce(.generic, "move_to", request[1], in: database)
         context.noteChange(of: request[1], in: database)
-        context.copied(true)
+        context.reply.integer(1)
     }
 }
 
@@ -78,9 +79,5 @@ extension CommandContext {
             return nil
         }
         return Int(number)
-    }
-
-    fileprivate mutating func copied(_ isDone: Bool) {
-        reply.integer(isDone ? 1 : 0)
     }
 }

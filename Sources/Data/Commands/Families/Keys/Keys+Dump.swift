@@ -110,7 +110,7 @@ private struct RestoreOptions {
 
     /// Writes the error reply and returns nil for invalid options.
     init?(_ context: inout CommandContext, _ request: borrowing Request) {
-        var (hasIdleTime, hasFrequency) = (false, false)
+        var hasIdleTime = false
         var position = 4
         while position < request.count {
             let hasValue = position + 1 < request.count
@@ -118,7 +118,7 @@ private struct RestoreOptions {
                 replaces = true
             } else if request.matches(position, "absttl") {
                 isAbsolute = true
-            } else if hasValue, !hasFrequency, request.matches(position, "idletime") {
+            } else if hasValue, frequency == nil, request.matches(position, "idletime") {
                 position += 1
                 guard let seconds = context.integer(request, position) else { return nil }
                 guard seconds >= 0 else {
@@ -134,7 +134,6 @@ private struct RestoreOptions {
                     context.reply.error("ERR Invalid FREQ value, must be >= 0 and <= 255")
                     return nil
                 }
-                hasFrequency = true
                 self.frequency = UInt8(frequency)
             } else {
                 context.reply.error(ErrorText.syntax)

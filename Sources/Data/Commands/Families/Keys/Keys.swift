@@ -97,8 +97,7 @@ enum Keys {
     }
 
     static func objectHelp(_ context: inout CommandContext, _ request: borrowing Request) {
-        context.reply.array(objectHelpLines.count)
-        for line in objectHelpLines { context.reply.simple(line) }
+        context.reply.help(objectHelpLines)
     }
 
     private static let objectHelpLines: [StaticString] = [

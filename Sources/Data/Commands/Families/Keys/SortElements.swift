@@ -48,7 +48,7 @@ struct SortElements {
         func isBefore(_ one: Range<Int>, _ other: Range<Int>, whole: Bool) -> Bool? {
             var (one, other) = (bytes.span.extracting(one), bytes.span.extracting(other))
             if !whole {
-                (one, other) = (CommandTable.printed(one), CommandTable.printed(other))
+                (one, other) = (one.beforeZero, other.beforeZero)
             }
             switch ContentOrder.compare(one, other) {
             case .before: return true

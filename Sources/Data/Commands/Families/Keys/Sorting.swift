@@ -72,15 +72,7 @@ enum Sorting {
                 list.pushLast(value.span)
             }
         }
-        if count > 0 {
-            guard context.mayStore(list.logicalBytes, at: request[store]) else { return }
-            context.noteIfNew(request[store])
-            context.keyspace.set(request[store], in: context.database, to: list)
-            context.note(.list, "sortstore", request[store])
-        } else {
-            context.removeTarget(request[store])
-        }
-        context.reply.integer(Int64(count))
+        context.store(list, count: count, at: request[store], .list, "sortstore")
     }
 }
 
@@ -163,12 +155,10 @@ extension CommandContext {
         if let slot = pattern.slot, keyspace.ranges.contains(where: { $0.contains(slot) }) {
             return true
         }
-        reply.openError("ERR ")
-        reply.errorText(option)
-        reply.errorText(
+        reply.error(
+            "ERR ", CommandName.bytes(option),
             " option of SORT denied in cluster mode when keys formed by the pattern may be in different slots."
         )
-        reply.closeError()
         return false
     }
 

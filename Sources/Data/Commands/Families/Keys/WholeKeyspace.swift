@@ -43,10 +43,8 @@ enum WholeKeyspace {
     }
 
     static func scan(_ context: inout CommandContext, _ request: borrowing Request) {
-        guard let cursor = ScanOptions.cursor(request[1]) else {
-            return context.reply.error("ERR invalid cursor")
-        }
-        guard var options = ScanOptions(parsing: request, &context),
+        guard let cursor = context.scanCursor(request, at: 1),
+            var options = ScanOptions(parsing: request, &context),
             context.mayLookAt(min(options.count, context.keyspace.keyCount(context.database)))
         else { return }
         var visited: [KeyHandle] = []

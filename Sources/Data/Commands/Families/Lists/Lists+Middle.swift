@@ -1,4 +1,3 @@
-internal import Bytes
 internal import RESP
 internal import Store
 
@@ -35,15 +34,14 @@ extension Lists {
     }
 
     static func lrem(_ context: inout CommandContext, _ request: borrowing Request) {
-        guard let limit = context.negatable(request, 2) else { return }
+        guard let limit = context.signedCount(request, 2) else { return }
         guard let (handle, list) = context.list(request[1], orElse: Missing.zero) else {
             return
         }
-        guard context.maySearch(list, for: request[3], upToMatch: Int(limit)) else { return }
-        let mayRemove = context.mayChange(
-            list.count(of: request[3], limit: Int(limit)), ofKey: request[1])
-        guard mayRemove else { return }
-        let removed = list.remove(equalTo: request[3], limit: Int(limit))
+        guard context.maySearch(list, for: request[3], upToMatch: limit),
+            context.mayChange(list.count(of: request[3], limit: limit), ofKey: request[1])
+        else { return }
+        let removed = list.remove(equalTo: request[3], limit: limit)
         if removed > 0 { context.note(.list, "lrem", request[1]) }
         context.removeIfEmpty(handle, request[1])
         context.reply.integer(Int64(removed))
@@ -136,14 +134,14 @@ private struct LPosOptions {
         while position < request.count {
             let hasValue = position + 1 < request.count
             if hasValue, request.matches(position, "rank") {
-                guard let rank = context.negatable(request, position + 1) else { return nil }
+                guard let rank = context.signedCount(request, position + 1) else { return nil }
                 guard rank != 0 else {
                     context.reply.error(
                         "ERR RANK can't be zero: matches count from 1 at the head, and from -1 at the tail"
                     )
                     return nil
                 }
-                self.rank = Int(rank)
+                self.rank = rank
             } else if hasValue, request.matches(position, "count") {
                 guard
                     let maximum = context.count(
@@ -162,17 +160,5 @@ private struct LPosOptions {
             }
             position += 2
         }
-    }
-}
-
-extension CommandContext {
-    /// An integer whose sign gives a direction. Writes the error reply if it is none, or cannot be negated.
-    fileprivate mutating func negatable(_ request: borrowing Request, _ position: Int) -> Int64? {
-        guard let number = integer(request, position) else { return nil }
-        if number != .min { return number }
-        reply.error(
-            "ERR value is out of range, value must between -9223372036854775807 and 9223372036854775807"
-        )
-        return nil
     }
 }

@@ -127,18 +127,12 @@ enum Lists {
     }
 
     static func ltrim(_ context: inout CommandContext, _ request: borrowing Request) {
-        guard let start = context.integer(request, 2), let end = context.integer(request, 3) else {
-            return
-        }
-        switch context.find(request[1], .list) {
-        case .refused: return
-        case .missing: break
-        case .found(let handle):
-            let list = context.keyspace.list(handle)
-            list.trim(to: Ranges.clamp(start, end, count: Int64(list.count)) ?? 0..<0)
-            context.note(.list, "ltrim", request[1])
-            context.removeIfEmpty(handle, request[1])
-        }
+        guard let start = context.integer(request, 2), let end = context.integer(request, 3),
+            let (handle, list) = context.list(request[1], orElse: { $0.reply.ok() })
+        else { return }
+        list.trim(to: Ranges.clamp(start, end, count: Int64(list.count)) ?? 0..<0)
+        context.note(.list, "ltrim", request[1])
+        context.removeIfEmpty(handle, request[1])
         context.reply.ok()
     }
 

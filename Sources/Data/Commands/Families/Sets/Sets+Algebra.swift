@@ -100,15 +100,7 @@ extension Sets {
         guard let sets = context.sets(request, 2..<request.count, operation),
             let result = context.result(of: sets, operation)
         else { return }
-        if result.isEmpty {
-            context.removeTarget(request[1])
-        } else {
-            guard context.mayStore(result.logicalBytes, at: request[1]) else { return }
-            context.noteIfNew(request[1])
-            context.keyspace.set(request[1], in: context.database, to: result)
-            context.note(.set, operation.storeEvent, request[1])
-        }
-        context.reply.integer(Int64(result.count))
+        context.store(result, count: result.count, at: request[1], .set, operation.storeEvent)
     }
 
     /// Calls `body` with the members of the result, in the order of one of the sets, until it

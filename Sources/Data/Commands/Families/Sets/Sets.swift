@@ -40,12 +40,9 @@ enum Sets {
     }
 
     static func smismember(_ context: inout CommandContext, _ request: borrowing Request) {
-        var set: SetValue?
-        switch context.find(request[1], .set) {
-        case .found(let handle): set = context.keyspace.set(handle)
-        case .missing: break
-        case .refused: return
-        }
+        let found = context.find(request[1], .set)
+        if case .refused = found { return }
+        let set = found.handle.map { context.keyspace.set($0) }
         context.reply.array(request.count - 2)
         for position in 2..<request.count {
             context.reply.integer(set?.contains(request[position]) == true ? 1 : 0)
@@ -62,7 +59,7 @@ enum Sets {
             return
         }
         if case .refused = context.find(request[2], .set) { return }
-        guard !ContentEquality.equal(request[1], request[2]) else {
+        guard !request[1].hasSameBytes(as: request[2]) else {
             return context.reply.integer(source.contains(request[3]) ? 1 : 0)
         }
         guard source.remove(request[3]) else {
@@ -88,14 +85,5 @@ extension CommandContext {
             reply.bulk($0)
             return !reply.isCut
         }
-    }
-}
-
-/// Whether two arguments are the same bytes.
-enum ContentEquality {
-    static func equal(_ one: Span<UInt8>, _ other: Span<UInt8>) -> Bool {
-        guard one.count == other.count else { return false }
-        for index in one.indices where one[index] != other[index] { return false }
-        return true
     }
 }

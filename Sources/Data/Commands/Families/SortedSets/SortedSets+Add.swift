@@ -1,4 +1,3 @@
-internal import Bytes
 internal import RESP
 internal import Store
 
@@ -45,17 +44,11 @@ extension SortedSets {
             return context.reply.error(ErrorText.notAFloat)
         }
         if options.contains(.xx) {
-            switch context.find(request[1], .sortedSet) {
-            case .refused: return
-            case .missing:
-                if options.contains(.incr) {
-                    context.reply.null()
-                } else {
-                    context.reply.integer(0)
-                }
-                return
-            case .found: break
+            let found = context.find(request[1], .sortedSet)
+            if case .missing = found {
+                context.replyAdded(options, added: 0, updated: 0, last: nil)
             }
+            guard case .found = found else { return }
         }
         guard let set = context.sortedSetOrNew(request[1]) else { return }
         var (added, updated) = (0, 0)
@@ -87,7 +80,7 @@ extension CommandContext {
         _ options: AddOptions, added: Int, updated: Int, last: Double?
     ) {
         if options.contains(.incr) {
-            if let last { reply.double(last) } else { reply.null() }
+            reply.score(last)
         } else {
             reply.integer(Int64(options.contains(.ch) ? added + updated : added))
         }

@@ -5,12 +5,6 @@ internal import Store
 // Unions, intersections and differences. The inputs may also be sets, whose members have the score
 // 1. The router makes sure that all keys belong to one group.
 extension SortedSets {
-    fileprivate enum Operation {
-        case union
-        case intersection
-        case difference
-    }
-
     static func zunion(_ context: inout CommandContext, _ request: borrowing Request) {
         reply(&context, request, .union, command: "zunion")
     }
@@ -49,7 +43,7 @@ extension SortedSets {
     }
 
     private static func reply(
-        _ context: inout CommandContext, _ request: borrowing Request, _ operation: Operation,
+        _ context: inout CommandContext, _ request: borrowing Request, _ operation: Sets.Operation,
         command: StaticString
     ) {
         guard let query = AlgebraQuery(&context, request, operation, .replying, command: command),
@@ -59,24 +53,14 @@ extension SortedSets {
     }
 
     private static func store(
-        _ context: inout CommandContext, _ request: borrowing Request, _ operation: Operation,
+        _ context: inout CommandContext, _ request: borrowing Request, _ operation: Sets.Operation,
         command: StaticString
     ) {
         guard let query = AlgebraQuery(&context, request, operation, .storing, command: command),
             let result = query.result(&context)
         else { return }
-        let count = result.count
-        if count == 0 {
-            context.removeTarget(request[1])
-        } else {
-            let packed = result.packed(
-                order: context.keyspace.order, limits: context.keyspace.limits)
-            guard context.mayStore(packed.logicalBytes, at: request[1]) else { return }
-            context.noteIfNew(request[1])
-            context.keyspace.set(request[1], in: context.database, to: packed)
-            context.note(.sortedSet, command, request[1])
-        }
-        context.reply.integer(Int64(count))
+        let packed = result.packed(order: context.keyspace.order, limits: context.keyspace.limits)
+        context.store(packed, count: packed.count, at: request[1], .sortedSet, command)
     }
 }
 
@@ -94,7 +78,7 @@ private struct AlgebraQuery {
         case max
     }
 
-    private let operation: SortedSets.Operation
+    private let operation: Sets.Operation
     private var inputs: [SetOperand] = []
     private var weights: [Double] = []
     private var aggregate = Aggregate.sum
@@ -106,16 +90,13 @@ private struct AlgebraQuery {
     /// for too many members.
     init?(
         _ context: inout CommandContext, _ request: borrowing Request,
-        _ operation: SortedSets.Operation, _ purpose: Purpose, command: StaticString
+        _ operation: Sets.Operation, _ purpose: Purpose, command: StaticString
     ) {
         self.operation = operation
         let countPosition = purpose == .storing ? 2 : 1
         guard let count = context.integer(request, countPosition) else { return nil }
         guard count > 0 else {
-            context.reply.openError("ERR at least 1 input key is needed for '")
-            context.reply.errorText(command)
-            context.reply.errorText("' command")
-            context.reply.closeError()
+            context.reply.error(text: "ERR at least 1 input key is needed for '\(command)' command")
             return nil
         }
         guard count <= Int64(request.count - countPosition - 1) else {
@@ -280,7 +261,7 @@ extension EncodingLimits {
 extension SortedSetValue {
     /// The same members in the encoding that the limits ask for.
     func packed(order: SipHash, limits: EncodingLimits) -> SortedSetValue {
-        guard count <= limits.zsetMaxListpackEntries else { return self }
+        guard !isEmpty, count <= limits.zsetMaxListpackEntries else { return self }
         let copy = SortedSetValue(order: order)
         forEach(in: 0..<count) { member, score in
             _ = copy.set(member, score: score, limits: limits)

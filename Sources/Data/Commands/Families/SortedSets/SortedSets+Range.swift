@@ -47,15 +47,7 @@ extension SortedSets {
             }
             guard context.isComplete(meter) else { return }
         }
-        if result.isEmpty {
-            context.removeTarget(request[1])
-        } else {
-            guard context.mayStore(result.logicalBytes, at: request[1]) else { return }
-            context.noteIfNew(request[1])
-            context.keyspace.set(request[1], in: context.database, to: result)
-            context.note(.sortedSet, "zrangestore", request[1])
-        }
-        context.reply.integer(Int64(result.count))
+        context.store(result, count: result.count, at: request[1], .sortedSet, "zrangestore")
     }
 
     private static func range(

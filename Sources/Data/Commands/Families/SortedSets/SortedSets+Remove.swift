@@ -1,4 +1,3 @@
-internal import Bytes
 internal import RESP
 internal import Store
 
@@ -64,11 +63,7 @@ extension SortedSets {
         guard request.count <= 3 else {
             return context.reply.error(ErrorText.syntax)
         }
-        var wanted = 1
-        if request.count == 3 {
-            guard let count = context.count(request, 2) else { return }
-            wanted = count
-        }
+        guard let wanted = request.count == 3 ? context.count(request, 2) : 1 else { return }
         guard let (handle, set) = context.sortedSet(request[1], orElse: Missing.emptyArray) else {
             return
         }

@@ -10,19 +10,25 @@ enum SortedSets {
         guard let set = context.sortedSet(request[1], orElse: Missing.null)?.value else {
             return
         }
-        context.replyScore(set.score(of: request[2]))
+        context.reply.score(set.score(of: request[2]))
     }
 
     static func zmscore(_ context: inout CommandContext, _ request: borrowing Request) {
-        var set: SortedSetValue?
-        switch context.find(request[1], .sortedSet) {
-        case .found(let handle): set = context.keyspace.sortedSet(handle)
-        case .missing: break
-        case .refused: return
-        }
+        forEachScore(&context, request) { $0.score($1) }
+    }
+
+    /// Replies with an array that has a value for each member in the request; `body` writes it and
+    /// gets the member's score, if it exists.
+    static func forEachScore(
+        _ context: inout CommandContext, _ request: borrowing Request,
+        _ body: (inout ReplyWriter, Double?) -> Void
+    ) {
+        let found = context.find(request[1], .sortedSet)
+        if case .refused = found { return }
+        let set = found.handle.map { context.keyspace.sortedSet($0) }
         context.reply.array(request.count - 2)
         for position in 2..<request.count {
-            context.replyScore(set?.score(of: request[position]))
+            body(&context.reply, set?.score(of: request[position]))
         }
     }
 
@@ -88,7 +94,7 @@ enum SortedSets {
             let next = set.scan(from: cursor, wanted: options.count) { member, score in
                 guard options.matches(member) else { return }
                 context.reply.bulk(member)
-                context.replyScanned(score, isPacked: set.isPacked)
+                context.reply.scanned(score, isPacked: set.isPacked)
                 written += 2
             }
             return (next, written)
@@ -117,19 +123,19 @@ enum SortedSets {
     }
 }
 
-extension CommandContext {
+extension ReplyWriter {
     /// Replies with a score in the format of ZSCAN: a bulk string even in RESP3, and for a listpack
     /// an integer of any size with all its digits, because Redis stores it there as an integer.
-    fileprivate mutating func replyScanned(_ score: Double, isPacked: Bool) {
+    fileprivate mutating func scanned(_ score: Double, isPacked: Bool) {
         if isPacked, score.magnitude <= 0x1p62, score == score.rounded(.towardZero) {
-            reply.bulk(decimal: Int64(score))
+            bulk(decimal: Int64(score))
         } else {
-            reply.bulk(DoubleText(score).bytes)
+            bulk(DoubleText(score).bytes)
         }
     }
 
     /// Replies with a score, or null.
-    fileprivate mutating func replyScore(_ score: Double?) {
-        if let score { reply.double(score) } else { reply.null() }
+    mutating func score(_ score: Double?) {
+        if let score { double(score) } else { null() }
     }
 }

@@ -43,11 +43,11 @@ struct StreamIDText {
             if text[0] == UInt8(ascii: "+") { return .max }
         }
         let dash = dash(in: text)
-        guard let milliseconds = number(text.extracting(0..<(dash ?? text.count))) else {
-            return nil
-        }
+        let front = text.extracting(0..<(dash ?? text.count))
+        guard let milliseconds = IntegerText.parseUnsigned(front) else { return nil }
         guard let dash else { return StreamID(milliseconds, sequence) }
-        return number(text.extracting(dash + 1..<text.count)).map { StreamID(milliseconds, $0) }
+        let back = text.extracting(dash + 1..<text.count)
+        return IntegerText.parseUnsigned(back).map { StreamID(milliseconds, $0) }
     }
 
     /// The milliseconds in `milliseconds-*`; nil for anything else.
@@ -57,43 +57,12 @@ struct StreamIDText {
         guard text.count > 2, text[text.count - 1] == UInt8(ascii: "*"),
             dash(in: text) == text.count - 2
         else { return nil }
-        return number(text.extracting(0..<text.count - 2))
+        return IntegerText.parseUnsigned(text.extracting(0..<text.count - 2))
     }
 
     private static func dash(in text: Span<UInt8>) -> Int? {
         for at in text.indices where text[at] == UInt8(ascii: "-") { return at }
         return nil
-    }
-
-    /// A number as C's strtoull reads it: with blanks or zeros in front, and a sign.
-    private static func number(_ text: Span<UInt8>) -> UInt64? {
-        if let number = IntegerText.parse(text) { return UInt64(exactly: number) }
-        var at = 0
-        while at < text.count, text[at] == 0x20 || text[at] &- 0x09 < 5 { at += 1 }
-        let isNegative = at < text.count && text[at] == UInt8(ascii: "-")
-        if isNegative || at < text.count && text[at] == UInt8(ascii: "+") { at += 1 }
-        guard at < text.count else { return nil }
-        var value: UInt64 = 0
-        while at < text.count {
-            guard text[at] &- 0x30 <= 9 else { return nil }
-            let (scaled, overflow) = value.multipliedReportingOverflow(by: 10)
-            let (sum, isTooLarge) = scaled.addingReportingOverflow(UInt64(text[at] - 0x30))
-            if overflow || isTooLarge { return nil }
-            value = sum
-            at += 1
-        }
-        return isNegative ? 0 &- value : value
-    }
-}
-
-extension Span<UInt8> {
-    /// The bytes before the first zero. Where Redis uses C's functions for texts, it sees no more.
-    var beforeZero: Span<UInt8> {
-        @_lifetime(copy self)
-        get {
-            for at in indices where self[at] == 0 { return extracting(0..<at) }
-            return self
-        }
     }
 }
 

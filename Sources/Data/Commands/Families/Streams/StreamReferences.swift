@@ -1,4 +1,3 @@
-internal import Bytes
 internal import RESP
 internal import Store
 
@@ -59,19 +58,12 @@ extension Streams {
             let (references, positions) = context.deletionOptions(
                 request, from: acknowledging ? 3 : 2)
         else { return }
-        var known: StreamValue?
-        if case .found(let handle) = found { known = context.keyspace.stream(handle) }
+        let known = found.handle.map { context.keyspace.stream($0) }
         let group = acknowledging ? known?.group(request[2]) : nil
         guard let stream = known, group != nil || !acknowledging else {
-            context.reply.array(positions.count)
-            for _ in positions { context.reply.integer(-1) }
-            return
+            return context.replyToEach(positions, -1)
         }
-        var ids: [StreamID] = []
-        for position in positions {
-            guard let id = context.streamID(request[position]) else { return }
-            ids.append(id)
-        }
+        guard let ids = context.streamIDs(request, at: positions) else { return }
         let groups = references.groups(of: stream)
         guard context.mayLookAt(ids.count * (1 + 8 * groups.count)) else { return }
         let replies: [Int64] = ids.map { id in

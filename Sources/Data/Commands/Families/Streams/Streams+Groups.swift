@@ -1,4 +1,3 @@
-internal import Bytes
 internal import RESP
 internal import Store
 
@@ -141,7 +140,7 @@ extension Streams {
         guard let group = stream.group(request[2]) else {
             return context.reply.integer(0)
         }
-        guard let ids = context.streamIDs(request, from: 3) else { return }
+        guard let ids = context.streamIDs(request, at: 3..<request.count) else { return }
         var count: Int64 = 0
         for id in ids where stream.removePending(id, in: group) { count += 1 }
         context.reply.integer(count)

@@ -77,7 +77,7 @@ extension ReplyWriter {
         for line in lines { simple(line) }
     }
 
-    fileprivate mutating func field(_ name: StaticString, _ value: Int) {
+    mutating func field(_ name: StaticString, _ value: Int) {
         bulk(name)
         integer(Int64(value))
     }
@@ -182,8 +182,7 @@ extension CommandContext {
         _ request: borrowing Request, _ container: StaticString
     ) {
         reply.openError("ERR unknown subcommand or wrong number of arguments for '")
-        let name = request[1].beforeZero
-        reply.errorText(name.extracting(first: 128))
+        reply.errorText(CommandTable.clipped(request[1]))
         reply.errorText("'. Try ")
         reply.errorText(container)
         reply.errorText(" HELP.")

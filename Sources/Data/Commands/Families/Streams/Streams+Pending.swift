@@ -165,19 +165,9 @@ extension CommandContext {
     fileprivate mutating func group(
         _ name: Span<UInt8>, ofKey key: Span<UInt8>
     ) -> (StreamValue, StreamGroup)? {
-        var stream: StreamValue?
-        switch find(key, .stream) {
-        case .refused: return nil
-        case .found(let handle): stream = keyspace.stream(handle)
-        case .missing: break
-        }
-        if let stream, let group = stream.group(name) { return (stream, group) }
-        reply.openError("NOGROUP No such key '")
-        reply.errorText(key.beforeZero)
-        reply.errorText("' or consumer group '")
-        reply.errorText(name.beforeZero)
-        reply.errorText("'")
-        reply.closeError()
+        guard let stream = stream(key, orElse: { $0.noKeyOrGroup(key, name) }) else { return nil }
+        if let group = stream.group(name) { return (stream, group) }
+        noKeyOrGroup(key, name)
         return nil
     }
 
@@ -220,10 +210,7 @@ extension CommandContext {
                 guard let id = streamID(request[position]) else { return false }
                 lastID = id
             } else {
-                reply.openError("ERR Unrecognized XCLAIM option '")
-                reply.errorText(request[position].beforeZero)
-                reply.errorText("'")
-                reply.closeError()
+                reply.error("ERR Unrecognized XCLAIM option '", request[position].beforeZero, "'")
                 return false
             }
             position += 1

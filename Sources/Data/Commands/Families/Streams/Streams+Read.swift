@@ -6,8 +6,6 @@ public import Store
 struct StreamReadOptions {
     /// The positions of the keys. Each key's id follows as many positions later.
     private(set) var keys = 0..<0
-    /// The position of the time after BLOCK.
-    private(set) var block: Int?
     /// The position of the group's name, which its consumer's follows.
     private(set) var group: Int?
     private(set) var limit = Int.max
@@ -58,7 +56,6 @@ struct StreamReadOptions {
             switch Self.option(request, position) {
             case .block:
                 position += 1
-                block = position
                 guard let time = request.integer(at: position) else {
                     context.reply.error("ERR timeout is not an integer or out of range")
                     return nil
@@ -291,7 +288,7 @@ extension CommandContext {
             if isOther(request[position]) { return nil }
             let stream = streamIfAny(request[position])
             guard let stream, let group = stream.group(request[name]) else {
-                noGroup(request[name], request[position])
+                noKeyOrGroup(request[position], request[name], " in XREADGROUP with GROUP option")
                 return nil
             }
             let text = request[position + options.keys.count].beforeZero
@@ -324,12 +321,13 @@ extension CommandContext {
         return ids
     }
 
-    private mutating func noGroup(_ group: Span<UInt8>, _ key: Span<UInt8>) {
+    mutating func noKeyOrGroup(_ key: Span<UInt8>, _ group: Span<UInt8>, _ end: StaticString = "") {
         reply.openError("NOGROUP No such key '")
         reply.errorText(key.beforeZero)
         reply.errorText("' or consumer group '")
         reply.errorText(group.beforeZero)
-        reply.errorText("' in XREADGROUP with GROUP option")
+        reply.errorText("'")
+        reply.errorText(end)
         reply.closeError()
     }
 

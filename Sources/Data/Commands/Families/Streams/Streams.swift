@@ -1,4 +1,3 @@
-internal import Bytes
 internal import RESP
 internal import Store
 
@@ -26,8 +25,7 @@ enum Streams {
         if case .missing = found, options.mustExist {
             return context.reply.null()
         }
-        var known: StreamValue?
-        if case .found(let handle) = found { known = context.keyspace.stream(handle) }
+        let known = found.handle.map { context.keyspace.stream($0) }
         guard
             let id = context.newID(
                 request[options.end], given, after: known?.head.lastID ?? .zero, draft.textBytes),
@@ -86,7 +84,7 @@ enum Streams {
 
     static func xdel(_ context: inout CommandContext, _ request: borrowing Request) {
         guard let stream = context.stream(request[1], orElse: Missing.zero),
-            let ids = context.streamIDs(request, from: 2)
+            let ids = context.streamIDs(request, at: 2..<request.count)
         else { return }
         let removed = stream.remove(ids).count
         if removed > 0 { context.note(.stream, "xdel", request[1]) }
@@ -117,9 +115,7 @@ enum Streams {
                 return context.reply.error(ErrorText.syntax)
             }
         }
-        let missing = { (context: inout CommandContext) in context.reply.error(ErrorText.noSuchKey)
-        }
-        guard let stream = context.stream(request[1], orElse: missing) else { return }
+        guard let stream = context.existingStream(request[1]) else { return }
         guard id >= stream.head.maxDeletedID else {
             return context.reply.error(
                 "ERR The ID specified in XSETID is smaller than current max_deleted_entry_id")
@@ -143,10 +139,10 @@ enum Streams {
 }
 
 extension CommandContext {
-    /// All arguments from `position` on as ids; nil if one is invalid.
-    mutating func streamIDs(_ request: borrowing Request, from position: Int) -> [StreamID]? {
+    /// The arguments at `positions` as ids; nil if one is invalid.
+    mutating func streamIDs(_ request: borrowing Request, at positions: Range<Int>) -> [StreamID]? {
         var ids: [StreamID] = []
-        for position in position..<request.count {
+        for position in positions {
             guard let id = streamID(request[position]) else { return nil }
             ids.append(id)
         }

@@ -88,7 +88,7 @@ private struct BitField {
 
     /// Parses a type such as `i16` or `u8`. 64 bits must be signed, because a reply is.
     init?(_ text: Span<UInt8>) {
-        let text = CommandTable.printed(text)
+        let text = text.beforeZero
         guard text.count > 1, text[0] == UInt8(ascii: "i") || text[0] == UInt8(ascii: "u"),
             let width = IntegerText.parse(text.extracting(droppingFirst: 1))
         else { return nil }

@@ -90,12 +90,9 @@ enum Bitmaps {
         }
         var result = ByteBuffer()
         for position in 3..<request.count {
-            var source: KeyHandle?
-            switch context.find(request[position], .string) {
-            case .found(let handle): source = handle
-            case .missing: break
-            case .refused: return
-            }
+            let found = context.find(request[position], .string)
+            if case .refused = found { return }
+            let source = found.handle
             let count = source.map { context.keyspace.string($0).count } ?? 0
             guard context.mayLookAt(bytes: max(count, result.count)) else { return }
             guard count <= context.scratchBytesMax else {
@@ -153,19 +150,6 @@ private enum BitUnit {
 }
 
 extension CommandContext {
-    /// The handle of a string key; `missing` writes the reply if there is none.
-    mutating func string(
-        _ key: Span<UInt8>, orElse missing: (inout CommandContext) -> Void
-    ) -> KeyHandle? {
-        switch find(key, .string) {
-        case .found(let handle): return handle
-        case .refused: return nil
-        case .missing:
-            missing(&self)
-            return nil
-        }
-    }
-
     /// Changes a string in place, after adding zeros until it has `count` bytes. Creates it if it is
     /// missing. If the key has another type, or there is no memory, writes the error reply and returns nil.
     ///

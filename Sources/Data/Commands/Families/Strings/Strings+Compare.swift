@@ -6,12 +6,8 @@ internal import Store
 // and DIGEST as in Redis 8.4. SET has IFEQ for compare-and-set.
 extension Strings {
     static func delifeq(_ context: inout CommandContext, _ request: borrowing Request) {
-        switch context.find(request[1], .string) {
-        case .refused: break
-        case .missing: context.reply.integer(0)
-        case .found(let handle):
-            context.remove(handle, request[1], if: context.holds(handle, request[2]))
-        }
+        guard let handle = context.string(request[1], orElse: Missing.zero) else { return }
+        context.remove(handle, request[1], if: context.holds(handle, request[2]))
     }
 
     static func delex(_ context: inout CommandContext, _ request: borrowing Request) {
@@ -47,13 +43,10 @@ extension Strings {
     }
 
     static func digest(_ context: inout CommandContext, _ request: borrowing Request) {
-        switch context.find(request[1], .string) {
-        case .refused: break
-        case .missing: context.reply.null()
-        case .found(let handle):
-            guard context.mayLookAt(bytes: context.keyspace.string(handle).count) else { break }
-            context.reply.bulk(context.digest(handle))
-        }
+        guard let handle = context.string(request[1], orElse: Missing.null),
+            context.mayLookAt(bytes: context.keyspace.string(handle).count)
+        else { return }
+        context.reply.bulk(context.digest(handle))
     }
 }
 

@@ -152,17 +152,13 @@ extension CommandContext {
             }
             if options.withLengths { reply.integer(Int64(run.one.count)) }
         }
-        reply.bulk("len")
-        reply.integer(Int64(common.length))
+        reply.field("len", common.length)
     }
 }
 
 extension Keyspace {
     /// The bytes of a string key.
     func copyString(_ handle: KeyHandle) -> [UInt8] {
-        switch string(handle) {
-        case .integer(let number): Array(String(number).utf8)
-        case .bytes(let bytes): bytes.copied
-        }
+        withBytes(of: handle) { $0.copied }
     }
 }

@@ -28,16 +28,13 @@ extension Strings {
         _ context: inout CommandContext, _ key: Span<UInt8>, by increment: Int64
     ) {
         let found = context.find(key, .string)
-        let old: Int64
+        let old: Int64?
         switch found {
         case .refused: return
         case .missing: old = 0
-        case .found(let handle):
-            guard let number = context.keyspace.string(handle).integer else {
-                return context.reply.error(ErrorText.notAnInteger)
-            }
-            old = number
+        case .found(let handle): old = context.keyspace.string(handle).integer
         }
+        guard let old else { return context.reply.error(ErrorText.notAnInteger) }
         let (sum, overflow) = old.addingReportingOverflow(increment)
         guard !overflow else {
             return context.reply.error(ErrorText.overflow)

@@ -67,26 +67,22 @@ extension Strings {
         guard let options = SetOptions(parsing: request, from: 2, getex: true) else {
             return context.reply.error(ErrorText.syntax)
         }
-        switch context.find(request[1], .string) {
-        case .missing: context.reply.null()
-        case .refused: break
-        case .found(let handle):
-            guard let expiry = options.expiry else {
-                context.replyString(handle)
-                if options.persists, context.keyspace.expiry(of: handle) != nil {
-                    context.keyspace.setExpiry(handle, nil)
-                    context.note(.generic, "persist", request[1])
-                }
-                break
-            }
-            guard let time = expiry.time(&context, request, command: "getex") else { break }
+        guard let handle = context.string(request[1], orElse: Missing.null) else { return }
+        guard let expiry = options.expiry else {
             context.replyString(handle)
-            context.expire(handle, request[1], at: time)
+            if options.persists, context.keyspace.expiry(of: handle) != nil {
+                context.keyspace.setExpiry(handle, nil)
+                context.note(.generic, "persist", request[1])
+            }
+            return
         }
+        guard let time = expiry.time(&context, request, command: "getex") else { return }
+        context.replyString(handle)
+        context.expire(handle, request[1], at: time)
     }
 }
 
-/// The options of SET and GETEX.
+/// The options of SET, GETEX and MSETEX.
 private struct SetOptions {
     enum Condition {
         case always
@@ -116,7 +112,7 @@ private struct SetOptions {
             } else if getex, request.matches(position, "persist"), expiry == nil {
                 persists = true
             } else if !keepsExpiry, !persists, position + 1 < request.count,
-                let option = Self.expiry(request, position), isSame(option)
+                let option = ExpiryOption.named(request, position), isSame(option)
             {
                 expiry = option
                 position += 1
@@ -146,19 +142,6 @@ private struct SetOptions {
         guard let expiry else { return true }
         return expiry.unit == option.unit && expiry.isRelative == option.isRelative
     }
-
-    static func expiry(_ request: borrowing Request, _ position: Int) -> ExpiryOption? {
-        let number = position + 1
-        if request.matches(position, "ex") { return .relative(.seconds, at: number) }
-        if request.matches(position, "px") { return .relative(.milliseconds, at: number) }
-        if request.matches(position, "exat") {
-            return ExpiryOption(position: number, unit: .seconds, isRelative: false)
-        }
-        if request.matches(position, "pxat") {
-            return ExpiryOption(position: number, unit: .milliseconds, isRelative: false)
-        }
-        return nil
-    }
 }
 
 extension Strings {
@@ -171,30 +154,18 @@ extension Strings {
         guard end <= request.count else {
             return context.reply.error("ERR wrong number of key-value pairs")
         }
-        var mustExist: Bool?
-        var option: ExpiryOption?
-        var keepsExpiry = false
-        var position = end
-        while position < request.count {
-            if request.matches(position, "nx"), mustExist != true {
-                mustExist = false
-            } else if request.matches(position, "xx"), mustExist != false {
-                mustExist = true
-            } else if request.matches(position, "keepttl"), option == nil {
-                keepsExpiry = true
-            } else if position + 1 < request.count, !keepsExpiry,
-                let next = SetOptions.expiry(request, position),
-                option.map({ $0.unit == next.unit && $0.isRelative == next.isRelative }) ?? true
-            {
-                option = next
-                position += 1
-            } else {
-                return context.reply.error(ErrorText.syntax)
-            }
-            position += 1
+        guard let options = SetOptions(parsing: request, from: end, getex: false),
+            !options.returnsOld
+        else { return context.reply.error(ErrorText.syntax) }
+        let mustExist: Bool?
+        switch options.condition {
+        case .always: mustExist = nil
+        case .ifAbsent: mustExist = false
+        case .ifPresent: mustExist = true
+        case .ifEqual: return context.reply.error(ErrorText.syntax)
         }
-        let time = option?.time(&context, request, command: "msetex")
-        guard option == nil || time != nil else { return }
+        let time = options.expiry?.time(&context, request, command: "msetex")
+        guard options.expiry == nil || time != nil else { return }
         let keys = stride(from: 2, to: end, by: 2)
         if let mustExist {
             for key in keys where (context.find(request[key]) != nil) != mustExist {
@@ -204,7 +175,7 @@ extension Strings {
         for key in keys {
             context.setString(
                 request[key], to: request[key + 1],
-                expiry: time.map { .set($0) } ?? (keepsExpiry ? .keep : .remove))
+                expiry: time.map { .set($0) } ?? (options.keepsExpiry ? .keep : .remove))
             context.note(.string, "set", request[key])
             if time != nil { context.note(.generic, "expire", request[key]) }
         }

@@ -32,23 +32,15 @@ enum Strings {
     }
 
     static func strlen(_ context: inout CommandContext, _ request: borrowing Request) {
-        switch context.find(request[1], .string) {
-        case .found(let handle):
-            context.reply.integer(Int64(context.keyspace.length(ofString: handle)))
-        case .missing: context.reply.integer(0)
-        case .refused: break
-        }
+        guard let handle = context.string(request[1], orElse: Missing.zero) else { return }
+        context.reply.integer(Int64(context.keyspace.length(ofString: handle)))
     }
 
     static func getrange(_ context: inout CommandContext, _ request: borrowing Request) {
-        guard let start = context.integer(request, 2), let end = context.integer(request, 3) else {
-            return
-        }
-        switch context.find(request[1], .string) {
-        case .found(let handle): context.replyString(handle, from: start, through: end)
-        case .missing: context.reply.bulk("")
-        case .refused: break
-        }
+        guard let start = context.integer(request, 2), let end = context.integer(request, 3),
+            let handle = context.string(request[1], orElse: { $0.reply.bulk("") })
+        else { return }
+        context.replyString(handle, from: start, through: end)
     }
 
     static func getset(_ context: inout CommandContext, _ request: borrowing Request) {
@@ -58,13 +50,9 @@ enum Strings {
     }
 
     static func getdel(_ context: inout CommandContext, _ request: borrowing Request) {
-        switch context.find(request[1], .string) {
-        case .found(let handle):
-            context.replyString(handle)
-            context.remove(handle, request[1])
-        case .missing: context.reply.null()
-        case .refused: break
-        }
+        guard let handle = context.string(request[1], orElse: Missing.null) else { return }
+        context.replyString(handle)
+        context.remove(handle, request[1])
     }
 
     static func mset(_ context: inout CommandContext, _ request: borrowing Request) {
@@ -117,11 +105,8 @@ enum Strings {
         let value = request[3]
         guard !value.isEmpty else {
             // Nothing to write: reply with the current length, and create no key.
-            if case .found(let handle) = found {
-                context.reply.integer(Int64(context.keyspace.string(handle).count))
-            } else {
-                context.reply.integer(0)
-            }
+            context.reply.integer(
+                Int64(found.handle.map { context.keyspace.string($0).count } ?? 0))
             return
         }
         guard offset <= Int64(bytesMax - value.count) else {
@@ -164,14 +149,11 @@ extension CommandContext {
     /// the error reply is then written.
     mutating func replyOldString(_ key: Span<UInt8>) -> Bool {
         switch find(key, .string) {
-        case .found(let handle):
-            replyString(handle)
-            return true
-        case .missing:
-            reply.null()
-            return true
+        case .found(let handle): replyString(handle)
+        case .missing: reply.null()
         case .refused: return false
         }
+        return true
     }
 
     /// Sets a key to a string from a client; a large one is not copied.
@@ -210,13 +192,7 @@ extension ReplyWriter {
     fileprivate mutating func string(
         _ handle: KeyHandle, of keyspace: borrowing Keyspace, _ range: Range<Int>
     ) {
-        switch keyspace.string(handle) {
-        case .integer(let number):
-            var digits = ByteBuffer()
-            digits.append(decimal: number)
-            bulk(digits.readable.extracting(range))
-        case .bytes(let bytes): bulk(bytes.extracting(range))
-        }
+        keyspace.withBytes(of: handle) { bulk($0.extracting(range)) }
     }
 
     /// The name of a key.
