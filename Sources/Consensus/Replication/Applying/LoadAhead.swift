@@ -151,7 +151,8 @@ extension ReplicatedState {
     {
         var reader = ByteReader(record)
         let count = try ScriptRun.Head(from: &reader).count
-        var (start, bytes) = (reader.offset, 0)
+        var start = reader.offset
+        var bytes = 0
         for _ in 0..<count where start + ScriptRun.effectHeadBytes < record.count {
             let database = Int(record[start]) % Keyspace.databaseCount
             let arguments = record.extracting(start + ScriptRun.effectHeadBytes..<record.count)

@@ -16,14 +16,17 @@ public struct ExcessReport {
     let time: Int64
 
     public init(bytes: Int, asOf index: LogIndex, at time: Int64) {
-        (self.bytes, self.index, self.time) = (bytes, index, time)
+        self.bytes = bytes
+        self.index = index
+        self.time = time
     }
 
     public init(from reader: inout ByteReader) throws(DecodeError) {
         index = try reader.readVarint()
         let bytes = try reader.readVarint()
         guard bytes <= MemoryShare.unlimited else { throw .invalid("excess memory") }
-        (self.bytes, time) = (Int(bytes), try reader.read())
+        self.bytes = Int(bytes)
+        time = try reader.read()
     }
 
     public func encode(into frame: inout ByteBuffer) {
@@ -161,7 +164,9 @@ public struct Evictor {
         }
         let counts = left
         let total = counts.reduce(0, +)
-        var (candidates, bytes, visits) = ([Candidate](), 0, 0)
+        var candidates = [Candidate]()
+        var bytes = 0
+        var visits = 0
         // Random picks repeat keys.
         var seen = Set<UInt64>()
         func consider(_ handle: KeyHandle, in database: Int) {

@@ -93,7 +93,8 @@ public struct ClientSessions {
         }
 
         func checkInvariants() {
-            var (last, total) = (floor, 0)
+            var last = floor
+            var total = 0
             for at in replies.indices {
                 invariant(replies[at].sequence > last, "replies out of order, or below the floor")
                 last = replies[at].sequence
@@ -411,7 +412,9 @@ public struct ClientSessions {
     // MARK: Invariants
 
     public func checkInvariants() {
-        var (total, found, last) = (0, 0, -1)
+        var total = 0
+        var found = 0
+        var last = -1
         var at = oldest
         while at >= 0 {
             invariant(places[entries[at].session] == at, "a session is not found by its id")
@@ -429,7 +432,8 @@ public struct ClientSessions {
         invariant(found + free.count == entries.count, "places of sessions are lost")
         invariant(total == byteCount, "sessions miscount their bytes")
         for (owner, share) in shares {
-            var (at, bytes) = (share.oldest, 0)
+            var at = share.oldest
+            var bytes = 0
             while at >= 0 {
                 invariant(
                     entries[at].session.owner == owner, "a session is in another owner's list")

@@ -169,7 +169,8 @@ extension LoggedTransaction {
         }
         guard isCharged else { return true }
         let before = (context.allocation, context.database, context.random, context.lookedAt)
-        let (events, scripts) = (context.events.take(), context.scripts)
+        let events = context.events.take()
+        let scripts = context.scripts
         var unread = ReplyWriter(version: context.reply.version)
         unread.limitReply(to: 1024)
         swap(&unread, &context.reply)

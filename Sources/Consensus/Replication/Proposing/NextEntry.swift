@@ -24,7 +24,8 @@ struct NextEntry {
         of command: borrowing LoggedCommand, from origin: Origin,
         _ state: borrowing ReplicatedState, _ body: (Request, CommandSpec, Int) -> Void
     ) throws(DecodeError) -> Bool {
-        let (kind, database) = (command.kind, Int(command.database))
+        let kind = command.kind
+        let database = Int(command.database)
         var areWritesKnown = true
         let isKnown = try state.withRequest(of: command, from: origin) { request in
             guard kind == .step else {
@@ -97,7 +98,8 @@ extension ReplicatedState {
             body(decoder.request(over: command.arguments))
             return true
         }
-        let (kind, reference) = (command.kind, try LargeReference(decoding: command.arguments))
+        let kind = command.kind
+        let reference = try LargeReference(decoding: command.arguments)
         let isLent: Void? = reassembly.lend(origin: origin, reference) { request in
             if kind.version(for: request) != nil { body(request) }
         }

@@ -140,11 +140,14 @@ struct PlacedReads: ~Copyable {
     }
 
     func checkInvariants() {
-        var (number, place, total): (UInt64, UInt64, Int) = (0, 0, 0)
+        var number: UInt64 = 0
+        var place: UInt64 = 0
+        var total = 0
         for at in reads.indices {
             invariant(reads[at].number > number, "placed reads are not in order of their numbers")
             invariant(reads[at].place >= place, "placed reads are not in order of their places")
-            (number, place) = (reads[at].number, reads[at].place)
+            number = reads[at].number
+            place = reads[at].place
             total += reads[at].length
         }
         invariant(number <= lastNumber, "a placed read's number will be given twice")

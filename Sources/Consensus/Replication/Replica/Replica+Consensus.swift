@@ -117,7 +117,8 @@ extension Replica {
             proposer.forgetLeadership()
             lockRetries = LockRetries()
             evictor = Evictor()
-            (state.context.watched, state.context.history) = (nil, nil)
+            state.context.watched = nil
+            state.context.history = nil
             if !isLeader || waiters.term != core.term { waiters = Waiters(term: core.term) }
             state.context.usesKnownSince = moment.clock
         }

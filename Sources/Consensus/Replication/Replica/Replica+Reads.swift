@@ -213,10 +213,9 @@ extension Replica {
         guard hasState, !isRunningScript, state.failure == nil,
             ReplicatedState.owns(request, spec, state.slots)
         else { return .mustWait }
-        let (time, ahead, limits) = (
-            state.context.keyspace.logTime, state.context.keyspace.ahead,
-            state.context.keyspace.limits
-        )
+        let time = state.context.keyspace.logTime
+        let ahead = state.context.keyspace.ahead
+        let limits = state.context.keyspace.limits
         if hidesDueKeys {
             state.context.keyspace.pretend(time: clock, ahead: ahead, limits: limits)
         }

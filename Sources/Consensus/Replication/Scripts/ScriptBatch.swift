@@ -81,7 +81,11 @@ struct ScriptBatch: ~Copyable {
         guard !deferredSteps.isEmpty else { return false }
         remainder = rest()
         runs = deferredSteps.take()
-        (position, header, done, scriptsLeft, lastCondition) = (0, nil, 0, 0, 0)
+        position = 0
+        header = nil
+        done = 0
+        scriptsLeft = 0
+        lastCondition = 0
         return true
     }
 

@@ -22,7 +22,8 @@ extension ScriptRunner {
         guard instructions > 0 else { return false }
         var call = ScriptCall()
         call.isReadOnly = spec.flags.contains(.readonly)
-        (call.version, call.database) = (flags.contains(.resp3) ? .three : .two, database)
+        call.version = flags.contains(.resp3) ? .three : .two
+        call.database = database
         call.remote = state.remoteCalls()
         if call.remote == nil { call.slots = state.slots ?? .all }
         call.time =

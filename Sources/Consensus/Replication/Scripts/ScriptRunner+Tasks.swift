@@ -265,7 +265,8 @@ extension ReplicatedState {
     /// Finds the commands of a script that this group cannot execute now; nil if no coordinator could either.
     func remoteCalls() -> RemoteCalls? {
         guard let slots, slots != .all || hasLocks else { return nil }
-        let (transactions, hash) = (transactions, sessionKey)
+        let transactions = transactions
+        let hash = sessionKey
         return RemoteCalls { request, spec in
             guard case .keyed = spec.scope, ReplicatedState.owns(request, spec, slots),
                 slots == .all || !spec.sortsByForeignKeys(request, isOwn: slots.contains)

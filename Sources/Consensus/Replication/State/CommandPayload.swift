@@ -207,7 +207,8 @@ public struct LoggedCommand: ~Escapable {
     @_lifetime(copy reader)
     public init(from reader: inout ByteReader) throws(DecodeError) {
         kind = try reader.readCase("command kind")
-        let (byte, place): (UInt8, UInt8) = (try reader.read(), try reader.read())
+        let byte: UInt8 = try reader.read()
+        let place: UInt8 = try reader.read()
         let user = place & Self.hasUser == 0 ? 0 : try reader.readVarint()
         let importID: UInt32 = place & Self.hasImport == 0 ? 0 : try reader.readNumber()
         flags = Flags(byte: byte).union(Flags(user: user)).union(Flags(importID: importID))

@@ -101,7 +101,9 @@ public struct SplitPayload {
     }
 
     init(time: LogTime, group: GroupID, slot: HashSlot) {
-        (self.time, self.group, self.slot) = (time, group, slot)
+        self.time = time
+        self.group = group
+        self.slot = slot
     }
 
     /// Reads the payload of an entry of kind `split` or `closing`.

@@ -136,7 +136,8 @@ struct KeptReplies {
 
     /// - Parameter finished: the commands that may have replies.
     func checkInvariants(to finished: NumberSet) {
-        var (last, total): (UInt64, Int) = (0, 0)
+        var last: UInt64 = 0
+        var total = 0
         for at in replies.indices {
             let reply = replies[at]
             invariant(reply.number > last, "replies out of order")

@@ -91,8 +91,11 @@ extension ReplicatedState {
     private mutating func applyExpiry(_ payload: Span<UInt8>) throws(DecodeError) {
         let expiry = try ExpirePayload(decoding: payload)
         advance(to: expiry.time)
-        let (time, count) = (min(context.keyspace.logTime, transactions.expiryLimit), expiry.atMost)
-        let (events, journal, entry) = (context.events, context.journal, applied)
+        let time = min(context.keyspace.logTime, transactions.expiryLimit)
+        let count = expiry.atMost
+        let events = context.events
+        let journal = context.journal
+        let entry = applied
         guard events != nil || journal != nil || context.retained.isOn else {
             context.keyspace.expire(upTo: time, atMost: count)
             return

@@ -115,7 +115,9 @@ public struct ReplicatedState: ~Copyable {
         if context.keyspace.isImaging { context.keyspace.abandonImage() }
         context.keyspace.reset()
         context.allocation = AllocationBudget()
-        (context.watched, context.history, context.journal) = (nil, nil, nil)
+        context.watched = nil
+        context.history = nil
+        context.journal = nil
         applied = 0
     }
 }

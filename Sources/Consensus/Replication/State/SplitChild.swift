@@ -12,7 +12,8 @@ public final class SplitChild {
     private var state: ReplicatedState?
 
     init(_ state: consuming ReplicatedState) {
-        (group, index) = (state.group, state.applied)
+        group = state.group
+        index = state.applied
         self.state = consume state
     }
 

@@ -153,7 +153,8 @@ public struct StateImageLoader: ~Copyable {
             if part.isLoading { loading.append(part) } else { try state.restore(part) }
         }
         if reader.remaining > 0 {
-            let (term, count) = (try reader.readVarint(), try reader.readVarint())
+            let term = try reader.readVarint()
+            let count = try reader.readVarint()
             guard count > 0, count < 1 << 62 else { throw .invalid("allocated bytes") }
             state.context.allocation = AllocationBudget(term: term, count: Int(count))
         }

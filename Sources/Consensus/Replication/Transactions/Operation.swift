@@ -41,7 +41,9 @@ public struct Operation: Equatable {
     private static let memoryBit: UInt8 = 0x40
 
     public init(_ use: Use, database: Int, version: RESPVersion, isInScript: Bool = false) {
-        (self.use, self.database, self.version) = (use, database, version)
+        self.use = use
+        self.database = database
+        self.version = version
         self.isInScript = isInScript
     }
 
@@ -66,7 +68,8 @@ public struct Operation: Equatable {
 
     /// The cluster version since which every replica can execute the list; nil if it is not sound.
     static func version(of list: Span<UInt8>, mayWrite: Bool) -> UInt32? {
-        var (version, isAllowed) = (UInt32(1), true)
+        var version = UInt32(1)
+        var isAllowed = true
         let isSound = visit(list) { operation, command, spec, _ in
             if operation.use.isCopy, !command.matches(0, "dump") { isAllowed = false }
             version = max(version, spec.since)

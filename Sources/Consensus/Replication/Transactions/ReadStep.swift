@@ -41,7 +41,8 @@ public enum ReadStep {
 
     /// The cluster version since which every replica can execute the step; nil if it is not sound.
     public static func version(of step: Span<UInt8>) -> UInt32? {
-        var (version, isSound) = (UInt32(1), true)
+        var version = UInt32(1)
+        var isSound = true
         let isRead: Void? = try? forEach(in: step) { action, body in
             let needed: UInt32? =
                 switch action {

@@ -71,7 +71,8 @@ extension ReplicatedState {
 
     func footprint(of step: TransactionStep, _ operations: Span<UInt8>) -> Footprint {
         var footprint = Footprint()
-        let (hash, slots) = (sessionKey, slots)
+        let hash = sessionKey
+        let slots = slots
         Operation.forEach(in: operations) { _, command, spec, _ in
             footprint.add(command, spec, hash, in: slots)
         }

@@ -128,9 +128,9 @@ extension ReplicatedState {
 
     private func holds(stamp: Span<UInt8>, term: Term) throws(DecodeError) -> Bool {
         var reader = ByteReader(stamp)
-        let (readTerm, index, due): (Term, LogIndex, Int64) = (
-            try reader.read(), try reader.read(), try reader.read()
-        )
+        let readTerm: Term = try reader.read()
+        let index: LogIndex = try reader.read()
+        let due: Int64 = try reader.read()
         // Equal terms prove that the reader's entry is in this log, even if `appendfsync` has lost committed entries.
         guard let history = context.history, readTerm == term, index <= applied,
             history.isComplete(since: index), max(context.clock, context.keyspace.logTime) < due
@@ -154,14 +154,17 @@ extension ReplicatedState {
             footprint.writes = false
             if transactions.blocks(footprint, for: step.id) { return .locked }
         }
-        var (count, replies) = (0, 0)
+        var count = 0
+        var replies = 0
         Operation.forEach(in: operations) { operation, _, _, _ in
             count += 1
             if operation.use.hasReply { replies += 1 }
         }
-        let (allocation, time) = (context.allocation, max(context.clock, context.keyspace.logTime))
+        let allocation = context.allocation
+        let time = max(context.clock, context.keyspace.logTime)
         defer { context.allocation = allocation }
-        (context.mode, context.importID) = (.apply, step.importID)
+        context.mode = .apply
+        context.importID = step.importID
         context.reply.array(replies)
         let part = TransactionTable.Part(
             home: step.home, isShared: false,

@@ -87,7 +87,9 @@ extension ReplicatedState {
     /// Replies to operations whose keys the part has locked, and adds their writes to it.
     private mutating func extend(_ part: inout TransactionTable.Part, by operations: Span<UInt8>) {
         var all: [Circumstances] = []
-        var (replies, kept, isWatching) = (0, 0, false)
+        var replies = 0
+        var kept = 0
+        var isWatching = false
         Operation.forEach(in: operations) { operation, command, spec, _ in
             let circumstances = Circumstances(
                 time: time(for: command, spec, in: &part), seed: context.random.next())
@@ -109,7 +111,8 @@ extension ReplicatedState {
         }
         guard kept > 0 else { return }
         if kept == all.count, part.writes.isEmpty {
-            (part.writes, part.circumstances) = (operations.copied, all)
+            part.writes = operations.copied
+            part.circumstances = all
             return
         }
         var next = 0
@@ -148,7 +151,8 @@ extension ReplicatedState {
         // The bound on work must stop the same writes at the commit, where the reads are missing.
         let counted = context.allocation.count
         var effort = (writes: executeWrites(of: part), reads: 0)
-        (context.allocation.count, context.allocation.hasRefused) = (counted, false)
+        context.allocation.count = counted
+        context.allocation.hasRefused = false
         defer { context.allocation.enforcement = .both }
         var next = 0
         Operation.forEach(in: operations) { operation, command, spec, _ in
@@ -247,9 +251,9 @@ extension ReplicatedState {
         _ circumstances: Circumstances,
         of part: TransactionTable.Part, replies: Bool
     ) {
-        let (time, ahead, limits) = (
-            context.keyspace.logTime, context.keyspace.ahead, context.keyspace.limits
-        )
+        let time = context.keyspace.logTime
+        let ahead = context.keyspace.ahead
+        let limits = context.keyspace.limits
         context.keyspace.pretend(
             time: circumstances.time, ahead: part.since.ahead, limits: part.limits)
         defer { context.keyspace.pretend(time: time, ahead: ahead, limits: limits) }

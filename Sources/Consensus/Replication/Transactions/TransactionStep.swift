@@ -7,7 +7,10 @@ public struct TransactionID: Hashable, Comparable, Sendable {
     public var origin: Origin
     public var number: UInt64
 
-    public init(origin: Origin, number: UInt64) { (self.origin, self.number) = (origin, number) }
+    public init(origin: Origin, number: UInt64) {
+        self.origin = origin
+        self.number = number
+    }
 
     /// The number alone is nearly unique, and each step hashes its id several times.
     public func hash(into hasher: inout Hasher) { hasher.combine(number) }
@@ -79,7 +82,10 @@ public struct TransactionStep {
     /// The SKEIN.ONCE whose reply is recorded with the decision.
     public var once: OnceRequest?
 
-    public init(_ action: Action, _ id: TransactionID) { (self.action, self.id) = (action, id) }
+    public init(_ action: Action, _ id: TransactionID) {
+        self.action = action
+        self.id = id
+    }
 
     /// Appends everything in front of the operations or the reply.
     public func encode(into bytes: inout ByteBuffer) {

@@ -166,7 +166,8 @@ extension ReplicatedState {
         while at < present.written.count {
             let digest = present.takeWritten(at)
             at += 1
-            var (from, vain): (Int, UInt64) = (0, 0)
+            var from = 0
+            var vain: UInt64 = 0
             while let next = present.next(for: digest, from: &from, except: vain) {
                 let attempt = BlockingAttempt(key: next.position, isLater: true)
                 let isServed = try serve(next.waiter, attempt, in: payload, &delivery)
@@ -188,7 +189,8 @@ extension ReplicatedState {
         _ waiter: Int, _ attempt: BlockingAttempt, in payload: Span<UInt8>,
         _ delivery: inout Delivery
     ) throws(DecodeError) -> Bool {
-        let (id, place) = (present.waiters[waiter].id, present.waiters[waiter].place)
+        let id = present.waiters[waiter].id
+        let place = present.waiters[waiter].place
         let start = context.reply.bytes.count
         limitReply(of: id.origin, delivery)
         context.lookedAt = 0

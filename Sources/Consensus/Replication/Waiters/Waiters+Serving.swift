@@ -73,7 +73,8 @@ extension Waiters {
                 lastIndex: lastIndex)
             return
         }
-        let (key, database) = (state.sessionKey, Int(command.database))
+        let key = state.sessionKey
+        let database = Int(command.database)
         var queues: [UInt64] = []
         spec.forEachAwaitedKey(of: request) {
             queues.append(Self.queue(key.hash(request[$0]), database: database, spec.awaits))
@@ -194,7 +195,8 @@ extension Waiters {
     private mutating func replyAgain(
         _ id: WaiterID, _ state: inout ReplicatedState, _ delivery: inout Delivery
     ) -> Bool {
-        let (number, origin) = (id.number, id.origin.ofWaiters)
+        let number = id.number
+        let origin = id.origin.ofWaiters
         guard state.deduplication.isFinished(number, of: origin) else { return false }
         let start = state.context.reply.bytes.count
         let isKept = state.deduplication.keepsReply(of: number, origin: origin)
@@ -368,7 +370,8 @@ extension Waiters {
         by command: borrowing LoggedCommand, from origin: Origin, _ entry: NextEntry,
         _ state: borrowing ReplicatedState
     ) throws(DecodeError) {
-        let (kind, database) = (command.kind, Int(command.database))
+        let kind = command.kind
+        let database = Int(command.database)
         let isKnown = try state.withRequest(of: command, from: origin) {
             noteFilling(by: $0, kind, database, entry, state)
         }
