@@ -1,4 +1,5 @@
 import Bytes
+import Foundation
 import Glibc
 import Raft
 import Server
@@ -66,18 +67,21 @@ import Testing
         #expect(sizes == [1024, 1024, 1024])
     }
 
-    /// Copies a directory while it is being written: newest file first, so that no segment's copy
-    /// is older than the copy of a later segment.
+    /// Copies the log's files as a kill would leave them, while other threads write, rename and remove them.
+    ///
+    /// One pass is not atomic: it may read a mark that names a segment created after the listing. Two equal passes
+    /// show a state that did exist.
     private func copyFiles(from source: String, to target: String) {
-        // The mark may name a segment that was just made, so segments are listed only after it is copied.
-        for areSegments in [false, true] {
-            let names = TemporaryDirectory.names(in: source).filter {
-                $0.hasPrefix("wal-") && $0.hasSuffix(".log") == areSegments
-            }
-            for name in names.reversed() {
-                write(contents(ofFile: "\(source)/\(name)")!, toFile: "\(target)/\(name)")
-            }
+        func read() -> [String: Data?] {
+            let names = TemporaryDirectory.names(in: source).filter { $0.hasPrefix("wal-") }
+            return Dictionary(
+                names.map { ($0, FileManager.default.contents(atPath: "\(source)/\($0)")) }
+            ) { $1 }
         }
+        var files = read()
+        // This ends, because the caller submits nothing meanwhile.
+        while case let again = read(), again != files { files = again }
+        for (name, bytes) in files { write(Array(bytes!), toFile: "\(target)/\(name)") }
     }
 
     @Test func `a process killed at any moment has lost nothing that was reported`() throws {
@@ -164,20 +168,6 @@ import Testing
         }
     }
 
-    /// Copies the segments as a kill would leave them, even though files are renamed and removed
-    /// meanwhile: only complete copies of files that still have their name count.
-    private func copyMovingFiles(from source: String, to target: String) {
-        let names = TemporaryDirectory.names(in: source).filter { $0.hasPrefix("wal-") }
-        for name in names.reversed() {
-            let path = "\(source)/\(name)"
-            var (before, after) = (stat(), stat())
-            guard stat(path, &before) == 0, let bytes = contents(ofFile: path),
-                stat(path, &after) == 0, before.st_ino == after.st_ino
-            else { continue }
-            write(bytes, toFile: "\(target)/\(name)")
-        }
-    }
-
     @Test func `a kill while files are released and reused loses nothing`() throws {
         let base = TemporaryDirectory()
         let directory = try DataDirectory(path: base.path)
@@ -190,7 +180,7 @@ import Testing
             guard index.isMultiple(of: 51) else { return }
             let synced = events.synced
             let copy = TemporaryDirectory()
-            copyMovingFiles(from: base.path, to: copy.path)
+            copyFiles(from: base.path, to: copy.path)
             copies.append((copy, synced))
         }
         thread.stop()
@@ -217,9 +207,7 @@ import Testing
             submit(20, to: thread, &writer, from: 1)
             #expect(events.waitForSync(of: 20))
             end = writer.liveBytes
-            for name in TemporaryDirectory.names(in: base.path) where name.hasPrefix("wal-") {
-                write(contents(ofFile: "\(base.path)/\(name)")!, toFile: "\(copy.path)/\(name)")
-            }
+            copyFiles(from: base.path, to: copy.path)
             thread.stop()
         }
         let file = copy.path + "/" + segmentFileName(1)
