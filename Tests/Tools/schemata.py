@@ -74,12 +74,20 @@ def combine(original, mutants):
     for index, piece in enumerate(split(original)):
         changed = {number: pieces[index] for number, pieces in variants.items() if index % 2 and pieces[index] != piece}
         if changed:
-            branches = with_returns([*changed.values(), piece])
+            branches = [*changed.values(), piece]
+            if not returns_nothing(text):
+                branches = with_returns(branches)
             piece = "".join("if activeMutation() == %d {%s} else " % pair for pair in zip(changed, branches)) + "{%s}" % branches[-1]
             first = text.count("\n") + 1
             owners.update(dict.fromkeys(range(first, first + piece.count("\n") + 1), set(changed)))
         text += piece
     return text, owners
+
+
+def returns_nothing(source):
+    """Whether the source ends with the signature of a function without a result."""
+    *_, keyword, signature = KEYWORD.split(blanked(source))
+    return keyword == "func" and "->" not in signature
 
 
 def with_returns(branches):
