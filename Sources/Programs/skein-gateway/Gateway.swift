@@ -116,6 +116,7 @@ import Tracing
 
     func run() async throws {
         let requestLog = Logger(label: "skein-gateway") { _ in GatewayLog(log) }
+        defer { GatewayLog.flush() }
         // What libraries have to say below that level is about single requests, and `RequestLog` says it better.
         var logger = requestLog
         logger.logLevel = max(logger.logLevel, .notice)

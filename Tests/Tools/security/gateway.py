@@ -4,9 +4,12 @@ import base64
 import hashlib
 import hmac
 import json
+import os
+import socket
 import subprocess
 import time
 
+from .. import SERVER
 from ..nodes import resident
 from .support import GONE, Client, run, same, trial, wait
 
@@ -158,3 +161,12 @@ def tokens_with_a_shared_secret(site):
     secret = "0123456789abcdef" * 2
     _, status = start_with_tokens(site, "http-jwt-algorithm hs256", "http-jwt-key-file " + site.file("key", secret + "\n"))
     same([status(token(lambda data: hmac.digest(key.encode(), data, hashlib.sha256), "HS256")) for key in (secret, "")], [200, 401])
+
+
+@trial
+def taken_port_is_logged(site):
+    with socket.create_server(("127.0.0.1", 0)) as taken:
+        # The last line races with the exit.
+        for _ in range(15):
+            output = run(os.path.join(os.path.dirname(SERVER), "skein-gateway"), "--port", taken.getsockname()[1], code=1)
+            assert "http-not-listening" in output, output

@@ -90,6 +90,13 @@ struct GatewayLog: LogHandler {
         }
     }
 
+    /// Waits until the backlog is written, but at most a second: nobody may be reading the output.
+    static func flush() {
+        let marker = DispatchWorkItem {}
+        queue.async(execute: marker)
+        _ = marker.wait(timeout: .now() + 1)
+    }
+
     private func line(
         _ time: Date, _ level: Logger.Level, _ event: String, _ fields: [(String, String)]
     ) -> String {
