@@ -34,10 +34,12 @@ typealias Dependencies = [Target.Dependency]
 func name(of path: String) -> String { URL(fileURLWithPath: path).lastPathComponent }
 
 /// A deterministic target: it has no sockets, files, threads, clocks or random numbers of its own.
-func pure(_ path: String, _ dependencies: Dependencies) -> Target {
+func pure(_ path: String, _ dependencies: Dependencies, settings: [SwiftSetting] = optimized)
+    -> Target
+{
     .target(
         name: name(of: path), dependencies: dependencies, path: path,
-        swiftSettings: common + [.strictMemorySafety()] + optimized + testable)
+        swiftSettings: common + [.strictMemorySafety()] + settings + testable)
 }
 
 func library(_ path: String, _ dependencies: Dependencies, settings: [SwiftSetting] = testable)
@@ -271,8 +273,11 @@ let targets: [Target] = [
     pure(
         "Tests/Simulation/Simulator",
         engine + ["PeerProtocol", "Store", "Cluster", "Cryptography", "RESP", deque, heap]),
-    program("skein-sim", at: "Tests/Simulation/skein-sim", ["Simulator", arguments]),
-    tests("Simulation/SimulatorTests", ["Simulator"]),
+    pure(
+        "Tests/Simulation/Scenarios",
+        engine + ["Simulator", "PeerProtocol", "Cluster", "RESP", deque], settings: unoptimized),
+    program("skein-sim", at: "Tests/Simulation/skein-sim", ["Scenarios", "Simulator", arguments]),
+    tests("Simulation/SimulatorTests", ["Scenarios"]),
 
     tests("Process/ProcessTests", ["WAL", "RESP"]),
     tests("Process/ClientTests", ["Skein", .product(name: "NIOSSL", package: "swift-nio-ssl")]),

@@ -1,4 +1,4 @@
-internal import Bytes
+public import Bytes
 public import Raft
 
 /// A table of values indexed by group. Groups are added and removed while the node runs, and a removed group may be
@@ -120,6 +120,7 @@ public struct GroupTable<Value: ~Copyable>: ~Copyable {
     }
 
     /// - Parameter others: the ids of another table, which must equal this table's.
+    @inlinable
     public func checkInvariants(sameAs others: GroupIDs) {
         invariant(ids == others, "a group is in some tables only")
         var count = 0

@@ -1,5 +1,6 @@
 import ArgumentParser
 import Glibc
+import Scenarios
 import Simulator
 
 /// `skein-sim`: runs the simulator from the command line. The first and last line name the seed and

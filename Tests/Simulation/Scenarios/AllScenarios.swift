@@ -1,0 +1,17 @@
+public import Simulator
+
+extension Scenario {
+    /// All scenarios, in the order in which they are listed and run.
+    public static let all: [Scenario] =
+        readScenarios + leaseScenarios + forwardingScenarios + largeReplyScenarios
+        + clientMemoryScenarios + allocationScenarios
+        + durabilityScenarios + snapshotScenarios + membershipScenarios + rolledBackScenarios
+        + livenessScenarios + electionScenarios + logScenarios + relaxedScenarios
+        + overtakingScenarios + turnScenarios + clockScenarios + dateScenarios + graphScenarios
+        + blockingScenarios + messageScenarios + splitScenarios + balanceScenarios
+        + moveScenarios + placementScenarios + automaticSplitScenarios + witnessScenarios
+        + transactionScenarios + quiescenceScenarios + splitOutageScenarios + affinityScenarios
+        + importScenarios
+        + unloggedReadScenarios + trackingScenarios + changeScenarios + evictionScenarios
+        + tieringScenarios + pairScenarios
+}
