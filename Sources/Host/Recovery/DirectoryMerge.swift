@@ -275,7 +275,9 @@ extension RecoveryGroup {
         vote = nil
         snapshotIndex = replica.snapshot?.id.index ?? 0
         firstIndex = replica.start.index + 1
-        (logEnd, end, endTerm) = (replica.end.index, replica.end.index, replica.end.term)
+        logEnd = replica.end.index
+        end = replica.end.index
+        endTerm = replica.end.term
         term = replica.term
     }
 }

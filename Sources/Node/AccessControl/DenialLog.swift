@@ -35,7 +35,8 @@ struct DenialLog {
             known.map { entries.remove(at: $0) }
             ?? Entry(event: event, id: nextID, createdAt: now.wall, updatedAt: now)
         if known == nil { nextID += 1 }
-        (entry.count, entry.updatedAt) = (entry.count + 1, now)
+        entry.count += 1
+        entry.updatedAt = now
         // The entry outlives the connection, whose name may have any length.
         entry.client = String(client.prefix(4096))
         entries.prepend(entry)

@@ -79,7 +79,8 @@ public struct Gatekeeper {
 
     /// Enforces `acl-max-staleness`. Call this in every turn. Returns whether the users have just become stale.
     public mutating func expireUsers(_ context: inout NodeContext) -> Bool {
-        let (seconds, wasStale) = (context.configuration.access.stalenessSeconds, isStale)
+        let seconds = context.configuration.access.stalenessSeconds
+        let wasStale = isStale
         isStale = seconds > 0 && !context.hasConfirmedUsers(within: .seconds(Int64(seconds)))
         guard isStale, !wasStale else { return false }
         context.log(

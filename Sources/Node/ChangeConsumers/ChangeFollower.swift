@@ -49,7 +49,10 @@ struct ChangeFollower {
     var establishedAt: Instant? { isEstablished ? freshAt : nil }
 
     /// Consumers call this in every turn.
-    mutating func want(now: Instant) { (isActive, wantedUntil) = (true, now + Self.lingerTime) }
+    mutating func want(now: Instant) {
+        isActive = true
+        wantedUntil = now + Self.lingerTime
+    }
 
     /// Call at the end of each turn while `isActive`.
     mutating func advance(
@@ -62,7 +65,9 @@ struct ChangeFollower {
             self = ChangeFollower()
             return changes
         }
-        (isEstablished, freshAt, deadline) = (router.hasDataGroups, now, now + Self.localInterval)
+        isEstablished = router.hasDataGroups
+        freshAt = now
+        deadline = now + Self.localInterval
         for group in router.routes.ids.data {
             var cursor = cursors[group] ?? Cursor(freshAt: now, pollAt: now)
             let isLocal =
@@ -75,7 +80,8 @@ struct ChangeFollower {
                     isLocal ? Self.localInterval : Self.remoteInterval,
                     Interval(
                         nanoseconds: context.configuration.trackingMaxStaleness.nanoseconds / 4))
-                (cursor.poll, cursor.pollAt) = (nil, poll.sentAt + interval)
+                cursor.poll = nil
+                cursor.pollAt = poll.sentAt + interval
             }
             if cursor.poll == nil, now >= cursor.pollAt {
                 let request = isLocal ? nil : cursor.index.map { Feed.request(.changes, "\($0)") }

@@ -71,7 +71,8 @@ struct KeyInspection: ClientTask {
 /// DEBUG DIGEST: equal for clusters with equal keys, however their groups are divided. It is computed in pages, so it is of
 /// one moment only if nobody writes.
 struct DigestInspection: ClientTask {
-    private var (database, sum): (Int, Int64) = (0, 0)
+    private var database = 0
+    private var sum: Int64 = 0
 
     mutating func next(after replies: [ParsedReply], _ context: borrowing NodeContext) -> TaskStep {
         let cursor = replies.first?.elements.first?.number ?? 0
@@ -156,13 +157,16 @@ public struct SlotInspection: ClientTask {
         guard request.word(3) == "key-count" else {
             return "ERR Unrecognized sort metric for ORDERBY."
         }
-        var (limit, isDescending, at) = (16, true, 4)
+        var limit = 16
+        var isDescending = true
+        var at = 4
         while at < request.count {
             if request.word(at) == "limit", at + 1 < request.count {
                 guard let given = request.integer(at + 1), 1...Int64(HashSlot.count) ~= given else {
                     return "ERR Limit has to lie in between 1 and 16384 (maximum number of slots)."
                 }
-                (limit, at) = (Int(given), at + 1)
+                limit = Int(given)
+                at += 1
             } else {
                 guard ["asc", "desc"].contains(request.word(at)) else { return "ERR syntax error" }
                 isDescending = request.word(at) == "desc"

@@ -38,7 +38,8 @@ public struct Migration: ClientTask {
     private var error: String?
 
     public init(_ request: NodeRequest, database: Int) {
-        (self.database, host) = (database, request.text(1))
+        self.database = database
+        host = request.text(1)
         error = parse(request)
         if error != nil { waiting = [] }
     }
@@ -47,7 +48,8 @@ public struct Migration: ClientTask {
         var names = request.arguments[3...3]
         var at = 6
         while at < request.count {
-            let (word, left) = (request.word(at), request.count - at - 1)
+            let word = request.word(at)
+            let left = request.count - at - 1
             switch word {
             case "copy": copies = true
             case "replace": replaces = true
@@ -113,7 +115,8 @@ public struct Migration: ClientTask {
             }
         }
         let owner = group(of: first, context)
-        var (rest, bytes) = ([Key](), 0)
+        var rest = [Key]()
+        var bytes = 0
         batch = []
         for key in waiting {
             if batch.isEmpty
@@ -125,7 +128,8 @@ public struct Migration: ClientTask {
                 rest.append(key)
             }
         }
-        (waiting, phase) = (rest, .reading)
+        waiting = rest
+        phase = .reading
         return .ask([
             GroupCall(
                 group: owner, database: database,
@@ -145,7 +149,8 @@ public struct Migration: ClientTask {
     {
         waiting += batch.dropFirst(values.count)
         let greeting = ["CLIENT", "CAPA", Self.capability(of: context)].map { Array($0.utf8) }
-        var (commands, found) = (preamble + [greeting], [Key]())
+        var commands = preamble + [greeting]
+        var found = [Key]()
         for (var key, value) in zip(batch, values.map(\.elements)) {
             guard value.count == 3 else {
                 guard key.attempts > 0 else { continue }
@@ -163,7 +168,9 @@ public struct Migration: ClientTask {
             found.append(key)
         }
         guard !found.isEmpty else { return nil }
-        (batch, phase, hasFoundKey) = (found, .sending, true)
+        batch = found
+        phase = .sending
+        hasFoundKey = true
         var writer = ReplyWriter()
         for command in commands {
             writer.array(command.count)
@@ -202,7 +209,8 @@ public struct Migration: ClientTask {
             }
         }
         guard !copies, !moved.isEmpty else { return nil }
-        (batch, phase) = (moved, .deleting)
+        batch = moved
+        phase = .deleting
         var calls: [GroupCall] = []
         for key in moved {
             let arguments = [

@@ -129,7 +129,8 @@ extension Clients {
         _ moved: MovedCommands.Command, _ index: Int, _ router: inout Router,
         _ context: inout NodeContext
     ) {
-        let (item, maySpan) = (moved.item, sessions[index].maySpanGroups(context))
+        let item = moved.item
+        let maySpan = sessions[index].maySpanGroups(context)
         // SCAN and the like name no keys that could be in different slots.
         let hasNoKeys = moved.withCommand { $0.kind == .command && $0.slotsEnd > 0 }
         guard maySpan || moved.isReturned || hasNoKeys else {

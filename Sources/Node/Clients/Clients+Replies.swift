@@ -137,9 +137,8 @@ extension Clients {
     private mutating func offerToCommandLog(
         _ item: CommandQueue.Item, _ index: Int, replyBytes: Int, _ context: inout NodeContext
     ) {
-        let (abbreviated, now) = (
-            exchange(&sessions[index].pipeline.abbreviated, with: []), context.now.boot
-        )
+        let abbreviated = exchange(&sessions[index].pipeline.abbreviated, with: [])
+        let now = context.now.boot
         guard item.command == Dispatcher.execID || !abbreviated.isEmpty,
             context.diagnostics.commandLog.wants(
                 Int(item.command), waited: now - item.queuedAt, replyBytes: replyBytes,

@@ -220,7 +220,8 @@ public struct Clients: ~Copyable {
         _ index: Int, _ arguments: [[UInt8]], _ command: Int, since: Instant, replyBytes: Int,
         isLogged: Bool = false, _ context: inout NodeContext
     ) {
-        let (session, now) = (sessions[index].id, context.now.boot)
+        let session = sessions[index].id
+        let now = context.now.boot
         let ticket = sessions[index].pipeline.nextTicket
         let tag = sessions[index].info.tags[sessions[index].pipeline.order.next]
         sessions[index].info.tags.endCommand(nextTicket: ticket)
@@ -279,7 +280,7 @@ public struct Clients: ~Copyable {
         Self.move(&toPause, to: &outbox.sessionsToPause)
         Self.move(&toResume, to: &outbox.sessionsToResume)
         if !hostRequests.isEmpty {
-            (outbox.hostRequests, hostRequests) = (outbox.hostRequests + hostRequests, [])
+            outbox.hostRequests += exchange(&hostRequests, with: [])
         }
         dispatcher.gate.audit.flush(into: &outbox, context)
         dispatcher.bus.flush(&peers)

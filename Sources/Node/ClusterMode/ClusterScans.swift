@@ -22,7 +22,8 @@ public struct ClusterScans {
         from position: Int, in map: ClusterMap, _ replicas: borrowing LocalReplicas,
         _ context: borrowing NodeContext
     ) -> ClusterMap.Group? {
-        let (own, now) = (ClusterTopology(replicas, context).master.groups, context.now.boot)
+        let own = ClusterTopology(replicas, context).master.groups
+        let now = context.now.boot
         if position == 0 {
             ends = ends.filter { $0.value > now }
             for slots in own.compactMap({ map.group($0.raw)?.slots }) {

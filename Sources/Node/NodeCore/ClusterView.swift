@@ -9,7 +9,10 @@ public struct Leadership: Equatable {
     public internal(set) var node: NodeID
     public internal(set) var term: Term
 
-    public init(node: NodeID, term: Term) { (self.node, self.term) = (node, term) }
+    public init(node: NodeID, term: Term) {
+        self.node = node
+        self.term = term
+    }
 }
 
 /// What this node knows about the cluster and its own place in it. `Membership` publishes it, and the other parts read

@@ -69,11 +69,15 @@ extension MessageBus {
     ) {
         guard let events = replicas[group].events, !events.list.isEmpty else { return }
         let wanted = context.configuration.notifiedEvents
-        var (entry, isMaker, distant) = (LogIndex?.none, false, [NodeID]())
+        var entry: LogIndex?
+        var isMaker = false
+        var distant = [NodeID]()
         for event in events.list {
             if event.entry == nil {
                 // Only this node knows of a read.
-                (entry, isMaker, distant) = (nil, true, pubsub.eventListeners(outside: []))
+                entry = nil
+                isMaker = true
+                distant = pubsub.eventListeners(outside: [])
             } else if let index = event.entry, index != entry {
                 entry = index
                 let makers = eventMakers(of: group, at: index, replicas)
@@ -84,7 +88,8 @@ extension MessageBus {
             let isOwn = isMaker && wanted.include(event.kind.rawValue)
             let others = distant.filter { wants(event.kind.rawValue, $0, context) }
             guard isOwn || !others.isEmpty else { continue }
-            let (key, name) = (events.key(of: event), Array(event.name.description.utf8))
+            let key = events.key(of: event)
+            let name = Array(event.name.description.utf8)
             tell(
                 event: name.span, to: "__keyspace@\(event.database)__:", key, isOwn && wanted.byKey,
                 others.filter { wants(UInt8(ascii: "K"), $0, context) }, &context)

@@ -81,7 +81,8 @@ extension MessageBus {
         _ context: borrowing NodeContext
     ) throws(DecodeError) {
         var reader = ByteReader(body)
-        let (number, frame) = (try reader.readVarint(), try reader.readVarint())
+        let number = try reader.readVarint()
+        let frame = try reader.readVarint()
         guard let stream = stream(to: peer) else { return }
         switch stream.arrived(frame, of: number, now: context.now.boot) {
         case .late: break

@@ -33,7 +33,8 @@ extension PubSub {
             )
         }
         let wanted = request.count == 3 ? request.arguments[2] : Array("*".utf8)
-        let (pattern, isAll) = (Glob(wanted.span), Glob.matchesAll(wanted.span))
+        let pattern = Glob(wanted.span)
+        let isAll = Glob.matchesAll(wanted.span)
         var names: [[UInt8]] = []
         for topic in self[kind].topics where !topic.isIdle {
             let name = topic.name

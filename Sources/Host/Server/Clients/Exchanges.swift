@@ -55,7 +55,8 @@ private final class Exchange: TCPStreamOwner {
     var timer: Timer?
     var onEnd: ((HostReply) -> Void)?
     private var stream: TCPStream?
-    private let (replies, timeout): (Int, Interval)
+    private let replies: Int
+    private let timeout: Interval
     private var unsent: ArraySlice<UInt8> = []
     private var received: [UInt8] = []
     private var lines = 0

@@ -32,9 +32,8 @@ struct HistoryFile: Sendable {
         var reader = ByteReader(file.span)
         do throws(DecodeError) {
             while reader.remaining > 0 {
-                let (length, checksum) = (
-                    try reader.read(UInt32.self), try reader.read(UInt32.self)
-                )
+                let length = try reader.read(UInt32.self)
+                let checksum = try reader.read(UInt32.self)
                 let body = try reader.readBytes(Int(length))
                 if CRC32C.checksum(body) == checksum {
                     records += try self.records(in: body)

@@ -76,7 +76,10 @@ final class HistoryThread: Sendable {
                 } else if !isFailing {
                     growth += try file.append(records)
                 }
-                if growth > HistoryThread.growthBytesMax { (growth, compactionAt) = (0, 0) }
+                if growth > HistoryThread.growthBytesMax {
+                    growth = 0
+                    compactionAt = 0
+                }
             } catch {
                 if !isFailing {
                     log.warning(

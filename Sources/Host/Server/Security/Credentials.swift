@@ -24,7 +24,8 @@ struct Credentials: Sendable {
         private let versions: [[Int]]
 
         init(_ configuration: Configuration) {
-            (peers, clients) = (configuration.peerSecurity, configuration.tls)
+            peers = configuration.peerSecurity
+            clients = configuration.tls
             let files = [peers.files, clients.files].flatMap {
                 [$0.certificate, $0.key, $0.authorities]
             }

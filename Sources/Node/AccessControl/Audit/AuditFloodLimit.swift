@@ -36,7 +36,11 @@ struct AuditFloodLimit {
 
     /// Whether the event gets a line. Otherwise it is counted.
     mutating func admits(_ source: Source, now: ClockReading) -> Bool {
-        if tallies.isEmpty { (startedAt, reportAfter, bytes) = (now.boot, 1, 0) }
+        if tallies.isEmpty {
+            startedAt = now.boot
+            reportAfter = 1
+            bytes = 0
+        }
         var source = source
         if tallies.count >= Self.sourcesMax, !tallies.contains(where: { $0.source == source }) {
             (source.host, source.user) = ("*", [])

@@ -53,7 +53,8 @@ struct LoginThrottle {
     mutating func failed(_ source: Source, now: Instant) -> Int {
         guard records[source] != nil || records.count < Self.recordsMax else { return 1 }
         var record = records[source] ?? Record(failedAt: now)
-        (record.failures, record.failedAt) = (record.failures + 1, now)
+        record.failures += 1
+        record.failedAt = now
         records[source] = record
         return record.failures
     }

@@ -320,7 +320,8 @@ public final class Export {
     private func take(
         _ reply: ParsedReply, for keys: [Key], _ output: inout ByteBuffer, now: Instant
     ) {
-        let (parts, before) = (reply.elements, offset)
+        let parts = reply.elements
+        let before = offset
         switch phase {
         case .scanning(let database, _) where !keys.isEmpty:
             takePiece(parts, of: keys[0], &output)

@@ -73,7 +73,9 @@ public struct Tracker {
             clients.append(client)
             if options.mode == .broadcast { broadcasters.append(client) }
         }
-        (client.options, client.target, client.isRedirectBroken) = (options, target, false)
+        client.options = options
+        client.target = target
+        client.isRedirectBroken = false
         return client
     }
 
@@ -87,7 +89,11 @@ public struct Tracker {
         client.isEnded = true
         clients.removeAll { $0 === client }
         broadcasters.removeAll { $0 === client }
-        if clients.isEmpty { (readers, readerCount, deadline) = ([:], 0, .distantFuture) }
+        if clients.isEmpty {
+            readers = [:]
+            readerCount = 0
+            deadline = .distantFuture
+        }
     }
 
     // MARK: Commands
@@ -115,7 +121,8 @@ public struct Tracker {
         guard isRead || spec.runsScript, let client, client.tracksRead else {
             return
         }
-        (client.hasKeys, client.readsEnd) = (true, nextTicket)
+        client.hasKeys = true
+        client.readsEnd = nextTicket
         guard client.options.mode != .broadcast else { return }
         spec.keys.forEachKey(of: request) { register(request[$0], for: client) }
     }
@@ -183,9 +190,8 @@ public struct Tracker {
         {
             return client.due.append(invalidation)
         }
-        (client.due, client.repeats) = (
-            [TrackingClient.Invalidation(key: nil, readsEnd: client.readsEnd)], []
-        )
+        client.due = [TrackingClient.Invalidation(key: nil, readsEnd: client.readsEnd)]
+        client.repeats = []
     }
 
     private mutating func dropAll(of client: TrackingClient) {
@@ -205,14 +211,15 @@ public struct Tracker {
         _ connection: (SessionID) -> TrackedConnection?
     ) {
         guard isActive else { return }
-        let (bound, keysMax) = (
-            context.configuration.trackingMaxStaleness, context.configuration.trackingTableMaxKeys
-        )
+        let bound = context.configuration.trackingMaxStaleness
+        let keysMax = context.configuration.trackingTableMaxKeys
         let isFull =
             keysMax > 0 && (readers.count > keysMax || readerCount > keysMax * Self.readersPerKey)
         if hasGap || isFull || context.now.boot >= max(freshAt, droppedAt) + bound {
             for client in clients { dropAll(of: client) }
-            (readers, readerCount, droppedAt) = ([:], 0, context.now.boot)
+            readers = [:]
+            readerCount = 0
+            droppedAt = context.now.boot
         }
         deadline = clients.isEmpty ? .distantFuture : max(freshAt, droppedAt) + bound
         pending.removeAll { client in

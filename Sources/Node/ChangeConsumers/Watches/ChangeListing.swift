@@ -44,7 +44,9 @@ public struct ChangeListing: ClientTask {
     private var wakeup: WatchWakeup?
 
     public init(_ request: NodeRequest, database: Int, now: Instant) {
-        (prefix, self.database, deadline) = (request.arguments[1], database, now)
+        prefix = request.arguments[1]
+        self.database = database
+        deadline = now
         error = parse(request)
     }
 
@@ -108,7 +110,8 @@ public struct ChangeListing: ClientTask {
             .seconds(2),
             Interval(nanoseconds: context.configuration.watchHistoryTime.nanoseconds / 8))
         let wakeup = WatchWakeup(prefix: prefix, deadline: min(deadline, context.now.boot + pause))
-        (stage, self.wakeup) = (.reading, wakeup)
+        stage = .reading
+        self.wakeup = wakeup
         let calls = sources.map { source in
             GroupCall(
                 group: source.group, database: database,
@@ -135,9 +138,8 @@ public struct ChangeListing: ClientTask {
 
     private mutating func renew(_ context: borrowing NodeContext) -> TaskStep {
         stage = .renewing
-        let (limit, size) = (
-            context.configuration.maxMemory, context.configuration.watchHistoryBytes
-        )
+        let limit = context.configuration.maxMemory
+        let size = context.configuration.watchHistoryBytes
         let request = Feed.retention(
             of: prefix, milliseconds: context.configuration.watchHistoryTime.milliseconds,
             bytes: limit > 0 ? min(size, max(64 << 10, limit / 4 / sources.count)) : size)

@@ -19,9 +19,8 @@ extension Clients {
         let targets = dispatcher.consumers.tracker.redirectTargets
         for index in sessions.openIndices
         where !sessions[index].isClosing && !sessions[index].login.isJoining {
-            let (former, isBlocked) = (
-                sessions[index].login.user, sessions[index].pipeline.isBlocked
-            )
+            let former = sessions[index].login.user
+            let isBlocked = sessions[index].pipeline.isBlocked
             guard dispatcher.gate.renew(&sessions[index].login, isBlocked: isBlocked, context)
             else {
                 revoke(index, context)

@@ -112,7 +112,9 @@ extension Clients {
             }
             version = known
         }
-        var (at, login, name): (Int, Int?, String?) = (2, nil, nil)
+        var at = 2
+        var login: Int?
+        var name: String?
         while at < request.count {
             let left = request.count - at - 1
             switch request.word(at) {
@@ -147,7 +149,8 @@ extension Clients {
         }
         if let name { sessions[index].info.name = name }
         if let version { sessions[index].resp = version }
-        let (id, resp) = (sessions[index].info.id, sessions[index].resp)
+        let id = sessions[index].info.id
+        let resp = sessions[index].resp
         let mode = sessions[index].isInClusterMode ? "cluster" : "standalone"
         return reply(index, &context) {
             Self.writeHello(id: id, version: resp, mode: mode, to: &$0)

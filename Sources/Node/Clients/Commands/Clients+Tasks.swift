@@ -20,7 +20,8 @@ extension Clients {
             sessions[index].pipeline.task = TaskRun(make(), now: context.now.boot)
         }
         // Each step has its own timeout, so the task as a whole has none.
-        let (session, hostReply) = (sessions[index].id, sessions[index].pipeline.hostReply.take())
+        let session = sessions[index].id
+        let hostReply = sessions[index].pipeline.hostReply.take()
         if hostReply != nil { sessions[index].pipeline.hasAskedHost = false }
         switch sessions[index].pipeline.task?.advance(
             for: session, hostReply: hostReply, &router, context)
@@ -45,7 +46,8 @@ extension Clients {
     public mutating func listChanges(
         _ index: Int, _ request: NodeRequest, _ router: inout Router, _ context: inout NodeContext
     ) -> NodeCommandStep? {
-        let (database, now) = (sessions[index].database, context.now.boot)
+        let database = sessions[index].database
+        let now = context.now.boot
         return run(index, ChangeListing(request, database: database, now: now), &router, &context)
     }
 

@@ -38,7 +38,8 @@ extension Clients {
                 return retryLater(index, context)
             }
             let (session, clientID) = (sessions[index].id, sessions[index].info.id)
-            let (current, receiver) = (sessions[index].tracking, target.map { sessions[$0].id })
+            let current = sessions[index].tracking
+            let receiver = target.map { sessions[$0].id }
             sessions[index].tracking = dispatcher.consumers.tracker.begin(
                 session, clientID: clientID, over: current, options, target: receiver, context)
         default: return reply(index, "ERR syntax error", &context)
@@ -51,7 +52,8 @@ extension Clients {
         if case .started = step, sessions[index].transaction == nil,
             let transaction = command.transaction
         {
-            let (client, ticket) = (sessions[index].tracking, sessions[index].pipeline.nextTicket)
+            let client = sessions[index].tracking
+            let ticket = sessions[index].pipeline.nextTicket
             transaction.forEachRequest { request, spec in
                 // CLIENT commands run only after the commands on keys, but this one applies to the reads behind it.
                 if case .node(.client(.caching)) = spec.scope {

@@ -207,7 +207,8 @@ extension Clients {
         _ context: inout NodeContext
     ) {
         let item = sessions[index].nextItem(Self.execID, now: context.now)
-        let (flags, database) = (sessions[index].flags, sessions[index].database)
+        let flags = sessions[index].flags
+        let database = sessions[index].database
         sessions[index].pipeline.beginTransaction(in: .undetermined)
         let packed = PackedRequest(arguments)
         dispatcher.coordinate(

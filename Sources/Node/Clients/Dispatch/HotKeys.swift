@@ -25,7 +25,8 @@ struct HotKeys {
 
         /// Gaps are random, or a client that cycles through its keys would show only some of them.
         mutating func draw(_ random: inout SeededGenerator) -> Int {
-            (seen, countdown) = (seen + 1, countdown - 1)
+            seen += 1
+            countdown -= 1
             guard countdown <= 0 else { return 0 }
             let weight = stride
             if seen > 2 * stride * samplesPerSecond { stride *= 2 }
@@ -45,7 +46,8 @@ struct HotKeys {
             counts = counts.filter { $0.value.samples >= least }.mapValues {
                 ($0.uses * retention, $0.samples * retention)
             }
-            (stride, seen) = (max(1, seen / samplesPerSecond), 0)
+            stride = max(1, seen / samplesPerSecond)
+            seen = 0
             countdown = min(countdown, 2 * stride)
         }
     }
@@ -86,7 +88,8 @@ struct HotKeys {
     mutating func decay(now: Instant) {
         guard isActive else { return }
         guard now < wantedUntil else { return self = HotKeys() }
-        (seconds, decayedAt) = (covered(now) * Self.retention, now)
+        seconds = covered(now) * Self.retention
+        decayedAt = now
         all.decay()
         crossGroup.decay()
     }
@@ -98,7 +101,8 @@ struct HotKeys {
     /// Two lists of `[key, uses per second]`, without the keys that the user may not read.
     mutating func write(for user: User?, now: Instant, to reply: inout ReplyWriter) {
         if !isActive { decayedAt = now }
-        (isActive, wantedUntil) = (true, now + .seconds(60))
+        isActive = true
+        wantedUntil = now + .seconds(60)
         reply.map(2)
         for (name, table) in [("all", all), ("cross-group", crossGroup)] {
             // A key that was drawn once or twice among millions is no hotter than the others.

@@ -245,7 +245,8 @@ extension Clients {
     ) {
         let packed = PackedRequest(arguments)
         let request = packed.request
-        let (database, session) = (sessions[index].database, sessions[index].id)
+        let database = sessions[index].database
+        let session = sessions[index].id
         // It is the session's only command in flight, or a part of it.
         let ticket = sessions[index].pipeline.order.next
         let number = router.routes[group].append(

@@ -86,8 +86,12 @@ public struct Pipeline: ~Copyable {
 
     /// A node command has its reply, and waits no more.
     mutating func endNodeCommand() {
-        (blockedSince, changesSettings, hasAskedHost, hostReply) = (nil, false, false, nil)
-        (task, hasBegun) = (nil, false)
+        blockedSince = nil
+        changesSettings = false
+        hasAskedHost = false
+        hostReply = nil
+        task = nil
+        hasBegun = false
     }
 
     /// Records one more command in flight to a group.

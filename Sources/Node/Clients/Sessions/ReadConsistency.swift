@@ -23,7 +23,10 @@ struct ReadConsistency {
     /// The moment after which a replica must have been current, and that after which it should have been, so that it need
     /// not renew its proof yet. Nil if any state will do. The connection must have no command in flight.
     mutating func demand(now: Instant) -> (must: Instant, should: Instant)? {
-        if hasWrittenSince { (writesEnded, hasWrittenSince) = (now, false) }
+        if hasWrittenSince {
+            writesEnded = now
+            hasWrittenSince = false
+        }
         guard case .bounded(let bound) = level else { return writesEnded.map { ($0, $0) } }
         let oldest = now - bound
         return (

@@ -145,7 +145,8 @@ public struct Session: ~Copyable {
         (info.name, info.libraryName, info.libraryVersion) = ("", "", "")
         pipeline.blockedIn = []
         endTransaction()
-        (pipeline.completing, pipeline.executing) = (nil, [])
+        pipeline.completing = nil
+        pipeline.executing = []
     }
 
     /// EXEC, DISCARD or an error has ended the transaction, and with it WATCH.

@@ -22,7 +22,8 @@ enum CommandDocs {
 
     /// By the name in the command table.
     static let entries: [String: Entry] = {
-        var (entries, group) = ([String: Entry](), "")
+        var entries = [String: Entry]()
+        var group = ""
         for line in text.split(separator: "\n") {
             guard let colon = line.firstIndex(of: ":") else {
                 group = String(line.dropFirst())

@@ -15,11 +15,11 @@ extension Engine {
         -> NodeCommandStep?
     {
         _ = clients.takeRefusal(index)
-        let (session, version) = (clients.sessions[index].id, clients.sessions[index].resp)
+        let session = clients.sessions[index].id
+        let version = clients.sessions[index].resp
         if !inquiries.hasBegun(request, of: session) {
-            let (user, inner) = (
-                clients.userName(index), NodeRequest(arguments: Array(request.arguments[2...]))
-            )
+            let user = clients.userName(index)
+            let inner = NodeRequest(arguments: Array(request.arguments[2...]))
             guard
                 request.arguments.reduce(user.count, { $0 + $1.count + 4 })
                     <= Inquiries.requestBytesMax

@@ -73,7 +73,8 @@ struct Inquiries {
             }
         }
         end(of: session)
-        (pending[session], sessions[lastNumber]) = (inquiry, session)
+        pending[session] = inquiry
+        sessions[lastNumber] = session
     }
 
     private static let silence = Array("-NODEDOWN The node does not reply\r\n".utf8)
@@ -83,7 +84,8 @@ struct Inquiries {
         -> SessionID?
     {
         var reader = ByteReader(body)
-        let (number, isLast) = (try reader.readVarint(), try reader.read(UInt8.self) == 1)
+        let number = try reader.readVarint()
+        let isLast = try reader.read(UInt8.self) == 1
         guard let session = sessions[number],
             let at = pending[session]?.replies.firstIndex(where: {
                 $0.node == node && !$0.isComplete

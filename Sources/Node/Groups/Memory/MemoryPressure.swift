@@ -54,7 +54,10 @@ struct MemoryPressure {
             limit > 0 && context.configuration.eviction.policy != .noEviction
             && !context.configuration.importMode
         guard mayEvict, usedBytes > target else {
-            return (reportAt, holdsWrites, staleBytes) = (.distantFuture, false, 0)
+            reportAt = .distantFuture
+            holdsWrites = false
+            staleBytes = 0
+            return
         }
         if reportAt == .distantFuture { (reportAt, progressAt) = (now, now) }
         if now >= reportAt {
@@ -122,7 +125,10 @@ struct MemoryPressure {
         // A fraction, because the nodes' totals differ a little.
         var offset = Int(Double(random.below(1 << 20)) / Double(1 << 20) * Double(total))
         var first = 0
-        while offset >= sizes[first] { (first, offset) = (first + 1, offset - sizes[first]) }
+        while offset >= sizes[first] {
+            offset -= sizes[first]
+            first += 1
+        }
         // The chosen groups may have no victims.
         var uncovered = waited < Self.focusTime ? excess : .max
         for at in Array(first..<groups.count) + (0..<first) where uncovered > 0 {

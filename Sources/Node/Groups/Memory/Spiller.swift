@@ -122,9 +122,8 @@ public struct Spiller {
     private mutating func advance(_ sweep: inout Sweep, _ replicas: inout LocalReplicas) {
         while !sweep.isOver {
             guard let next = replicas.ids.data.first(where: { $0.raw >= group }) else {
-                (lapsWithoutCandidate, lapsWithoutProgress) = (
-                    lapsWithoutCandidate + 1, lapsWithoutProgress + 1
-                )
+                lapsWithoutCandidate += 1
+                lapsWithoutProgress += 1
                 group = 0
                 return
             }

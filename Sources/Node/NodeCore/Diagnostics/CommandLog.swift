@@ -252,9 +252,9 @@ public struct CommandLog: ~Copyable {
             at > 0 || writes.count < Self.writesMax, writes[at].start <= call.repliedAt
         else { return phases }
         let synced = min(writes[at].end, call.repliedAt)
-        (phases.queue, phases.sync, phases.replication) = (
-            writes[at].start - call.since, synced - writes[at].start, call.repliedAt - synced
-        )
+        phases.queue = writes[at].start - call.since
+        phases.sync = synced - writes[at].start
+        phases.replication = call.repliedAt - synced
         return phases
     }
 

@@ -223,9 +223,8 @@ enum InfoReport {
     }
 
     private static func stats(_ engine: borrowing Engine) -> [String] {
-        let (current, before) = (
-            engine.groups.replicaCounts, engine.context.diagnostics.replicasBefore
-        )
+        let current = engine.groups.replicaCounts
+        let before = engine.context.diagnostics.replicasBefore
         let counts = engine.context.diagnostics.counts
         let turns = engine.context.diagnostics.turns
         return [
