@@ -243,10 +243,10 @@ extension Clients {
 
     /// Advances the coordinator, and delivers the replies of its finished jobs.
     public mutating func runCoordinator(
-        _ router: inout Router, _ replicas: inout LocalReplicas, _ context: inout NodeContext
+        _ router: inout Router, _ reads: inout ReadAccess, _ context: inout NodeContext
     ) {
         let subscriptions = dispatcher.bus.pubsub
-        let replies = router.runCoordinator(&replicas, &context) {
+        let replies = router.runCoordinator(&reads, &context) {
             subscriptions.countReceivers(of: $0, $1)
         }
         for (item, reply) in replies {

@@ -20,13 +20,13 @@ extension Clients {
     static let uncertainError = Router.uncertainError
 
     mutating func expireWaiting(
-        _ router: inout Router, _ replicas: inout LocalReplicas, _ context: inout NodeContext
+        _ router: inout Router, _ intake: inout CommandIntake, _ context: inout NodeContext
     ) {
         var limit = context.now.boot - context.configuration.requestTimeout
         // Replies that came while this process was suspended have yet to be read.
         if limit < resumedAt { limit = Instant(nanoseconds: .min) }
         for group in router.routes.active {
-            expireWaiting(for: group, since: limit, &router, &replicas, &context)
+            expireWaiting(for: group, since: limit, &router, &intake, &context)
         }
         let refused = dispatcher.waiting.retryBlocked(
             &sessions, refusal: Self.downError, since: limit, now: context.now.boot)
@@ -38,10 +38,10 @@ extension Clients {
     /// Times out the commands that have waited for a group since `limit` or longer.
     private mutating func expireWaiting(
         for group: GroupID, since limit: Instant, _ router: inout Router,
-        _ replicas: inout LocalReplicas, _ context: inout NodeContext
+        _ intake: inout CommandIntake, _ context: inout NodeContext
     ) {
         expireBlocked(group, since: limit, &router, &context)
-        while let (item, neverSent) = router.giveUpOldest(group, queuedBefore: limit, &replicas) {
+        while let (item, neverSent) = router.giveUpOldest(group, queuedBefore: limit, &intake) {
             timeOut(
                 item.session, item.ticket, of: group,
                 neverSent
@@ -64,11 +64,11 @@ extension Clients {
 
     /// Fails the commands that wait for a group which the cluster no longer has.
     public mutating func groupRetired(
-        _ group: GroupID, _ router: inout Router, _ replicas: inout LocalReplicas,
+        _ group: GroupID, _ router: inout Router, _ intake: inout CommandIntake,
         _ context: inout NodeContext
     ) {
         router.routes[group].endAllWaits(now: context.now.boot)
-        expireWaiting(for: group, since: context.now.boot, &router, &replicas, &context)
+        expireWaiting(for: group, since: context.now.boot, &router, &intake, &context)
     }
 
     /// Fails the reads that were queued for a dropped replica. There are few, since its removal began a while ago.

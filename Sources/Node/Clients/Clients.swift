@@ -83,10 +83,10 @@ public struct Clients: ~Copyable {
     ///
     /// - Parameter mayRead: false once the turn's leases have been checked.
     public mutating func execute(
-        _ index: Int, mayRead: Bool, _ router: inout Router, _ replicas: inout LocalReplicas,
+        _ index: Int, mayRead: Bool, _ router: inout Router, _ reads: inout ReadAccess,
         _ context: inout NodeContext
     ) -> Bool {
-        switch dispatcher.execute(&sessions[index], mayRead: mayRead, &router, &replicas, &context)
+        switch dispatcher.execute(&sessions[index], mayRead: mayRead, &router, &reads, &context)
         {
         case .nodeCommand: return true
         case .shared, .readHeld: sessions.markReady(index)
@@ -149,8 +149,8 @@ public struct Clients: ~Copyable {
 
     /// Call before the group applies entries: enables recording of keyspace events if there are subscribers.
     public func beforeApplying(
-        _ group: GroupID, _ replicas: inout LocalReplicas, _ context: borrowing NodeContext
-    ) { dispatcher.bus.listenToChanges(of: group, &replicas, context) }
+        _ group: GroupID, _ reads: inout ReadAccess, _ context: borrowing NodeContext
+    ) { dispatcher.bus.listenToChanges(of: group, &reads, context) }
 
     /// Whether the reads of any group may be `keymiss` events, so that quiescent groups need `beforeApplying`, too.
     public func notesMisses(_ context: borrowing NodeContext) -> Bool {
@@ -247,10 +247,10 @@ public struct Clients: ~Copyable {
 
     /// Handles timeouts and retries that are due.
     public mutating func tick(
-        _ router: inout Router, _ replicas: inout LocalReplicas, _ peers: inout Peers,
+        _ router: inout Router, _ intake: inout CommandIntake, _ peers: inout Peers,
         _ context: inout NodeContext
     ) {
-        expireWaiting(&router, &replicas, &context)
+        expireWaiting(&router, &intake, &context)
         continueReplicaWaits(&router, context)
         if context.now.boot >= dispatcher.pause.deadline { endPause() }
         dispatcher.waiting.releaseHeld(&sessions, now: context.now.boot)

@@ -27,7 +27,9 @@ extension Engine {
         clients.endLeaseReads(leasesHold: leasesHold, &context)
         clients.confirmSubscriptions(&context)
         runReady(mayRead: false)
-        if router.isCoordinatorDue { clients.runCoordinator(&router, &groups.replicas, &context) }
+        if router.isCoordinatorDue {
+            groups.replicas.withReads { clients.runCoordinator(&router, &$0, &context) }
+        }
         maintainCluster()
         endTurnOfGroups()
         clients.noteRequeued(&router)
@@ -40,7 +42,7 @@ extension Engine {
         clients.feedChanges(&router, groups.replicas, &context)
         if clients.notesMisses(context) {
             for group in groups.replicas.ids.data where groups.replicas[group].events == nil {
-                clients.beforeApplying(group, &groups.replicas, context)
+                groups.replicas.withReads { clients.beforeApplying(group, &$0, context) }
             }
         }
         flush()
@@ -85,7 +87,7 @@ extension Engine {
     private mutating func settle(group: GroupID) {
         // First, because a deposed leader abandons its script here, and listeners cannot be attached while one runs.
         groups.takeRaftEvents(of: group, &peers, &context)
-        clients.beforeApplying(group, &groups.replicas, context)
+        groups.replicas.withReads { clients.beforeApplying(group, &$0, context) }
         let hasApplied = groups.settle(group, &peers, &context)
         handleGroupEvents()
         clients.afterApplying(group, groups.replicas, &context)
@@ -121,9 +123,12 @@ extension Engine {
 
     /// Executes a session's input until it has to wait.
     mutating func run(_ index: Int, mayRead: Bool) {
-        while clients.execute(index, mayRead: mayRead, &router, &groups.replicas, &context),
-            executeNodeCommand(index)
-        {}
+        var isAtNodeCommand = false
+        repeat {
+            groups.replicas.withReads {
+                isAtNodeCommand = clients.execute(index, mayRead: mayRead, &router, &$0, &context)
+            }
+        } while isAtNodeCommand && executeNodeCommand(index)
         clients.endRun(index, router, &context)
     }
 
@@ -341,7 +346,7 @@ extension Engine {
     /// Removes groups that the cluster no longer has, and replicas that have moved to other nodes.
     private mutating func removeGroups() {
         for group in router.takeRetiredGroups() {
-            clients.groupRetired(group, &router, &groups.replicas, &context)
+            groups.replicas.withIntake { clients.groupRetired(group, &router, &$0, &context) }
             groups.removeGroup(group, &peers, &context)
             router.routes.remove(group)
         }

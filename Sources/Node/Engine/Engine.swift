@@ -215,7 +215,7 @@ public struct Engine: ~Copyable {
         peers.closePendingConnections(context)
         router.endOrphans(groups.replicas, &context)
         groups.tick(peers, context)
-        clients.tick(&router, &groups.replicas, &peers, &context)
+        groups.replicas.withIntake { clients.tick(&router, &$0, &peers, &context) }
         settle()
     }
 

@@ -14,20 +14,17 @@ internal import Replication
 extension MessageBus {
     /// Enables event recording on the group's replica while there are subscribers, and disables it otherwise.
     public func listenToChanges(
-        of group: GroupID, _ replicas: inout LocalReplicas, _ context: borrowing NodeContext
+        of group: GroupID, _ reads: inout ReadAccess, _ context: borrowing NodeContext
     ) {
         // What a script writes speculatively has not happened yet.
-        guard !replicas[group].isRunningScript else { return }
+        guard !reads.replicas[group].isRunningScript else { return }
         let hasListeners = pubsub.eventListeners > 0 || pubsub.hasEventListenersElsewhere
         let notesMisses = hasListeners && context.configuration.notifiedEvents.notesMisses
         let isWanted =
             notesMisses
             || pubsub.eventListeners > 0 && !context.configuration.notifiedEvents.isEmpty
-            || hasDistantListeners(to: group, replicas, context)
-        if isWanted != (replicas[group].events != nil) {
-            replicas[group].events = isWanted ? KeyspaceEvents() : nil
-        }
-        if isWanted { replicas[group].events?.notesMisses = notesMisses }
+            || hasDistantListeners(to: group, reads.replicas, context)
+        reads.recordEvents(in: group, isWanted, notesMisses: notesMisses)
     }
 
     /// Whether this node may have to send other nodes the events of the next entries.

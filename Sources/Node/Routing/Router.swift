@@ -145,14 +145,15 @@ public struct Router: ~Copyable {
 
     /// Times out the group's oldest write or placed read, if it was queued at `limit` or earlier.
     public mutating func giveUpOldest(
-        _ group: GroupID, queuedBefore limit: Instant, _ replicas: inout LocalReplicas
+        _ group: GroupID, queuedBefore limit: Instant, _ intake: inout CommandIntake
     ) -> (item: CommandQueue.Item, neverSent: Bool)? {
         if let write = routes[group].giveUpWrite(queuedBefore: limit) { return write }
-        guard replicas.contains(group), let (number, read) = routes[group].placedReads.first,
+        guard intake.replicas.contains(group), let (number, read) = routes[group].placedReads.first,
             read.queuedAt <= limit,
-            replicas[group].placedReadCount > 0, replicas[group].placedRead(at: 0).number == number
+            intake.replicas[group].placedReadCount > 0,
+            intake.replicas[group].placedRead(at: 0).number == number
         else { return nil }
-        _ = replicas[group].takePlacedReads(at: [0])
+        _ = intake.takePlacedReads(in: group, at: [0])
         _ = routes[group].takePlacedRead(number)
         return (read, true)
     }

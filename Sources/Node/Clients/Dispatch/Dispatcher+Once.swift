@@ -9,7 +9,7 @@ internal import Routing
 extension Dispatcher {
     mutating func executeOnce(
         _ session: inout Session, _ request: Request, _ spec: CommandSpec, _ router: inout Router,
-        _ replicas: inout LocalReplicas, _ context: inout NodeContext
+        _ reads: inout ReadAccess, _ context: inout NodeContext
     ) -> Step {
         let command = OnceCall.command(of: request)
         let resolution = CommandTable.resolve(command, version: context.cluster.commandVersion)
@@ -41,7 +41,7 @@ extension Dispatcher {
             }
         }
         return executeKeyed(
-            &session, request, spec, keysOf: command, carried, mayRead: false, &router, &replicas,
+            &session, request, spec, keysOf: command, carried, mayRead: false, &router, &reads,
             &context)
     }
 

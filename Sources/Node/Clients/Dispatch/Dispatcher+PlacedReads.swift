@@ -71,7 +71,7 @@ extension Dispatcher {
     /// after it. Without such a write it is an ordinary read, which waits for the writes before it.
     mutating func placeRead(
         _ session: inout Session, _ parser: borrowing RequestParser, _ input: Span<UInt8>,
-        group: GroupID, _ router: inout Router, _ replicas: inout LocalReplicas,
+        group: GroupID, _ router: inout Router, _ reads: inout ReadAccess,
         _ context: inout NodeContext
     ) -> Step {
         let request = parser.request(over: input)
@@ -79,7 +79,8 @@ extension Dispatcher {
             invariantFailed("a read that is not in the table")
         }
         guard isWriteBehind(&session, parser.consumed, input, group: group, router, context) else {
-            return queueRead(&session, request, spec, group: group, &router, replicas, &context)
+            return queueRead(
+                &session, request, spec, group: group, &router, reads.replicas, &context)
         }
         if router.routes.ids.onlyData == nil {
             // The read may hit a lock, and only a logged read can make the following write wait.
@@ -91,13 +92,13 @@ extension Dispatcher {
             return refuseOverload(&session, spec, &context)
         }
         guard
-            router.routes[group].byteCount + replicas[group].placedReadBytes
+            router.routes[group].byteCount + reads.replicas[group].placedReadBytes
                 < context.limits.queueBytes
         else {
             return blocked(&session, context)
         }
-        let number = replicas[group].place(
-            request,
+        let number = reads.place(
+            in: group, request,
             after: router.routes[group].writes.outstanding(
                 session.pipeline.inProgress.last(in: .writes, of: group), of: session.id),
             before: router.routes[group].writes.next, flags: session.flags,

@@ -55,21 +55,21 @@ extension Dispatcher {
     /// Serves a read in place under the leader's lease if possible, and otherwise queues it.
     mutating func read(
         _ session: inout Session, _ request: Request, _ spec: CommandSpec, group: GroupID,
-        mayRead: Bool, _ router: inout Router, _ replicas: inout LocalReplicas,
+        mayRead: Bool, _ router: inout Router, _ reads: inout ReadAccess,
         _ context: inout NodeContext
     ) -> Step {
         // A stale value could be older than an invalidation that the client has already got, or than its WATCH.
         if session.consistency.level != .linearizable, session.tracking == nil,
             session.watched.isEmpty,
-            let step = readStale(&session, request, spec, group: group, &replicas, &context)
+            let step = readStale(&session, request, spec, group: group, &reads, &context)
         {
             return step
         }
-        if session.pipeline.wait == .nothing, replicas.contains(group),
-            replicas[group].canReadByLease(now: context.now.boot, liveness: context.liveness)
+        if session.pipeline.wait == .nothing, reads.replicas.contains(group),
+            reads.replicas[group].canReadByLease(now: context.now.boot, liveness: context.liveness)
         {
             guard mayRead else { return .held }
-            if readInPlace(&session, request, spec, group: group, &replicas, &context) {
+            if readInPlace(&session, request, spec, group: group, &reads, &context) {
                 return .done
             }
         }
@@ -77,32 +77,34 @@ extension Dispatcher {
             // Too large for a frame: it goes through the log in fragments, as large writes do.
             return queueWrite(&session, request, spec, group: group, &router, &context)
         }
-        if mayPlaceRead(session, group, router, replicas, context) { return .placeable(group) }
-        if !replicas.keeps(group), session.pipeline.inProgress.count(.writes, group) > 0 {
+        if mayPlaceRead(session, group, router, reads.replicas, context) {
+            return .placeable(group)
+        }
+        if !reads.replicas.keeps(group), session.pipeline.inProgress.count(.writes, group) > 0 {
             // This node keeps no replica that could execute the read between the session's writes. Logging it preserves
             // the order without stalling the pipeline.
             return queueWrite(&session, request, spec, group: group, &router, &context)
         }
-        return queueRead(&session, request, spec, group: group, &router, replicas, &context)
+        return queueRead(&session, request, spec, group: group, &router, reads.replicas, &context)
     }
 
     /// Serves a read from this node's replica if that is as fresh as the session demands. Otherwise this returns nil, and
     /// the read becomes a linearizable one, which also renews the replica's proof.
     private mutating func readStale(
         _ session: inout Session, _ request: Request, _ spec: CommandSpec, group: GroupID,
-        _ replicas: inout LocalReplicas, _ context: inout NodeContext
+        _ reads: inout ReadAccess, _ context: inout NodeContext
     ) -> Step? {
-        guard session.isSettled, replicas.keeps(group),
+        guard session.isSettled, reads.replicas.keeps(group),
             session.login.mayReadStale(context),
-            let time = replicas[group].logTime(at: context.moment)?.time
+            let time = reads.replicas[group].logTime(at: context.moment)?.time
         else { return nil }
         if let (must, should) = session.consistency.demand(now: context.now.boot),
-            !replicas[group].isFresh(after: must, renewal: should, context.moment)
+            !reads.isFresh(group, after: must, renewal: should, context.moment)
         {
             return nil
         }
         if case .bounded(let bound) = session.consistency.level,
-            replicas[group].isLocked(reading: request, spec, since: bound, context.moment)
+            reads.replicas[group].isLocked(reading: request, spec, since: bound, context.moment)
         {
             return nil
         }
@@ -110,14 +112,15 @@ extension Dispatcher {
         let waited = context.now.boot - (session.pipeline.blockedSince ?? context.now.boot)
         if waited < EngineLimits.staleLoadTime,
             waited + waited < context.configuration.requestTimeout,
-            replicas[group].state.context.requestValues(of: request, spec, in: session.database) > 0
+            reads.replicas[group].state.context.requestValues(
+                of: request, spec, in: session.database) > 0
         {
             waiting.awaitValues(session.id)
             return blocked(&session, context)
         }
         let before = session.output.count
-        let outcome = replicas[group].readStale(
-            request, spec, flags: session.flags, database: session.database, clock: time,
+        let outcome = reads.readStale(
+            in: group, request, spec, flags: session.flags, database: session.database, clock: time,
             hidesDueKeys: session.consistency.level == .eventual, limit: context.replyLimit,
             into: &session.output)
         guard outcome == .done else {
@@ -167,12 +170,15 @@ extension Dispatcher {
     /// if it is a script that needs the log, or if there is no log time. It must be queued then.
     mutating func readInPlace(
         _ session: inout Session, _ request: Request, _ spec: CommandSpec, group: GroupID,
-        _ replicas: inout LocalReplicas, _ context: inout NodeContext
+        _ reads: inout ReadAccess, _ context: inout NodeContext
     ) -> Bool {
-        guard let time = replicas[group].logTime(at: context.moment)?.time else { return false }
+        guard let time = reads.replicas[group].logTime(at: context.moment)?.time else {
+            return false
+        }
         let before = session.output.count
-        let outcome = replicas[group].read(
-            request, spec, flags: flags(of: session, for: spec), database: session.database,
+        let outcome = reads.read(
+            in: group, request, spec, flags: flags(of: session, for: spec),
+            database: session.database,
             clock: time,
             limit: context.replyLimit, into: &session.output)
         guard outcome != .mustWait, outcome != .needsLog else {

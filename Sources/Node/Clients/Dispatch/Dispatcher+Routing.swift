@@ -14,9 +14,11 @@ extension Dispatcher {
     @inline(__always)
     mutating func route(
         _ session: inout Session, _ request: Request, _ spec: CommandSpec, mayRead: Bool,
-        _ router: inout Router, _ replicas: inout LocalReplicas, _ context: inout NodeContext
+        _ router: inout Router, _ reads: inout ReadAccess, _ context: inout NodeContext
     ) -> Step {
-        if spec.id == Self.readyID { return replyWhetherReady(&session, spec, replicas, &context) }
+        if spec.id == Self.readyID {
+            return replyWhetherReady(&session, spec, reads.replicas, &context)
+        }
         if context.isLoading, !spec.flags.contains(.loading) {
             return replyInPlace(&session, spec, isRejection: true, &context) {
                 $0.error(Self.loadingError)
@@ -24,7 +26,7 @@ extension Dispatcher {
         }
         switch spec.scope {
         case .keyed: break
-        case .node(.ping): return ping(&session, request, spec, router, replicas, &context)
+        case .node(.ping): return ping(&session, request, spec, router, reads.replicas, &context)
         case .node(.publish(let kind)): return publish(&session, request, spec, kind, &context)
         case .node(let command): return passToEngine(&session, command, spec, &context)
         // With one group, SCRIPT LOAD may be pipelined. If the group splits meanwhile, the child fetches the script on
@@ -35,7 +37,7 @@ extension Dispatcher {
         case .container: invariantFailed("\(spec.name) was found without a subcommand")
         }
         return executeKeyed(
-            &session, request, spec, keysOf: request, spec, mayRead: mayRead, &router, &replicas,
+            &session, request, spec, keysOf: request, spec, mayRead: mayRead, &router, &reads,
             &context)
     }
 
@@ -78,16 +80,16 @@ extension Dispatcher {
     mutating func executeKeyed(
         _ session: inout Session, _ request: Request, _ spec: CommandSpec, keysOf command: Request,
         _ carried: CommandSpec, mayRead: Bool, _ router: inout Router,
-        _ replicas: inout LocalReplicas, _ context: inout NodeContext
+        _ reads: inout ReadAccess, _ context: inout NodeContext
     ) -> Step {
         if let step = awaitCluster(
-            &session, spec, keysOf: command, carried, router, replicas, &context)
+            &session, spec, keysOf: command, carried, router, reads.replicas, &context)
         {
             return step
         }
         let owner: GroupID?
         if session.isInClusterMode {
-            switch session.direct(command, carried, router, replicas, context) {
+            switch session.direct(command, carried, router, reads.replicas, context) {
             case .here(let group):
                 owner =
                     context.configuration.crossSlot
@@ -101,7 +103,7 @@ extension Dispatcher {
             owner = router.group(of: command, carried, context)
         }
         return send(
-            &session, request, spec, carried, to: owner, mayRead: mayRead, &router, &replicas,
+            &session, request, spec, carried, to: owner, mayRead: mayRead, &router, &reads,
             &context)
     }
 
@@ -136,7 +138,7 @@ extension Dispatcher {
     @inline(__always)
     private mutating func send(
         _ session: inout Session, _ request: Request, _ spec: CommandSpec, _ carried: CommandSpec,
-        to owner: GroupID?, mayRead: Bool, _ router: inout Router, _ replicas: inout LocalReplicas,
+        to owner: GroupID?, mayRead: Bool, _ router: inout Router, _ reads: inout ReadAccess,
         _ context: inout NodeContext
     ) -> Step {
         guard owner != nil || session.maySpanGroups(context) else {
@@ -150,7 +152,7 @@ extension Dispatcher {
         guard let group = owner else {
             return beginCoordinated(&session, request, spec, &router, &context)
         }
-        if let script = router.busyScript(in: group, replicas, context) {
+        if let script = router.busyScript(in: group, reads.replicas, context) {
             return replyInPlace(&session, spec, isRejection: true, &context) {
                 $0.error(script.busyError)
             }
@@ -160,7 +162,7 @@ extension Dispatcher {
         }
         if spec.runsScript {
             return sendScript(
-                &session, request, spec, group: group, mayRead: mayRead, &router, &replicas,
+                &session, request, spec, group: group, mayRead: mayRead, &router, &reads,
                 &context)
         }
         if spec.isWrite {
@@ -169,6 +171,6 @@ extension Dispatcher {
                 &context)
         }
         return read(
-            &session, request, spec, group: group, mayRead: mayRead, &router, &replicas, &context)
+            &session, request, spec, group: group, mayRead: mayRead, &router, &reads, &context)
     }
 }

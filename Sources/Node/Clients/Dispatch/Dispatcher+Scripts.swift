@@ -14,7 +14,7 @@ extension Dispatcher {
     /// Sends EVAL, EVALSHA, FCALL or a read-only variant as a read if it is likely to be one, and otherwise as a write.
     mutating func sendScript(
         _ session: inout Session, _ request: Request, _ spec: CommandSpec, group: GroupID,
-        mayRead: Bool, _ router: inout Router, _ replicas: inout LocalReplicas,
+        mayRead: Bool, _ router: inout Router, _ reads: inout ReadAccess,
         _ context: inout NodeContext
     ) -> Step {
         let slot = spec.flags.contains(.readonly) ? nil : ScriptHabits.slot(of: request)
@@ -27,16 +27,17 @@ extension Dispatcher {
         {
             isRead = false
         }
-        if isRead, session.pipeline.wait == .nothing, replicas.contains(group),
-            replicas[group].canReadByLease(now: context.now.boot, liveness: context.liveness)
+        if isRead, session.pipeline.wait == .nothing, reads.replicas.contains(group),
+            reads.replicas[group].canReadByLease(now: context.now.boot, liveness: context.liveness)
         {
             guard mayRead else { return .held }
-            if readInPlace(&session, request, spec, group: group, &replicas, &context) {
+            if readInPlace(&session, request, spec, group: group, &reads, &context) {
                 return .done
             }
             if let slot { habits.noteMiss(slot) }
         } else if isRead, session.pipeline.inProgress.count(.writes, group) == 0 {
-            return queueRead(&session, request, spec, group: group, &router, replicas, &context)
+            return queueRead(
+                &session, request, spec, group: group, &router, reads.replicas, &context)
         }
         let ticket = session.pipeline.nextTicket
         let step = queueWrite(

@@ -62,7 +62,7 @@ struct Dispatcher: ~Copyable {
     /// Parses, dispatches and records what the session has sent, as far as program order allows.
     mutating func execute(
         _ session: inout Session, mayRead: Bool, _ router: inout Router,
-        _ replicas: inout LocalReplicas, _ context: inout NodeContext
+        _ reads: inout ReadAccess, _ context: inout NodeContext
     ) -> ExecutionStop {
         var input = session.input.bytes.take()
         var parser = RequestParser()
@@ -80,7 +80,7 @@ struct Dispatcher: ~Copyable {
             let consumed = parser.consumed
             let step = dispatch(
                 &session, parser, input.readable.extracting(session.input.cursor..<input.count),
-                mayRead: mayRead, &router, &replicas, &context)
+                mayRead: mayRead, &router, &reads, &context)
             switch step {
             case .done:
                 session.input.wasDenied = false
@@ -104,14 +104,14 @@ struct Dispatcher: ~Copyable {
     @inline(__always)
     private mutating func dispatch(
         _ session: inout Session, _ parser: borrowing RequestParser, _ input: Span<UInt8>,
-        mayRead: Bool, _ router: inout Router, _ replicas: inout LocalReplicas,
+        mayRead: Bool, _ router: inout Router, _ reads: inout ReadAccess,
         _ context: inout NodeContext
     ) -> Step {
         let outputBefore = session.output.count
         var step = executeOne(
-            &session, parser, input, mayRead: mayRead, &router, &replicas, &context)
+            &session, parser, input, mayRead: mayRead, &router, &reads, &context)
         if case .placeable(let group) = step {
-            step = placeRead(&session, parser, input, group: group, &router, &replicas, &context)
+            step = placeRead(&session, parser, input, group: group, &router, &reads, &context)
         }
         switch step {
         case .done, .taken:
@@ -126,7 +126,7 @@ struct Dispatcher: ~Copyable {
     /// finishes the command or passes it on.
     private mutating func executeOne(
         _ session: inout Session, _ parser: borrowing RequestParser, _ input: Span<UInt8>,
-        mayRead: Bool, _ router: inout Router, _ replicas: inout LocalReplicas,
+        mayRead: Bool, _ router: inout Router, _ reads: inout ReadAccess,
         _ context: inout NodeContext
     ) -> Step {
         let request = parser.request(over: input)
@@ -139,12 +139,12 @@ struct Dispatcher: ~Copyable {
         if let step = authorize(&session, request, spec, &context) { return step }
         if let step = restrict(&session, spec, &context) { return step }
         if spec.id == CommandTable.onceID {
-            return executeOnce(&session, request, spec, &router, &replicas, &context)
+            return executeOnce(&session, request, spec, &router, &reads, &context)
         }
         if let transaction = session.transaction, Self.isQueued(spec) {
-            return queue(&session, request, spec, in: transaction, router, replicas, &context)
+            return queue(&session, request, spec, in: transaction, router, reads.replicas, &context)
         }
-        return route(&session, request, spec, mayRead: mayRead, &router, &replicas, &context)
+        return route(&session, request, spec, mayRead: mayRead, &router, &reads, &context)
     }
 
     // MARK: Stages

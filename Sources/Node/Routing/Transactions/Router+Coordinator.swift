@@ -119,7 +119,7 @@ extension Router {
     ///
     /// - Parameter countReceivers: for PUBLISH in scripts.
     public mutating func runCoordinator(
-        _ replicas: inout LocalReplicas, _ context: inout NodeContext,
+        _ reads: inout ReadAccess, _ context: inout NodeContext,
         countReceivers: @escaping (Span<UInt8>, TopicKind) -> (clients: Int, compared: Int)
     ) -> [(item: CommandQueue.Item, reply: [UInt8])] {
         let coordinator = coordinator(&context)
@@ -129,11 +129,12 @@ extension Router {
             countReceivers($0, $1)
         } local: { group, step, needsLease, reply in
             // Asked first, because any call that may change a replica wakes it.
-            guard replicas.keeps(group), !needsLease || replicas[group].isLeader else {
+            guard reads.replicas.keeps(group), !needsLease || reads.replicas[group].isLeader else {
                 return false
             }
-            return replicas[group].perform(
-                readStep: step, needsLease: needsLease, limit: limit, moment, into: &reply)
+            return reads.perform(
+                in: group, readStep: step, needsLease: needsLease, limit: limit, moment,
+                into: &reply)
         }
         var replies: [(item: CommandQueue.Item, reply: [UInt8])] = []
         let effects = coordinator.outbox
@@ -141,20 +142,23 @@ extension Router {
         for effect in effects {
             switch effect {
             case .step(let bytes, let group, let round, let locks):
-                if let refusal = refusal(ofStep: bytes, to: group, locks: locks, replicas, context)
+                if let refusal = refusal(
+                    ofStep: bytes, to: group, locks: locks, reads.replicas, context)
                 {
                     coordinator.receive(refusal, of: group, round: round)
                 } else {
                     queue(step: bytes, for: group, round: round, locks: locks, context)
                 }
             case .read(let bytes, let group, let round):
-                if takesCommands(group, replicas, context) {
+                if takesCommands(group, reads.replicas, context) {
                     append(step: bytes, to: .reads, of: group, round: round, context)
                 } else {
                     coordinator.receive(read: Span(), round: round)
                 }
             case .pop(let command, let group, let round, let database, let version):
-                if let refusal = refusal(ofStep: [], to: group, locks: true, replicas, context) {
+                if let refusal = refusal(
+                    ofStep: [], to: group, locks: true, reads.replicas, context)
+                {
                     coordinator.receive(refusal, of: group, round: round)
                     continue
                 }

@@ -1,0 +1,98 @@
+internal import Bytes
+internal import Cluster
+internal import Commands
+internal import Configuration
+public import NodeCore
+public import PeerProtocol
+public import Peers
+internal import Raft
+internal import Replication
+
+/// Automatic splits (`SplitPolicy`). A group's leader suggests a split, since only it knows the midpoint. The system
+/// group's leader logs the split unless the group limit is reached, which only it can check reliably.
+extension Groups {
+    func maySplitAutomatically(_ map: ClusterMap, _ context: borrowing NodeContext) -> Bool {
+        context.configuration.autoSplit && map.groups.count < context.configuration.splitMaxGroups
+    }
+
+    /// Called once a second, when the meters have been read. A suggestion that leads to no split is repeated.
+    public mutating func suggestSplit(_ peers: borrowing Peers, _ context: inout NodeContext) {
+        guard let map = context.map, maySplitAutomatically(map, context), !context.isShuttingDown,
+            context.capacity.onDisk == .ample,
+            // Each new group needs a snapshot at once, and a node writes one at a time.
+            splits.unsaved.isEmpty
+        else { return }
+        let total = context.cluster.totalLoad
+        // The widest first, so that the groups are of similar size when their number reaches its limit.
+        let meters = meters.sorted {
+            ($1.value.slots.count, $0.key) < ($0.value.slots.count, $1.key)
+        }
+        for (group, meter) in meters {
+            guard let decision = decideSplit(of: meter, total: total, in: map, context),
+                decision.outcome != .refused
+            else { continue }
+            let slot = decision.slot
+            guard
+                map.refusal(ofSplitting: group.raw, at: slot) == nil, splits.requests[group] == nil,
+                !replicas[group].isClosedForSplit, isReadyToSplit(group, map, peers, context),
+                // A disconnected member would have to catch up with a chain of splits.
+                replicas[group].core.members.voters.allSatisfy({
+                    $0 == context.id || peers.isLinked($0)
+                })
+            else { continue }
+            if !meter.isSplitSuggested {
+                self.meters[group]?.isSplitSuggested = true
+                let line =
+                    "split-suggested group=\(group) at=\(slot.raw) reason=\(decision.reason.rawValue)"
+                if decision.outcome == .forced {
+                    let keys = meter.affinity.example(at: Int(slot.raw) / HashSlot.perBlock)
+                    context.log(.warning, "\(line) \(Self.explanation(keys: keys))")
+                } else {
+                    context.log(.notice, line)
+                }
+            }
+            splits.requests[group] = Splits.Request(slot: slot, isAutomatic: true)
+            context.reconcile(at: context.now.boot)
+            return
+        }
+    }
+
+    private func decideSplit(
+        of meter: LoadMeter, total: GroupLoad?, in map: ClusterMap, _ context: borrowing NodeContext
+    )
+        -> SplitPolicy.Decision?
+    {
+        let policy = SplitPolicy(
+            bytes: context.configuration.splitSize,
+            shareBytes: context.configuration.splitShareSize,
+            rate: context.configuration.splitLoad, groupsMax: context.configuration.splitMaxGroups)
+        return policy.decide(
+            meter.slots, blocks: meter.blocks, total: total, in: map,
+            avoiding: meter.affinity.protected)
+    }
+
+    /// What an operator can do about keys that are used together.
+    public static let affinityRemedy = "give keys that are used together a common hash tag"
+
+    static func explanation(keys: String) -> String {
+        "keys=\"\(keys)\" remedy=\"\(affinityRemedy)\""
+    }
+
+    /// What operators should know about a group's keys that are used together.
+    public func notice(of meter: LoadMeter, _ context: borrowing NodeContext) -> LoadReport.Notice?
+    {
+        guard let map = context.map, !meter.affinity.protected.isEmpty else { return nil }
+        if context.configuration.autoSplit,
+            let decision = decideSplit(
+                of: meter, total: context.cluster.totalLoad, in: map, context),
+            decision.outcome == .refused
+        {
+            let boundary = Int(decision.slot.raw) / HashSlot.perBlock
+            return LoadReport.Notice(.keptTogether, keys: meter.affinity.example(at: boundary))
+        }
+        // The metrics from before a split fade with the group's later commands.
+        let end = meter.slots.blocks.upperBound
+        guard meter.affinity.protected.contains(end) else { return nil }
+        return LoadReport.Notice(.splitApart, keys: meter.affinity.example(at: end))
+    }
+}
