@@ -59,29 +59,24 @@ extension NodeHost {
 
     private func tellLines() {
         guard !engine.outbox.lines.isEmpty else { return }
-        let lines = engine.outbox.lines
-        engine.outbox.lines = []
-        for line in lines { writeLine(line.level, line.text) }
+        for line in exchange(&engine.outbox.lines, with: []) { writeLine(line.level, line.text) }
         // At once: an event may be the last thing that this process does.
         history.append(engine.takeHistory())
     }
 
     private func readLog() {
         guard !engine.outbox.logReads.isEmpty else { return }
-        let requests = engine.outbox.logReads
-        engine.outbox.logReads = []
-        for request in requests { logLink.read(request) }
+        for request in exchange(&engine.outbox.logReads, with: []) { logLink.read(request) }
     }
 
     private func carryOutSnapshots() {
         if !engine.outbox.segmentsReleased.isEmpty {
-            logLink.release(engine.outbox.segmentsReleased)
-            engine.outbox.segmentsReleased = []
+            logLink.release(exchange(&engine.outbox.segmentsReleased, with: []))
         }
         guard !engine.outbox.snapshotCommands.isEmpty else { return }
-        let commands = engine.outbox.snapshotCommands
-        engine.outbox.snapshotCommands = []
-        for command in commands { snapshotLink.carryOut(command) }
+        for command in exchange(&engine.outbox.snapshotCommands, with: []) {
+            snapshotLink.carryOut(command)
+        }
     }
 
     private func carryOutLinks() {
@@ -90,9 +85,7 @@ extension NodeHost {
             tellPeers()
             recordJoinIfDue()
         }
-        let dials = engine.outbox.dials
-        engine.outbox.dials = []
-        for dial in dials { links.dial(dial) }
+        for dial in exchange(&engine.outbox.dials, with: []) { links.dial(dial) }
         swap(&engine.outbox.linksToFlush, &spare.links)
         for link in spare.links { links.flush(link) }
         spare.links.removeAll(keepingCapacity: true)

@@ -113,7 +113,7 @@ public final class NodeHost {
         relays = PeerRelays(self, from: places.bind)
         exchanges = Exchanges(loop, from: places.bind)
         logLink = try LogLink(
-            self, directory, reserve, mode: LogThread.SyncMode(configuration.appendfsync),
+            self, directory, reserve, mode: configuration.appendfsync,
             segmentBytes: segmentBytes, liveness)
         snapshotLink = try SnapshotLink(
             directory, reservedBytes: segmentBytes, reserve: reserve, on: loop
@@ -246,15 +246,10 @@ public final class NodeHost {
         guard shutdownTimer == nil else { return }
         log.notice("shutdown reason=\(reason)")
         manager.tell(.stopping)
-        stopGateway()
+        gateway.take()?.stop()
         engine.shutdown(now: SystemClock.reading())
         shutdownTimer = Timer(loop) { [unowned self] in stop(.shutdown) }
         shutdownTimer?.start(after: ServerLimits.shutdownTime)
-    }
-
-    private func stopGateway() {
-        gateway?.stop()
-        gateway = nil
     }
 
     /// Ends `run` after this turn. Only the first reason counts.
@@ -374,7 +369,7 @@ public final class NodeHost {
     private func letGo() {
         for watcher in signals { watcher.close() }
         shutdownTimer?.close()
-        stopGateway()
+        gateway.take()?.stop()
         joining?.stop()
         turn.close()
         clients.closeAll()

@@ -32,42 +32,34 @@ struct NodePlaces {
 
     /// The directory is locked first, so that a second process on it changes nothing and reports
     /// that the directory is in use. The ports come next, because reading the log may take long.
-    init(_ configuration: Configuration, on loop: Loop) throws(NodeStartError) {
+    init(_ configuration: Configuration, on loop: Loop) throws {
         credentials = try Credentials(configuration)
-        do throws(DataDirectoryError) {
-            directory = try DataDirectory(path: configuration.dir)
-        } catch { throw NodeStartError(error) }
+        directory = try DataDirectory(path: configuration.dir)
         guard !directory.contains(DirectoryRestoration.marker) else {
             throw NodeStartError(
                 "a restore was interrupted here: run 'skein restore' again, or 'skein recover --into'",
                 in: configuration.dir)
         }
         try directory.unlock(with: credentials.encryptionKeys)
-        do throws(UVError) {
-            bind = try BindAddresses(configuration.bind)
-            let backlog = configuration.tcpBacklog
-            for port in ClientPort.all(of: configuration) {
-                clientListeners += try bind.listen(
-                    port: UInt16(port.number), backlog: backlog, on: loop
-                ).map { (port, $0) }
-            }
-            // A one-node cluster has no peers to listen for.
-            clusterListeners =
-                configuration.foundsAlone
-                ? []
-                : try bind.listen(port: UInt16(configuration.peerPort), backlog: backlog, on: loop)
-        } catch { throw NodeStartError(error) }
+        bind = try BindAddresses(configuration.bind)
+        let backlog = configuration.tcpBacklog
+        for port in ClientPort.all(of: configuration) {
+            clientListeners += try bind.listen(
+                port: UInt16(port.number), backlog: backlog, on: loop
+            ).map { (port, $0) }
+        }
+        // A one-node cluster has no peers to listen for.
+        clusterListeners =
+            configuration.foundsAlone
+            ? []
+            : try bind.listen(port: UInt16(configuration.peerPort), backlog: backlog, on: loop)
     }
 
     /// Opens the port for peers after all: the directory has shown that the node is not alone.
-    mutating func listenForPeers(_ configuration: Configuration, on loop: Loop)
-        throws(NodeStartError)
-    {
+    mutating func listenForPeers(_ configuration: Configuration, on loop: Loop) throws {
         if let reason = configuration.objectionToClusterPort { throw NodeStartError(reason) }
-        do throws(UVError) {
-            clusterListeners = try bind.listen(
-                port: UInt16(configuration.peerPort), backlog: configuration.tcpBacklog, on: loop)
-        } catch { throw NodeStartError(error) }
+        clusterListeners = try bind.listen(
+            port: UInt16(configuration.peerPort), backlog: configuration.tcpBacklog, on: loop)
     }
 }
 
@@ -82,17 +74,17 @@ extension NodeHost {
         let configuration = fitToDescriptors(configuration, log)
         let loop: Loop
         do throws(UVError) { loop = try Loop() } catch { throw NodeStartError(error) }
-        do throws(NodeStartError) {
+        do {
             return try start(configuration, file: file, sink: sink, on: loop)
         } catch {
             loop.closeAllHandles()
-            throw error
+            throw NodeStartError("\(error)")
         }
     }
 
     private static func start(
         _ configuration: Configuration, file: String, sink: LogSink, on loop: Loop
-    ) throws(NodeStartError) -> NodeHost {
+    ) throws -> NodeHost {
         let log = Logger(sink)
         var configuration = configuration
         var places = try NodePlaces(configuration, on: loop)
@@ -113,11 +105,8 @@ extension NodeHost {
         if historyBytes == nil {
             log.warning("history-damaged effect=\"some events and metrics may be lost\"")
         }
-        let history: HistoryThread
-        do throws(UVError) {
-            history = try HistoryThread(
-                historyFile, fileBytes: historyBytes, directory: places.directory.path, store, log)
-        } catch { throw NodeStartError(error) }
+        let history = try HistoryThread(
+            historyFile, fileBytes: historyBytes, directory: places.directory.path, store, log)
         var hasStarted = false
         defer { if !hasStarted { history.stop() } }
         let now = SystemClock.reading()
@@ -134,13 +123,11 @@ extension NodeHost {
             if !engine.isUnderRepair { try? places.directory.removeSetAside() }
         } catch { throw NodeStartError(error, in: configuration.dir) }
         if lacksJoin { recordJoin(in: file, log) }
-        do throws(UVError) {
-            let host = try NodeHost(
-                configuration, file: file, sink: sink, loop, places, liveness, store, history,
-                engine)
-            hasStarted = true
-            return host
-        } catch { throw NodeStartError(error) }
+        let host = try NodeHost(
+            configuration, file: file, sink: sink, loop, places, liveness, store, history,
+            engine)
+        hasStarted = true
+        return host
     }
 
     private static func coldTier(

@@ -8,12 +8,8 @@ public struct Address: Equatable, Sendable, CustomStringConvertible {
     public let host: String
     public let port: UInt16
     public let isIPv6: Bool
-    private let storage: Storage
-
     /// `sockaddr_storage` as words, which make this Equatable and Sendable.
-    private struct Storage: Equatable, Sendable {
-        var words: [UInt64]
-    }
+    private let storage: [UInt64]
 
     /// Parses a numeric address. Throws for host names, which need a `NameLookup`.
     public init(host: String, port: UInt16) throws(UVError) {
@@ -54,8 +50,7 @@ public struct Address: Equatable, Sendable, CustomStringConvertible {
         self.port = port
         isIPv6 = family == AF_INET6
         host = text.withUnsafeBufferPointer { String(cString: $0.baseAddress!) }
-        self.storage = Storage(
-            words: withUnsafeBytes(of: storage) { Array($0.bindMemory(to: UInt64.self)) })
+        self.storage = withUnsafeBytes(of: storage) { Array($0.bindMemory(to: UInt64.self)) }
     }
 
     /// The same address with another port.
@@ -80,7 +75,7 @@ public struct Address: Equatable, Sendable, CustomStringConvertible {
     public var isWildcard: Bool { host == "0.0.0.0" || host == "::" }
 
     func withSocketAddress<R>(_ body: (UnsafePointer<sockaddr>) -> R) -> R {
-        storage.words.withUnsafeBytes {
+        storage.withUnsafeBytes {
             body($0.assumingMemoryBound(to: sockaddr.self).baseAddress!)
         }
     }

@@ -34,15 +34,6 @@ public struct UVError: Error, Equatable, Sendable, CustomStringConvertible {
     public var description: String {
         "\(operation): \(reason)" + (detail == nil ? " (\(name))" : "")
     }
-
-    /// Whether the address already belongs to another socket.
-    public var isAddressInUse: Bool { code == -EADDRINUSE }
-
-    /// Whether nobody listens at the address.
-    public var isConnectionRefused: Bool { code == -ECONNREFUSED }
-
-    /// Whether the other side reset the connection.
-    public var isReset: Bool { code == -ECONNRESET || code == -EPIPE }
 }
 
 /// Throws if `status`, the result of a libuv call, is an error.

@@ -1,6 +1,8 @@
 import Bytes
+import Configuration
 import Foundation
 import Glibc
+import NodeCore
 import Raft
 import Server
 import Synchronization
@@ -15,7 +17,7 @@ import Testing
         return parameters
     }
 
-    private func options(_ mode: LogThread.SyncMode = .always, segmentBytes: Int = 64 << 10)
+    private func options(_ mode: AppendFsync = .always, segmentBytes: Int = 64 << 10)
         -> LogThread.Options
     {
         var options = LogThread.Options()
@@ -252,11 +254,11 @@ import Testing
         let thread = try LogThread(directory, options()) { events.append($0) }
         let replies = Mutex<[UInt64: LogFileReader.Reply]>([:])
         let reader = try LogFileReader(directory) { id, reply in
-            replies.withLock { $0[id] = reply }
+            replies.withLock { $0[id.raw] = reply }
         }
         func ask(_ id: UInt64, _ fetch: WALFetch) -> LogFileReader.Reply {
             _ = reader.submit(
-                .init(id: id, position: fetch.read.position, count: fetch.read.count))
+                .init(id: LogReadID(id), position: fetch.read.position, count: fetch.read.count))
             while true {
                 if let reply = replies.withLock({ $0.removeValue(forKey: id) }) { return reply }
                 usleep(200)
@@ -296,7 +298,7 @@ import Testing
         var log = try directory.recoverLog(parameters(1))
         var writer = log.takeWriter()
         let events = EventLog()
-        let thread = try LogThread(directory, options(.everySecond)) { events.append($0) }
+        let thread = try LogThread(directory, options(.everysec)) { events.append($0) }
         writer.hardState(group: GroupID(1), term: 1, vote: NodeID(1))
         thread.submit(writer.seal()!)
         #expect(events.wait { $0.contains(.progress(written: 1, synced: 1)) })
@@ -320,7 +322,7 @@ import Testing
         var log = try directory.recoverLog(parameters(1))
         var writer = log.takeWriter()
         let events = EventLog()
-        let thread = try LogThread(directory, options(.never)) { events.append($0) }
+        let thread = try LogThread(directory, options(.no)) { events.append($0) }
         submit(20, to: thread, &writer, from: 1)
         #expect(events.wait { _ in events.written == 20 })
         #expect(events.synced == 0)
@@ -426,10 +428,10 @@ import Testing
 
         let replies = Mutex<[UInt64: LogFileReader.Reply]>([:])
         let reader = try LogFileReader(directory) { id, reply in
-            replies.withLock { $0[id] = reply }
+            replies.withLock { $0[id.raw] = reply }
         }
         func ask(_ id: UInt64, _ position: WALPosition, _ count: Int) -> LogFileReader.Reply {
-            _ = reader.submit(.init(id: id, position: position, count: count))
+            _ = reader.submit(.init(id: LogReadID(id), position: position, count: count))
             while true {
                 if let reply = replies.withLock({ $0.removeValue(forKey: id) }) { return reply }
                 usleep(200)
@@ -456,7 +458,7 @@ import Testing
         }
         reader.stop()
         let refused = reader.submit(
-            .init(id: 1, position: WALPosition(segment: 1, offset: 0), count: 1))
+            .init(id: LogReadID(1), position: WALPosition(segment: 1, offset: 0), count: 1))
         #expect(!refused)
     }
 }

@@ -1,3 +1,4 @@
+import Configuration
 import Glibc
 import Raft
 import Server
@@ -6,11 +7,11 @@ import WAL
 
 /// Lost writes of a relaxed sync mode: the disk loses them while the machine stays up.
 @Suite struct LostWritesTests {
-    private static let modes: [LogThread.SyncMode] = [.everySecond, .never]
+    private static let modes: [AppendFsync] = [.everysec, .no]
 
     /// Runs a log with one synced batch and `entries` that are reported without a sync.
     private func run(
-        _ directory: DataDirectory, _ mode: LogThread.SyncMode, entries: Int, seed: UInt64
+        _ directory: DataDirectory, _ mode: AppendFsync, entries: Int, seed: UInt64
     ) throws -> Bool {
         var log = try directory.recoverLog(WALParameters(saltSeed: seed))
         let lacked = log.lacksWritten
@@ -47,7 +48,7 @@ import WAL
     }
 
     @Test(arguments: modes) func `the next start notices the loss of reported writes`(
-        mode: LogThread.SyncMode
+        mode: AppendFsync
     ) throws {
         let base = TemporaryDirectory()
         let directory = try DataDirectory(path: base.path)
@@ -64,7 +65,7 @@ import WAL
     @Test func `the next start notices the loss after a change to appendfsync always`() throws {
         let base = TemporaryDirectory()
         let directory = try DataDirectory(path: base.path)
-        #expect(try !run(directory, .never, entries: 20, seed: 1))
+        #expect(try !run(directory, .no, entries: 20, seed: 1))
         try loseLast(10, in: directory, segment: 1)
         #expect(try run(directory, .always, entries: 1, seed: 2))
         #expect(try !run(directory, .always, entries: 1, seed: 3))

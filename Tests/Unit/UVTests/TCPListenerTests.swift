@@ -10,7 +10,6 @@ import UV
         let error = #expect(throws: UVError.self) {
             _ = try TCPListener(loop, address: first.address) { $0.close() }
         }
-        #expect(error?.isAddressInUse == true)
         #expect(error?.name == "EADDRINUSE")
         #expect(error?.description.contains("\(first.address): address already in use") == true)
     }
@@ -35,7 +34,7 @@ import UV
         var result: UVError?
         let stream = try TCPStream.connect(loop, to: address) { _, error in result = error }
         #expect(loop.run { result != nil })
-        #expect(result?.isConnectionRefused == true)
+        #expect(result?.name == "ECONNREFUSED")
         #expect(result?.description.contains("connect to \(address)") == true)
         #expect(stream.isClosing)
     }

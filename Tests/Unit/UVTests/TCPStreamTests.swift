@@ -116,7 +116,7 @@ import UV
         pair.server.write(ByteBuffer([1, 2, 3]))
         for _ in 0..<20 { pair.loop.runWithoutWaiting() }
         #expect(pair.serverEnd.errors.count == 1)
-        #expect(pair.serverEnd.errors.first?.isReset == true)
+        #expect(["ECONNRESET", "EPIPE"].contains(pair.serverEnd.errors.first?.name ?? ""))
         #expect(pair.serverEnd.errors.first?.description.contains("reset by peer") == true)
     }
 

@@ -126,8 +126,7 @@ extension DataDirectory {
     /// Writes a small new file, durably.
     func write(_ bytes: [UInt8], to name: String) throws(FileError) {
         let path = path(of: name)
-        let file = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0o640)
-        guard file >= 0 else { throw currentError("create", path) }
+        let file = try openDescriptor(path, O_WRONLY | O_CREAT | O_TRUNC)
         defer { close(file) }
         guard Glibc.write(file, bytes, bytes.count) == bytes.count, fsync(file) == 0 else {
             throw currentError("write", path)

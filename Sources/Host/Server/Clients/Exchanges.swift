@@ -79,12 +79,9 @@ private final class Exchange: TCPStreamOwner {
     }
 
     func close() {
-        dial?.cancel()
-        timer?.close()
-        stream?.close()
-        dial = nil
-        timer = nil
-        stream = nil
+        dial.take()?.cancel()
+        timer.take()?.close()
+        stream.take()?.close()
         onEnd = nil
     }
 

@@ -198,8 +198,7 @@ public final class DataDirectory: Sendable {
     }
 
     static func sync(_ path: String) throws(FileError) {
-        let descriptor = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
-        guard descriptor >= 0 else { throw currentError("open", path) }
+        let descriptor = try openDescriptor(path, O_RDONLY | O_DIRECTORY)
         defer { close(descriptor) }
         guard fsync(descriptor) == 0 else { throw currentError("sync", path) }
     }
@@ -255,4 +254,19 @@ func currentError(_ operation: String, _ path: String) -> FileError {
 func errorText(_ number: Int32) -> String {
     // Safe on any thread since glibc 2.32; never nil there.
     strerror(number).map { String(cString: $0) } ?? "error \(number)"
+}
+
+/// Opens a file that child processes do not inherit.
+func openDescriptor(_ path: String, _ flags: Int32, mode: mode_t = 0o640) throws(FileError) -> Int32
+{
+    let descriptor = open(path, flags | O_CLOEXEC, mode)
+    guard descriptor < 0 else { return descriptor }
+    throw currentError(flags & O_CREAT == 0 ? "open" : "create", path)
+}
+
+/// Opens a file for reading and writing; nil if there is none.
+func openIfPresent(_ path: String) throws(FileError) -> Int32? {
+    let descriptor = open(path, O_RDWR | O_CLOEXEC)
+    guard descriptor >= 0 || errno == ENOENT else { throw currentError("open", path) }
+    return descriptor >= 0 ? descriptor : nil
 }

@@ -138,11 +138,6 @@ public final class DirectoryRecovery {
     }
 
     private static func text(of time: Int) -> String {
-        var time = time
-        var parts = tm()
-        gmtime_r(&time, &parts)
-        var bytes = [CChar](repeating: 0, count: 64)
-        let count = strftime(&bytes, bytes.count, "%Y-%m-%d %H:%M:%S UTC", &parts)
-        return String(decoding: bytes[..<count].map { UInt8(bitPattern: $0) }, as: UTF8.self)
+        UTCTime.format(Int64(time), "%Y-%m-%d %H:%M:%S UTC")
     }
 }

@@ -18,8 +18,7 @@ public enum TextFile {
 
     /// The contents, which need not be UTF-8.
     public static func bytes(_ path: String) throws(FileError) -> [UInt8] {
-        let descriptor = open(path, O_RDONLY | O_CLOEXEC)
-        guard descriptor >= 0 else { throw currentError("open", path) }
+        let descriptor = try openDescriptor(path, O_RDONLY)
         defer { close(descriptor) }
         return try readAll(descriptor, name: path)
     }
@@ -43,8 +42,7 @@ public enum TextFile {
     /// Adds a few lines to an existing file; durable on return.
     static func append(_ text: String, to path: String) throws(FileError) {
         // A pipe without a reader must not block the caller.
-        let descriptor = open(path, O_WRONLY | O_APPEND | O_NONBLOCK | O_CLOEXEC)
-        guard descriptor >= 0 else { throw currentError("open", path) }
+        let descriptor = try openDescriptor(path, O_WRONLY | O_APPEND | O_NONBLOCK)
         defer { close(descriptor) }
         let end = lseek(descriptor, 0, SEEK_END)
         guard end >= 0 else { throw currentError("seek", path) }
@@ -63,8 +61,7 @@ public enum TextFile {
         let path = absolute(name)
         let new = "\(path).new"
         unlink(new)
-        let descriptor = open(new, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
-        guard descriptor >= 0 else { throw currentError("create", new) }
+        let descriptor = try openDescriptor(new, O_WRONLY | O_CREAT | O_EXCL, mode: 0o600)
         defer { close(descriptor) }
         var old = stat()
         if stat(path, &old) == 0 {

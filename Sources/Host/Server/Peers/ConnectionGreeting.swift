@@ -113,8 +113,7 @@ final class GreetingReader: TCPStreamOwner {
     func stream(_: TCPStream, failed _: UVError) { finish(nil) }
 
     private func finish(_ greeting: ConnectionGreeting?) {
-        guard let tell = onGreeting else { return }
-        onGreeting = nil
+        guard let tell = onGreeting.take() else { return }
         timer?.close()
         stream.pauseReading()
         tell(self, stream, greeting)

@@ -46,19 +46,14 @@ final class JoinRequest: TCPStreamOwner {
 
     /// Ends all attempts.
     func stop() {
-        dial?.cancel()
-        dial = nil
-        stream?.close()
-        stream = nil
-        timer?.close()
-        timer = nil
+        dial.take()?.cancel()
+        stream.take()?.close()
+        timer.take()?.close()
     }
 
     private func ask() {
-        dial?.cancel()
-        dial = nil
-        stream?.close()
-        stream = nil
+        dial.take()?.cancel()
+        stream.take()?.close()
         guard wasMember ? next < places.count : host.engine.nodeID.raw == 0 else { return stop() }
         let place = places[next % places.count]
         next += 1

@@ -70,8 +70,7 @@ final class PeerDial {
     func cancel() {
         onResult = nil
         release()
-        stream?.close()
-        stream = nil
+        stream.take()?.close()
     }
 
     private func lookedUp(_ reply: Result<[Address], UVError>) {
@@ -125,15 +124,11 @@ final class PeerDial {
     private func finish(_ result: Result<TCPStream, UVError>) {
         release()
         stream = nil
-        let tell = onResult
-        onResult = nil
-        tell?(result)
+        onResult.take()?(result)
     }
 
     private func release() {
-        lookup?.cancel()
-        lookup = nil
-        timer?.close()
-        timer = nil
+        lookup.take()?.cancel()
+        timer.take()?.close()
     }
 }

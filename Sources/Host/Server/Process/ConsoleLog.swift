@@ -90,16 +90,7 @@ private final class LogStyle: Sendable {
     }
 
     private func object(_ level: Logger.Level, _ text: String) -> String {
-        var time = timespec()
-        clock_gettime(CLOCK_REALTIME, &time)
-        var utc = tm()
-        gmtime_r(&time.tv_sec, &utc)
-        let parts = [utc.tm_mon + 1, utc.tm_mday, utc.tm_hour, utc.tm_min, utc.tm_sec].map {
-            Self.padded(Int($0), 2)
-        }
-        let date =
-            "\(1900 + utc.tm_year)-\(parts[0])-\(parts[1])T\(parts[2]):\(parts[3]):\(parts[4])."
-            + Self.padded(time.tv_nsec / 1_000_000, 3) + "Z"
+        let date = UTCTime.text(milliseconds: SystemClock.wallMilliseconds())
         let role =
             switch role.load(ordering: .relaxed) {
             case UInt8(ascii: "M"): "leader"

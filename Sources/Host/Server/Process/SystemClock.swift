@@ -8,20 +8,12 @@ enum SystemClock {
         var time = timespec()
         clock_gettime(CLOCK_REALTIME, &time)
         return ClockReading(
-            boot: bootInstant(), wall: milliseconds(time),
+            boot: bootInstant(), wall: Int64(time.tv_sec) * 1000 + Int64(time.tv_nsec) / 1_000_000,
             wallMicroseconds: Int64(time.tv_nsec) / 1000 % 1000)
     }
 
     /// CLOCK_REALTIME in milliseconds since 1970.
-    static func wallMilliseconds() -> Int64 {
-        var time = timespec()
-        clock_gettime(CLOCK_REALTIME, &time)
-        return milliseconds(time)
-    }
-
-    private static func milliseconds(_ time: timespec) -> Int64 {
-        Int64(time.tv_sec) * 1000 + Int64(time.tv_nsec) / 1_000_000
-    }
+    static func wallMilliseconds() -> Int64 { reading().wall }
 
     /// Blocks the thread for `interval`, even if signals arrive: for DEBUG SLEEP.
     static func sleep(_ interval: Interval) {

@@ -106,10 +106,7 @@ struct SnapshotDirectory: SnapshotFiles, ~Copyable {
     }
 
     mutating func remove(_ name: String) throws(SnapshotFileError) {
-        let path = directory.path(of: name)
-        guard unlink(path) == 0 || errno == ENOENT else {
-            throw .init(currentError("remove", path))
-        }
+        do throws(FileError) { try directory.remove(name) } catch { throw .init(error) }
     }
 
     mutating func syncNames() throws(SnapshotFileError) {
@@ -139,11 +136,8 @@ extension DataDirectory {
     /// Reads every snapshot completely, newest first, and says what it is or what is wrong with it.
     func examineSnapshots() throws(FileError) -> [(id: SnapshotID, found: SnapshotFinding)] {
         var executor = SnapshotExecutor(SnapshotDirectory(self))
-        var examined: [(id: SnapshotID, found: SnapshotFinding)] = []
-        for id in try names().compactMap({ SnapshotID(fileName: $0) }).sorted(by: >) {
-            examined.append((id, executor.examine(id)))
-        }
-        return examined
+        let ids = try names().compactMap { SnapshotID(fileName: $0) }.sorted(by: >)
+        return ids.map { ($0, executor.examine($0)) }
     }
 
     /// Reads a whole snapshot and returns its summary; throws if it is damaged. For offline checks.

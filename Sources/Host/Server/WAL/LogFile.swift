@@ -32,8 +32,7 @@ final class LogFile: Sendable {
         throws(FileError) -> LogFile
     {
         let path = directory.path(of: segmentFileName(segment))
-        let descriptor = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0o640)
-        guard descriptor >= 0 else { throw currentError("create", path) }
+        let descriptor = try openDescriptor(path, O_RDWR | O_CREAT)
         let file = try LogFile(segment: segment, path: path, descriptor: descriptor)
         try file.allocate(capacity)
         guard fsync(descriptor) == 0 else { throw currentError("sync", path) }
@@ -52,11 +51,7 @@ final class LogFile: Sendable {
         _ old: UInt64, as segment: UInt64, capacity: Int, in directory: DataDirectory
     ) throws(FileError) -> LogFile? {
         let oldPath = directory.path(of: segmentFileName(old))
-        let descriptor = open(oldPath, O_RDWR | O_CLOEXEC)
-        guard descriptor >= 0 else {
-            if errno == ENOENT { return nil }
-            throw currentError("open", oldPath)
-        }
+        guard let descriptor = try openIfPresent(oldPath) else { return nil }
         let path = directory.path(of: segmentFileName(segment))
         let file = try LogFile(segment: segment, path: path, descriptor: descriptor)
         var status = stat()
@@ -78,11 +73,7 @@ final class LogFile: Sendable {
     /// writeback once to each open file, so two threads that shared one could hide the error from
     /// each other. Returns nil if the segment was released and its file is gone.
     func openAgain() throws(FileError) -> LogFile? {
-        let descriptor = open(path, O_RDWR | O_CLOEXEC)
-        guard descriptor >= 0 else {
-            if errno == ENOENT { return nil }
-            throw currentError("open", path)
-        }
+        guard let descriptor = try openIfPresent(path) else { return nil }
         return try LogFile(segment: segment, path: path, descriptor: descriptor)
     }
 

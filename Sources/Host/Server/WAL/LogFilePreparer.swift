@@ -293,21 +293,13 @@ extension LogFile {
 
 /// A UV thread that any thread may join, once.
 struct JoinedThread: Sendable {
-    private let monitor: Monitor<ThreadState>
-
-    private struct ThreadState: ~Copyable {
-        var thread: UV.Thread?
-    }
+    private let monitor: Monitor<UV.Thread?>
 
     init(name: String, _ body: @escaping @Sendable () -> Void) throws(UVError) {
-        monitor = Monitor(ThreadState(thread: try UV.Thread(name: name, body)))
+        monitor = Monitor(try UV.Thread(name: name, body))
     }
 
     func join() {
-        let thread = monitor.withLock { state in
-            defer { state.thread = nil }
-            return state.thread
-        }
-        thread?.join()
+        monitor.withLock { $0.take() }?.join()
     }
 }

@@ -1,27 +1,14 @@
 public import Bytes
 internal import Glibc
+public import NodeCore
 public import UV
-public import WAL
+internal import WAL
 
 /// Reads old entries from the segment files for the engine, on its own thread: a slow disk or a
 /// cold cache must not delay the loop or the log.
 public final class LogFileReader: Sendable {
-    public struct Request: Sendable, Equatable {
-        /// Chosen by the caller.
-        public var id: UInt64
-        public var position: WALPosition
-        /// Bytes to read. Fewer are returned only at the end of the file or before an unreadable
-        /// sector.
-        public var count: Int
-
-        public init(id: UInt64, position: WALPosition, count: Int) {
-            self.id = id
-            self.position = position
-            self.count = count
-        }
-    }
-
     public enum Reply: Sendable {
+        /// Fewer than requested only at the end of the file or before an unreadable sector.
         case bytes(SharedBytes)
         case failed(FileError)
     }
@@ -32,7 +19,7 @@ public final class LogFileReader: Sendable {
     public static let queueMax = 4096
 
     private struct State {
-        var queue: [Request] = []
+        var queue: [LogReadRequest] = []
         /// Segments released since the thread last looked.
         var forgotten: [UInt64] = []
         var isStopping = false
@@ -43,7 +30,7 @@ public final class LogFileReader: Sendable {
 
     /// `report` is called on the reader's thread, once for each accepted request, in order.
     public init(
-        _ directory: DataDirectory, report: @escaping @Sendable (UInt64, Reply) -> Void
+        _ directory: DataDirectory, report: @escaping @Sendable (LogReadID, Reply) -> Void
     ) throws(UVError) {
         let monitor = monitor
         thread = try JoinedThread(name: "skein-logread") {
@@ -52,7 +39,7 @@ public final class LogFileReader: Sendable {
     }
 
     /// Queues a read. Returns false if too many are waiting.
-    public func submit(_ request: Request) -> Bool {
+    public func submit(_ request: LogReadRequest) -> Bool {
         monitor.update { state in
             guard state.queue.count < Self.queueMax, !state.isStopping else { return false }
             state.queue.append(request)
@@ -76,10 +63,10 @@ public final class LogFileReader: Sendable {
 
     private static func run(
         _ directory: DataDirectory, _ monitor: Monitor<State>,
-        _ report: @Sendable (UInt64, Reply) -> Void
+        _ report: @Sendable (LogReadID, Reply) -> Void
     ) {
         var files = OpenFiles(directory)
-        var requests: [Request] = []
+        var requests: [LogReadRequest] = []
         var forgotten: [UInt64] = []
         while true {
             let goOn: Bool? = monitor.wait { state in
@@ -112,7 +99,7 @@ private struct OpenFiles: ~Copyable {
 
     deinit { for file in files { close(file.descriptor) } }
 
-    mutating func read(_ request: LogFileReader.Request) -> LogFileReader.Reply {
+    mutating func read(_ request: LogReadRequest) -> LogFileReader.Reply {
         let path = directory.path(of: segmentFileName(request.position.segment))
         guard let descriptor = descriptor(of: request.position.segment, path) else {
             return .failed(currentError("open", path))

@@ -22,8 +22,7 @@ final class LogFileSource: WALSource {
         segments = try directory.names().compactMap(segmentNumber(ofFile:)).sorted()
         for segment in segments {
             let path = directory.path(of: segmentFileName(segment))
-            let descriptor = Glibc.open(path, O_RDWR | O_CLOEXEC)
-            guard descriptor >= 0 else { throw currentError("open", path) }
+            let descriptor = try openDescriptor(path, O_RDWR)
             defer { close(descriptor) }
             guard fsync(descriptor) == 0 else { throw currentError("sync", path) }
             // If the last run died of a failed sync, the cache may hold data that is not on disk.
@@ -53,11 +52,7 @@ final class LogFileSource: WALSource {
         -> [UInt8]?
     {
         let path = directory.path(of: name)
-        let descriptor = Glibc.open(path, O_RDWR | O_CLOEXEC)
-        guard descriptor >= 0 else {
-            if errno == ENOENT { return nil }
-            throw currentError("open", path)
-        }
+        guard let descriptor = try openIfPresent(path) else { return nil }
         defer { close(descriptor) }
         guard fsync(descriptor) == 0 else { throw currentError("sync", path) }
         var status = stat()

@@ -37,8 +37,7 @@ final class LogFileSyncer: Sendable {
         while true {
             let job = monitor.wait { state -> (file: LogFile, upTo: UInt64)?? in
                 if state.isStopping { return .some(nil) }
-                defer { state.wanted = nil }
-                return state.wanted.map { .some($0) }
+                return state.wanted.take().map { .some($0) }
             }
             guard let job = job ?? nil else { return }
             do throws(FileError) {

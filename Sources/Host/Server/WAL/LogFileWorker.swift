@@ -1,4 +1,5 @@
 internal import Bytes
+internal import Configuration
 internal import Glibc
 internal import UV
 internal import WAL
@@ -29,7 +30,7 @@ struct LogWorker: ~Copyable {
     private var written: UInt64 = 0
     private var synced: UInt64 = 0
     private var isFull = false
-    /// CLOCK_MONOTONIC; when the next sync of the mode `everySecond` is due.
+    /// CLOCK_MONOTONIC; when the next sync of the mode `everysec` is due.
     private var nextSync: UInt64 = 0
 
     private static let second: UInt64 = 1_000_000_000

@@ -25,7 +25,7 @@ final class LogLink {
     /// Starts the threads; `liveness` monitors the duration of every sync.
     init(
         _ host: NodeHost, _ directory: DataDirectory, _ reserve: DiskReserve,
-        mode: LogThread.SyncMode, segmentBytes: Int, _ liveness: PairLiveness
+        mode: AppendFsync, segmentBytes: Int, _ liveness: PairLiveness
     ) throws(UVError) {
         self.host = host
         var options = LogThread.Options()
@@ -36,7 +36,7 @@ final class LogLink {
         let arrivals = arrivals
         writer = try LogThread(directory, options, reserve: reserve) { arrivals.post(.log($0)) }
         reader = try LogFileReader(directory) { id, reply in
-            arrivals.post(.read(LogReadID(id), reply))
+            arrivals.post(.read(id, reply))
         }
         try arrivals.attach(to: host.loop) { [unowned self] in arrived($0) }
     }
@@ -51,9 +51,7 @@ final class LogLink {
 
     /// Requests older records from the segment files.
     func read(_ request: LogReadRequest) {
-        let isAccepted = reader.submit(
-            LogFileReader.Request(
-                id: request.id.raw, position: request.position, count: request.count))
+        let isAccepted = reader.submit(request)
         if !isAccepted { host.engine.logRead(request.id, bytes: nil, now: SystemClock.reading()) }
     }
 
@@ -70,7 +68,7 @@ final class LogLink {
     private func arrived(_ arrival: Arrival) {
         switch arrival {
         case .log(.progress(let written, let synced)):
-            progressed(written: written, synced: synced)
+            host.engine.logDurable(written: written, synced: synced, now: SystemClock.reading())
         case .log(.low(let error)):
             host.say(
                 .warning,
@@ -108,20 +106,5 @@ final class LogLink {
     private func spaceChanged() {
         host.engine.logSpaceChanged(
             to: isFull ? .full : isLow ? .low : .ample, now: SystemClock.reading())
-    }
-
-    private func progressed(written: UInt64, synced: UInt64) {
-        host.engine.logDurable(
-            written: written, synced: synced, now: SystemClock.reading())
-    }
-}
-
-extension LogThread.SyncMode {
-    init(_ directive: AppendFsync) {
-        switch directive {
-        case .always: self = .always
-        case .everysec: self = .everySecond
-        case .no: self = .never
-        }
     }
 }

@@ -18,8 +18,7 @@ struct LogStateFiles: ~Copyable {
         do throws(FileError) {
             for slot in 0..<WALStateCopy.slots {
                 let path = directory.path(of: WALStateCopy.fileName(slot))
-                let descriptor = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0o640)
-                guard descriptor >= 0 else { throw currentError("create", path) }
+                let descriptor = try openDescriptor(path, O_RDWR | O_CREAT)
                 paths.append(path)
                 descriptors.append(descriptor)
                 // Best effort: without space, a later write reports the error.
@@ -43,8 +42,7 @@ struct LogStateFiles: ~Copyable {
     {
         let path = directory.path(of: WALStateCopy.fileName(copy.slot))
         let new = path + ".new"
-        let descriptor = open(new, O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0o640)
-        guard descriptor >= 0 else { throw currentError("create", new) }
+        let descriptor = try openDescriptor(new, O_RDWR | O_CREAT | O_TRUNC)
         defer { close(descriptor) }
         try write(copy, directory.key, to: descriptor, new)
         guard rename(new, path) == 0 else { throw currentError("rename", new) }

@@ -1,4 +1,5 @@
 public import Bytes
+public import Configuration
 internal import Glibc
 public import UV
 public import WAL
@@ -13,17 +14,6 @@ public import WAL
 /// For a batch that opens a segment, the thread first syncs the previous segment (W2 of the
 /// format), then takes the prepared file or creates one, then writes.
 public final class LogThread: Sendable {
-    /// When data is synced. Batches with `mustSync`, and the end of each segment, are synced in
-    /// every mode.
-    public enum SyncMode: Sendable {
-        /// Each group is synced before it is reported.
-        case always
-        /// Batches are reported once written; another thread syncs once a second.
-        case everySecond
-        /// Batches are reported once written; the operating system decides when to sync.
-        case never
-    }
-
     public enum Event: Sendable, Equatable {
         /// Batches up to `written` may be acknowledged; batches up to `synced` are on stable storage
         /// (the argument of `WALWriter.durable(upTo:)`). Both are equal in the mode `always`.
@@ -44,7 +34,10 @@ public final class LogThread: Sendable {
     }
 
     public struct Options: Sendable {
-        public var mode = SyncMode.always
+        /// With `always`, each group is synced before it is reported. Otherwise batches are reported once written, and
+        /// with `everysec` another thread syncs once a second. Batches with `mustSync`, and the end of each segment,
+        /// are synced in every mode.
+        public var mode = AppendFsync.always
         /// Size of segments prepared in advance; as in `WALParameters`.
         public var segmentBytes = WALLimits.segmentBytes
         /// Called around each group of writes and its sync, so that the liveness check notices a
@@ -65,7 +58,7 @@ public final class LogThread: Sendable {
         var queue: [Queued] = []
         var queuedBytes = 0
         var isStopping = false
-        /// The last batch that the background sync of `everySecond` has covered.
+        /// The last batch that the background sync of `everysec` has covered.
         var backgroundSynced: UInt64 = 0
         /// An error of that sync or of preparing the next segment; it ends the log.
         var backgroundError: FileError?
@@ -92,7 +85,7 @@ public final class LogThread: Sendable {
                 failed: { error in monitor.update { $0.backgroundError = error } },
                 leftover: { report(.leftover($0)) }))
         self.preparer = preparer
-        let syncer = options.mode == .everySecond ? try LogFileSyncer(monitor) : nil
+        let syncer = options.mode == .everysec ? try LogFileSyncer(monitor) : nil
         self.monitor = monitor
         thread = try JoinedThread(name: "skein-log") {
             var worker = LogWorker(

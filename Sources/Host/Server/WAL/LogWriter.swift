@@ -91,13 +91,7 @@ private struct LogOutput {
     let path: String
     let note: @Sendable (Int) -> [UInt8]
     /// Lost lines that the log does not mention yet.
-    private var lostLines = 0
-
-    init(descriptor: Int32, path: String, note: @escaping @Sendable (Int) -> [UInt8]) {
-        self.descriptor = descriptor
-        self.path = path
-        self.note = note
-    }
+    var lostLines = 0
 
     /// - Parameter dropped: lines dropped after `blocks`.
     mutating func write(_ blocks: [[UInt8]], dropped: Int) {
