@@ -1,6 +1,7 @@
 internal import Access
 internal import Bytes
 internal import DequeModule
+internal import NodeCore
 internal import RESP
 internal import Raft
 
@@ -50,8 +51,7 @@ struct DenialLog {
         for entry in entries.prefix(limit) {
             let event = entry.event
             reply.map(10)
-            reply.bulk("count")
-            reply.integer(entry.count)
+            reply.field("count", integer: entry.count)
             for (name, value) in [
                 ("reason", Array(event.reason.utf8)), ("context", Array(event.site.rawValue.utf8)),
                 ("object", event.object),
@@ -62,15 +62,10 @@ struct DenialLog {
             }
             reply.bulk("age-seconds")
             reply.double(Double((now - entry.updatedAt.boot).milliseconds) / 1000)
-            reply.bulk("client-info")
-            reply.bulk(entry.client)
-            for (name, value) in [
-                ("entry-id", entry.id), ("timestamp-created", entry.createdAt),
-                ("timestamp-last-updated", entry.updatedAt.wall),
-            ] {
-                reply.bulk(name)
-                reply.integer(value)
-            }
+            reply.field("client-info", entry.client)
+            reply.field("entry-id", integer: entry.id)
+            reply.field("timestamp-created", integer: entry.createdAt)
+            reply.field("timestamp-last-updated", integer: entry.updatedAt.wall)
         }
     }
 }

@@ -43,7 +43,7 @@ extension Clients {
     ) {
         if let index = sessions.index(of: session) {
             if case .elements(let group, let number) = sessions[index].pipeline.wait {
-                router.routes[group].abandonWait(number)
+                router.routes[group].blocked.abandon(number)
                 // Until the leader is told, it may still pop an element for this client.
                 context.hasMoreWork = true
             }
@@ -117,8 +117,7 @@ extension Clients {
             }
             let waits = sessions[index].pipeline.isBlocked || sessions[index].subscriptions != nil
             guard waits || !sessions[index].isInClusterMode else { continue }
-            sessions[index].isClosing = true
-            sessions.markFlushing(index)
+            sessions.closeAfterFlush(index)
         }
     }
 
@@ -128,8 +127,7 @@ extension Clients {
         guard sessions[index].input.hasEnded, !sessions[index].isClosing,
             sessions[index].isDone || sessions[index].input.isPostponed
         else { return }
-        sessions[index].isClosing = true
-        sessions.markFlushing(index)
+        sessions.closeAfterFlush(index)
         context.hasMoreWork = true
     }
 
@@ -258,8 +256,7 @@ extension Clients {
             && !sessions[index].migration.isReplica
             && !dispatcher.monitors.clients.contains(sessions[index].id)
         {
-            sessions[index].isClosing = true
-            sessions.markFlushing(index)
+            sessions.closeAfterFlush(index)
         }
     }
 

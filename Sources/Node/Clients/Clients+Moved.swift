@@ -31,7 +31,7 @@ extension Clients {
             return false
         }
         let client = queue == .waiters ? router.routes[group].blocked[sequence] : nil
-        let large = queue == .writes ? router.routes[group].takeLarge(sequence) : nil
+        let large = queue == .writes ? router.routes[group].largeCommands.take(sequence) : nil
         let item = router.routes[group].respond(
             queue, sequence, waitLimit: context.configuration.queueWaitLimit, now: context.now.boot)
         guard let item else { return false }
@@ -134,9 +134,7 @@ extension Clients {
         // SCAN and the like name no keys that could be in different slots.
         let hasNoKeys = moved.withCommand { $0.kind == .command && $0.slotsEnd > 0 }
         guard maySpan || moved.isReturned || hasNoKeys else {
-            return refuse(
-                item.session, item.ticket, of: .undetermined, "\(Redirects.crossSlot)",
-                command: item.command, since: item.queuedAt, &context)
+            return refuse(item, of: .undetermined, "\(Redirects.crossSlot)", &context)
         }
         var slots = SlotRange.all
         if sessions[index].isInClusterMode, !maySpan,
@@ -172,13 +170,13 @@ extension Clients {
         sessions[index].pipeline.inProgress.end(.undetermined)
         sessions[index].pipeline.inProgress.begin(moved.queue, owner)
         if let client = moved.client {
-            let number = router.routes[owner].block(client, now: context.now.boot)
+            let number = router.routes[owner].blocked.add(client, now: context.now.boot)
             sessions[index].pipeline.waitMoved(to: owner, number)
             return
         }
         if let large = moved.large {
             sessions[index].pipeline.largeCommandMoved(to: owner)
-            router.routes[owner].addLargeCommand(
+            router.routes[owner].largeCommands.add(
                 large.command, large.kind, session: large.session, ticket: large.ticket,
                 flags: large.flags, database: large.database, tableID: large.tableID,
                 limits: context.limits, now: context.now.boot)
@@ -202,9 +200,7 @@ extension Clients {
             if let index = sessions.index(of: command.item.session) {
                 sessions[index].pipeline.moved -= 1
             }
-            timeOut(
-                command.item.session, command.item.ticket, of: .undetermined, Self.downError,
-                command: command.item.command, since: command.item.queuedAt, &router, &context)
+            timeOut(command.item, of: .undetermined, Self.downError, &router, &context)
         }
         continueGathers(&router)
     }

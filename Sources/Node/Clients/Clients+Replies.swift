@@ -21,7 +21,7 @@ extension Clients {
         switch status {
         case .skipped: return router.sendSkippedAgain(group, sequence, replicas, context)
         case .waits:
-            router.routes[group].noteWaiting(sequence, reply)
+            router.routes[group].blocked.noteWaiting(sequence, reply)
             // Its socket must be read again: see `pauseOrResume`.
             if let id = router.routes[group].blocked[sequence]?.session,
                 let index = sessions.index(of: id), sessions[index].input.isPaused
@@ -231,12 +231,12 @@ extension Clients {
         _ group: GroupID, _ index: Int, status: ReplyStatus, reply: Span<UInt8>,
         _ context: inout NodeContext
     ) {
-        if status == .moved { sessions[index].pipeline.gatheredElsewhere(group) }
+        if status == .moved { sessions[index].pipeline.gather?.staleGroups.append(group) }
         let part =
             status == .complete && !reply.isEmpty
             ? reply.copied
             : Array("-UNCERTAIN The command was executed at most once, its reply is lost\r\n".utf8)
-        sessions[index].pipeline.gathered(part, of: group)
+        sessions[index].pipeline.gather?.add(part, of: group)
         context.clientMemory.account(&sessions[index])
         if sessions[index].pipeline.gather?.remaining == 0 { sessions.markReady(index) }
     }

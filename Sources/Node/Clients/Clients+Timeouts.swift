@@ -43,22 +43,21 @@ extension Clients {
         expireBlocked(group, since: limit, &router, &context)
         while let (item, neverSent) = router.giveUpOldest(group, queuedBefore: limit, &intake) {
             timeOut(
-                item.session, item.ticket, of: group,
+                item, of: group,
                 neverSent
                     ? Self.downError : timeoutError(ofLogged: item, in: group, router, context),
-                command: item.command, since: item.queuedAt, &router, &context)
+                &router, &context)
         }
         while let item = router.routes[group].giveUpRead(queuedBefore: limit) {
-            timeOut(
-                item.session, item.ticket, of: group, Self.downError, command: item.command,
-                since: item.queuedAt, &router, &context)
+            timeOut(item, of: group, Self.downError, &router, &context)
         }
         // Without its reference in the log, a large command is certainly not executed.
         for large in router.routes[group].giveUpLarge(since: limit) {
-            timeOut(
-                large.session, large.ticket, of: group,
-                large.isGivenUp ? ReplicatedState.givenUpError : Self.downError,
-                command: large.tableID, since: limit, &router, &context)
+            let item = CommandQueue.Item(
+                session: large.session, ticket: large.ticket, command: large.tableID,
+                queuedAt: limit)
+            let error = large.isGivenUp ? ReplicatedState.givenUpError : Self.downError
+            timeOut(item, of: group, error, &router, &context)
         }
     }
 
@@ -67,7 +66,7 @@ extension Clients {
         _ group: GroupID, _ router: inout Router, _ intake: inout CommandIntake,
         _ context: inout NodeContext
     ) {
-        router.routes[group].endAllWaits(now: context.now.boot)
+        router.routes[group].blocked.endAll(now: context.now.boot)
         expireWaiting(for: group, since: context.now.boot, &router, &intake, &context)
     }
 
@@ -76,9 +75,7 @@ extension Clients {
         _ group: GroupID, _ router: inout Router, _ context: inout NodeContext
     ) {
         for item in router.routes[group].takeReplicaReads() {
-            timeOut(
-                item.session, item.ticket, of: group, Self.droppedError, command: item.command,
-                since: item.queuedAt, &router, &context)
+            timeOut(item, of: group, Self.droppedError, &router, &context)
         }
     }
 
@@ -124,38 +121,38 @@ extension Clients {
     }
 
     mutating func timeOut(
-        _ session: SessionID, _ ticket: UInt32, of group: GroupID, _ error: String, command: UInt16,
-        since: Instant, _ router: inout Router, _ context: inout NodeContext
+        _ item: CommandQueue.Item, of group: GroupID, _ error: String, _ router: inout Router,
+        _ context: inout NodeContext
     ) {
-        if let round = session.round {
+        if let round = item.session.round {
             router.timeOut(round: round, of: group, wasSent: error != Self.downError)
             return
         }
-        if let number = session.request {
+        if let number = item.session.request {
             if let waiter = router.requests.end(number, .error(error)) { wake(waiter) }
             return
         }
         context.diagnostics.count(.timedOutCommands)
-        refuse(session, ticket, of: group, error, command: command, since: since, &context)
+        refuse(item, of: group, error, &context)
     }
 
     /// Fails an in-flight command with an error.
     mutating func refuse(
-        _ session: SessionID, _ ticket: UInt32, of group: GroupID, _ error: String, command: UInt16,
-        since: Instant, _ context: inout NodeContext
+        _ item: CommandQueue.Item, of group: GroupID, _ error: String, _ context: inout NodeContext
     ) {
-        guard let index = sessions.index(of: session) else { return }
+        guard let index = sessions.index(of: item.session) else { return }
         if sessions[index].pipeline.gather != nil {
-            sessions[index].pipeline.gathered(Array("-\(error)\r\n".utf8), of: group)
+            sessions[index].pipeline.gather?.add(Array("-\(error)\r\n".utf8), of: group)
         } else {
-            let isOldest = ticket == sessions[index].pipeline.order.next
+            let isOldest = item.ticket == sessions[index].pipeline.order.next
             context.diagnostics.commands.replied(
-                command, context.diagnostics.commands.judge(error: error),
-                since: (isOldest ? sessions[index].pipeline.startedAt.take() : nil) ?? since,
+                item.command, context.diagnostics.commands.judge(error: error),
+                since: (isOldest ? sessions[index].pipeline.startedAt.take() : nil)
+                    ?? item.queuedAt,
                 now: context.now.boot)
             if isOldest { sessions[index].pipeline.executing = [] }
             sessions[index].pipeline.inProgress.end(group)
-            sessions[index].respond(error: error, to: ticket)
+            sessions[index].respond(error: error, to: item.ticket)
         }
         sessions.markFlushing(index)
         sessions.markReady(index)

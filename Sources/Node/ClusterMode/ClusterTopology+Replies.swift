@@ -35,11 +35,7 @@ extension ClusterTopology {
         if preferred != .hostname, !node.address.hostname.isEmpty {
             others.append(("hostname", node.address.hostname))
         }
-        reply.map(others.count)
-        for (name, value) in others {
-            reply.bulk(name)
-            reply.bulk(value)
-        }
+        reply.map(others)
     }
 
     /// CLUSTER SHARDS
@@ -80,24 +76,14 @@ extension ClusterTopology {
         let address = node.address
         let hasName = !node.address.hostname.isEmpty
         reply.map(hasName ? 8 : 7)
-        reply.bulk("id")
-        reply.bulk(node.id)
-        reply.bulk("port")
-        reply.integer(Int64(address.port))
-        reply.bulk("ip")
-        reply.bulk(address.ip)
-        reply.bulk("endpoint")
-        reply.bulk(address.endpoint(preferred))
-        if hasName {
-            reply.bulk("hostname")
-            reply.bulk(address.hostname)
-        }
-        reply.bulk("role")
-        reply.bulk(node.master == nil ? "master" : "replica")
-        reply.bulk("replication-offset")
-        reply.integer(Int64(clamping: offset))
-        reply.bulk("health")
-        reply.bulk(node.isLinked ? "online" : "fail")
+        reply.field("id", node.id)
+        reply.field("port", integer: Int64(address.port))
+        reply.field("ip", address.ip)
+        reply.field("endpoint", address.endpoint(preferred))
+        if hasName { reply.field("hostname", address.hostname) }
+        reply.field("role", node.master == nil ? "master" : "replica")
+        reply.field("replication-offset", integer: Int64(clamping: offset))
+        reply.field("health", node.isLinked ? "online" : "fail")
     }
 
     /// A node's line in CLUSTER NODES and CLUSTER REPLICAS.
@@ -157,18 +143,13 @@ extension ClusterTopology {
             let waiting =
                 peers.links[index].sendBuffer.used
             reply.map(6)
-            reply.bulk("direction")
-            reply.bulk(peers.links[index].dialed == nil ? "from" : "to")
-            reply.bulk("node")
-            reply.bulk(node?.id ?? "")
-            reply.bulk("create-time")
-            reply.integer(context.now.wall - age)
-            reply.bulk("events")
-            reply.bulk(waiting > 0 ? "rw" : "r")
-            reply.bulk("send-buffer-allocated")
-            reply.integer(Int64(peers.links[index].sendBuffer.capacity))
-            reply.bulk("send-buffer-used")
-            reply.integer(Int64(waiting))
+            reply.field("direction", peers.links[index].dialed == nil ? "from" : "to")
+            reply.field("node", node?.id ?? "")
+            reply.field("create-time", integer: context.now.wall - age)
+            reply.field("events", waiting > 0 ? "rw" : "r")
+            reply.field(
+                "send-buffer-allocated", integer: Int64(peers.links[index].sendBuffer.capacity))
+            reply.field("send-buffer-used", integer: Int64(waiting))
         }
     }
 }

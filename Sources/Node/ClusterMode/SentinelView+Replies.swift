@@ -35,7 +35,7 @@ extension SentinelView {
             reply.array(2)
             reply.bulk(view.master.host)
             reply.bulk("\(view.master.port)")
-        case (.master, let view?): write(view.masterFacts, to: &reply)
+        case (.master, let view?): reply.map(view.masterFacts)
         case (.replicas, let view?): write(all: view.replicas.map(view.replicaFacts), to: &reply)
         case (.sentinels, let view?): write(all: view.sentinels.map(view.sentinelFacts), to: &reply)
         case (.id, let view?): reply.bulk(view.own.id)
@@ -59,17 +59,9 @@ extension SentinelView {
         "SENTINELS <master-name>", "SLAVES <master-name>",
     ]
 
-    private static func write(_ facts: [(String, String)], to reply: inout ReplyWriter) {
-        reply.map(facts.count)
-        for (name, value) in facts {
-            reply.bulk(name)
-            reply.bulk(value)
-        }
-    }
-
     private static func write(all servers: [[(String, String)]], to reply: inout ReplyWriter) {
         reply.array(servers.count)
-        for facts in servers { write(facts, to: &reply) }
+        for facts in servers { reply.map(facts) }
     }
 
     /// ROLE: every node is a master, because it takes writes. Its replicas are the other nodes.

@@ -165,17 +165,11 @@ extension Engine {
     public var leaseReadsTakenBack: Int { context.diagnostics.counts[.leaseReadsTakenBack] }
 
     /// Commands that reached this node's replicas a second time and were not executed again.
-    public var repeatedCommands: Int {
-        groups.replicas.ids.reduce(0) {
-            $0 + groups.replicas[$1].repeatedCommands
-        }
-    }
+    public var repeatedCommands: Int { groups.replicaCounts.repeated }
 
     /// Commands that this node's replicas skipped, because the previous one of their client was
     /// missing.
-    public var skippedCommands: Int {
-        groups.replicas.ids.reduce(0) { $0 + groups.replicas[$1].skippedCommands }
-    }
+    public var skippedCommands: Int { groups.replicaCounts.skipped }
 
     /// Whether cross-group transactions have left locks or decisions in this node's replicas.
     public var hasOpenTransactions: Bool {

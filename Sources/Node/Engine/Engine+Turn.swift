@@ -364,7 +364,7 @@ extension Engine {
             self.shutdown.recorded(in: groups.write(membership.stopRecord(context)))
         }
         // Losing entries that are acknowledged after this record would go unnoticed, so they are synced.
-        groups.requireSync()
+        groups.wal.requireSync()
         self.shutdown.synced(upTo: groups.wal.durableBatch, now: context.now.boot)
     }
 

@@ -106,10 +106,7 @@ public struct Groups: ~Copyable {
         wal.write(promiseRecord(restartSilence))
     }
 
-    public mutating func takeEvents() -> [Event] {
-        defer { events = [] }
-        return events
-    }
+    public mutating func takeEvents() -> [Event] { exchange(&events, with: []) }
 
     // MARK: The WAL
 
@@ -119,9 +116,6 @@ public struct Groups: ~Copyable {
         wal.write(record)
         return wal.openBatch
     }
-
-    /// Forces an fsync of the open batch, regardless of `appendfsync`.
-    public mutating func requireSync() { wal.requireSync() }
 
     /// Handles a completed WAL write. Batches up to `written` are as durable as `appendfsync` requires; batches up to
     /// `synced` are on disk.

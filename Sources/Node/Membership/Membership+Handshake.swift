@@ -45,7 +45,9 @@ extension Membership {
             peers.links.index(of: link).flatMap { peers.links[$0].peer ?? peers.links[$0].dialed }
             ?? dialed
         peers.links.remove(link)
-        if let dialed { joinLost(dialed, &context) }
+        if let dialed, pendingJoins.lost(dialed, now: context.now.boot) {
+            context.reconcile(at: context.now.boot)
+        }
         guard let peer, let at = peers.index(of: peer) else { return }
         if peers.unlinked(at, from: link, now: context.now.boot) {
             if peers[at].lastRefusal.isEmpty {
@@ -69,16 +71,7 @@ extension Membership {
         if let peer = peers.links[index].peer { return try renew(hello, of: peer, &peers, context) }
         // An admitted peer is sent frames, and those must follow this node's own hello.
         guard identity.isStarted else { return peers.links[index].hold(hello) }
-        if admit(hello, link: index, &peers, &context) { linkAdmitted(index, &peers, &context) }
-    }
-
-    private mutating func linkAdmitted(
-        _ index: Int, _ peers: inout Peers, _ context: inout NodeContext
-    ) {
-        guard let peer = peers.links[index].peer else { return }
-        context.liveness.linkUp(to: peer)
-        tellMap(index, &peers)
-        orders.append(.linkUp(peer))
+        admit(hello, link: index, &peers, &context)
     }
 
     /// This node's current hello.
@@ -121,7 +114,7 @@ extension Membership {
         for index in open where !peers.links[index].isClosing { sendHello(index, &peers, context) }
         for index in open where !peers.links[index].isClosing {
             guard let hello = peers.links[index].takeApplicant() else { continue }
-            if admit(hello, link: index, &peers, &context) { linkAdmitted(index, &peers, &context) }
+            admit(hello, link: index, &peers, &context)
         }
     }
 
@@ -295,10 +288,10 @@ extension Membership {
             "\(known.name) is running already: this one was started on a copy of its data directory"
     }
 
-    /// Handles the first hello on a link. Returns false if the peer is not admitted, or not yet.
+    /// Handles the first hello on a link: admits the peer, holds it as an applicant, or turns it away.
     mutating func admit(
         _ hello: Hello, link index: Int, _ peers: inout Peers, _ context: inout NodeContext
-    ) -> Bool {
+    ) {
         switch objection(toCopy: hello, over: index, peers, context).map(Verdict.refuse)
             ?? judge(hello, dialed: peers.links[index].dialed, context)
         {
@@ -307,9 +300,10 @@ extension Membership {
             peers.links[index].hold(hello)
             context.reconcile(at: context.now.boot)
             if map == nil { considerWaiting(hello, &context) }
-            return false
+            return
         case .refuse(let reason):
-            noteJoin(of: hello, over: index, refused: reason, peers, &context)
+            endJoin(
+                peers.links[index].dialed, reason: "\(hello.name.printable): \(reason)", &context)
             peers.refuse(index, reason: reason)
             let text = "peer-refused peer=\(hello.name.printable) reason=\"\(reason)\""
             if let at = peers.all.firstIndex(where: { $0.name == hello.name }) {
@@ -317,14 +311,14 @@ extension Membership {
             } else {
                 context.log(.warning, text)
             }
-            return false
+            return
         case .expel(let reason):
             context.log(
                 .warning,
                 "peer-expelled peer=\(hello.name.printable) node=\(hello.node) boot=\(hello.boot) reason=\"\(reason)\""
             )
             sendRemovalNotice(index, reason, &peers)
-            return false
+            return
         }
         let peer = NodeID(hello.node)
         guard let at = peers.index(of: peer) else {
@@ -334,7 +328,7 @@ extension Membership {
             known.storeID == hello.storeID
         {
             peers.refuse(index, reason: "a later start of \(hello.name) was seen already")
-            return false
+            return
         }
         noteStart(hello)
         let gaps = knownGaps(peers)
@@ -347,7 +341,9 @@ extension Membership {
             context.log(.notice, "peer-connected peer=\(hello.name) membership=\(hello.membership)")
         }
         if status.membership == .empty { considerBootstrap(peers, &context) }
-        return true
+        context.liveness.linkUp(to: peer)
+        tellMap(index, &peers)
+        orders.append(.linkUp(peer))
     }
 
     /// Tells the node at the other end that it is no longer a member.

@@ -26,23 +26,8 @@ extension Membership {
         return nil
     }
 
-    /// An attempt to reach a node failed, or its link was lost.
-    mutating func joinLost(_ number: NodeID, _ context: inout NodeContext) {
-        if pendingJoins.lost(number, now: context.now.boot) {
-            context.reconcile(at: context.now.boot)
-        }
-    }
-
-    /// Fails the pending join, if any, of a node whose hello was refused.
-    mutating func noteJoin(
-        of hello: Hello, over index: Int, refused reason: String, _ peers: borrowing Peers,
-        _ context: inout NodeContext
-    ) {
-        endJoin(
-            peers.links[index].dialed, reason: "\(hello.name.printable): \(reason)", &context)
-    }
-
-    private mutating func endJoin(
+    /// Fails the pending join with this number, if there is one.
+    mutating func endJoin(
         _ number: NodeID?, reason: String, _ context: inout NodeContext
     ) {
         guard let pendingJoin = pendingJoins.fail(number, reason: reason) else { return }

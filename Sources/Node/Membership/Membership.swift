@@ -147,10 +147,7 @@ public struct Membership: ~Copyable {
         isViewStale || !orders.isEmpty || peers.isSummaryStale
     }
 
-    public mutating func takeOrders() -> [Order] {
-        defer { orders = [] }
-        return orders
-    }
+    public mutating func takeOrders() -> [Order] { exchange(&orders, with: []) }
 
     /// Notes that every record ordered so far is in WAL batch `batch` or an earlier one.
     public mutating func recorded(in batch: UInt64) {

@@ -45,4 +45,22 @@ extension ReplyWriter {
         array(lines.count)
         for line in lines { simple(Array(line.utf8).span) }
     }
+
+    /// One entry of a map.
+    public mutating func field(_ name: String, _ value: String) {
+        bulk(name)
+        bulk(value)
+    }
+
+    /// One entry of a map.
+    public mutating func field(_ name: String, integer value: Int64) {
+        bulk(name)
+        integer(value)
+    }
+
+    /// A whole map of texts.
+    public mutating func map(_ fields: [(String, String)]) {
+        map(fields.count)
+        for (name, value) in fields { field(name, value) }
+    }
 }

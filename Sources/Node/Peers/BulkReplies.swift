@@ -91,12 +91,7 @@ struct BulkReplies: ~Copyable {
         output.close()
         byteCount -= end - reply.offset
         replies[0].offset = end
-        if isLast { removeFirst() }
-    }
-
-    private mutating func removeFirst() {
-        guard let reply = replies.popFirst() else { invariantFailed("no reply to remove") }
-        forget(reply)
+        if isLast { forget(replies.removeFirst()) }
     }
 
     private mutating func forget(_ reply: Reply) {

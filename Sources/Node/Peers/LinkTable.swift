@@ -58,9 +58,7 @@ public struct LinkTable: ~Copyable {
 
     /// The number of pending connections: links whose other end has not been admitted.
     var pendingConnectionCount: Int {
-        var count = 0
-        for index in isOpen.indices where isOpen[index] && slots[index].peer == nil { count += 1 }
-        return count
+        isOpen.indices.count { isOpen[$0] && slots[$0].peer == nil }
     }
 
     /// When the oldest pending connection was opened, not counting applicants.

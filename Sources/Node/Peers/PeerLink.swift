@@ -68,10 +68,7 @@ public struct PeerLink: ~Copyable {
     }
 
     /// Removes and returns the applicant's hello, so that it can be re-evaluated.
-    public mutating func takeApplicant() -> Hello? {
-        defer { applicant = nil }
-        return applicant
-    }
+    public mutating func takeApplicant() -> Hello? { applicant.take() }
 
     public mutating func welcomed() { isWelcomed = true }
     public mutating func submitted(at now: Instant) { submittedAt = now }

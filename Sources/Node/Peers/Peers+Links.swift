@@ -54,13 +54,6 @@ extension Peers {
         context.log(.notice, "peer-accepted peer=\(all[at].name)")
     }
 
-    /// Records a refusal, and logs `text` unless it repeats the previous one.
-    public mutating func noteRefusal(
-        _ at: Int, _ text: String, _ reason: String, _ context: inout NodeContext
-    ) {
-        if self.refused(at, text, reason: reason) { context.log(.warning, text) }
-    }
-
     // MARK: Input
 
     /// Takes the link's unread input, with `bytes` appended. The caller must hand the buffer back through

@@ -192,12 +192,14 @@ public struct Peers: ~Copyable {
         return true
     }
 
-    /// Records a refusal by the peer or by this node. Returns whether it differs from the previous one.
-    public mutating func refused(_ at: Int, _ text: String, reason: String) -> Bool {
+    /// Records a refusal by the peer or by this node. Logs `text` unless it repeats the previous one.
+    public mutating func noteRefusal(
+        _ at: Int, _ text: String, _ reason: String, _ context: inout NodeContext
+    ) {
         all[at].obstacle = reason
-        guard all[at].lastRefusal != text else { return false }
+        guard all[at].lastRefusal != text else { return }
         all[at].lastRefusal = text
-        return true
+        context.log(.warning, text)
     }
 
     /// Raises the redial backoff to its maximum, because the peer refuses this node.
@@ -260,10 +262,7 @@ public struct Peers: ~Copyable {
     // MARK: The end of a turn
 
     /// Returns whether the list changed since the last call.
-    mutating func takeNews() -> Bool {
-        defer { areNew = false }
-        return areNew
-    }
+    mutating func takeNews() -> Bool { exchange(&areNew, with: false) }
 
     public func checkInvariants() {
         links.checkInvariants()

@@ -90,10 +90,7 @@ public struct MovedCommands {
         if !gathers.contains(session) { gathers.append(session) }
     }
 
-    public mutating func takeGathers() -> [SessionID] {
-        defer { gathers = [] }
-        return gathers
-    }
+    public mutating func takeGathers() -> [SessionID] { exchange(&gathers, with: []) }
 
     public func first(of session: SessionID) -> Command? { commands[session]?.first }
 

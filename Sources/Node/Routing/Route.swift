@@ -15,9 +15,9 @@ public struct Route: ~Copyable {
     private(set) var followerReads = CommandQueue(2)
     /// Reads that this node's replica executes between writes (`PlacedReads`), with the numbers it assigned to them.
     public private(set) var placedReads = Deque<(number: UInt64, item: CommandQueue.Item)>()
-    private(set) var largeCommands = LargeCommands()
+    public var largeCommands = LargeCommands()
     /// Clients that wait in blocking commands.
-    public private(set) var blocked = BlockedClients()
+    public var blocked = BlockedClients()
     private let addressOnly = AddressOnly()
     /// The leader that the current streams go to.
     public private(set) var target: Leadership?
@@ -142,16 +142,6 @@ public struct Route: ~Copyable {
             placedReads.isEmpty || placedReads[placedReads.count - 1].number < number,
             "placed reads out of order")
         placedReads.append((number, item))
-    }
-
-    /// Queues a placed read as an ordinary one, because no write has followed it. Returns its new
-    /// number.
-    mutating func release(
-        _ read: CommandQueue.Item, after previous: UInt64, flags: LoggedCommand.Flags,
-        database: Int, arguments: [UInt8]
-    ) -> UInt64 {
-        reads.append(
-            read, after: previous, flags: flags, database: database, arguments: arguments)
     }
 
     /// Removes a placed read that was served or withdrawn.
@@ -307,8 +297,8 @@ public struct Route: ~Copyable {
             guard let client = blocked.respond(sequence) else { return nil }
             // The wait itself does not count as the command's duration.
             return CommandQueue.Item(
-                session: client.session, ticket: client.ticket, encodedBytes: 0,
-                command: client.command, queuedAt: now)
+                session: client.session, ticket: client.ticket, command: client.command,
+                queuedAt: now)
         }
     }
 
@@ -371,7 +361,8 @@ public struct Route: ~Copyable {
         }
     }
 
-    /// Queues a command that was first sent to a group that no longer owns its keys. Returns its new sequence number.
+    /// Queues a command that was first sent to a group that no longer owns its keys, or a placed read that no write
+    /// has followed. Returns its new sequence number.
     public mutating func resend(
         _ item: CommandQueue.Item, _ kind: CommandKind, to queue: OriginQueue,
         after previous: UInt64, flags: LoggedCommand.Flags, database: Int, slotsEnd: UInt16,
@@ -389,68 +380,7 @@ public struct Route: ~Copyable {
         }
     }
 
-    // MARK: Blocked clients
-
-    /// Takes over a client that waited for another group's keys. Returns its new number.
-    public mutating func block(_ client: BlockedClients.Client, now: Instant) -> UInt64 {
-        blocked.add(client, now: now)
-    }
-
-    /// Begins a client's wait and returns its number: see `BlockedClients.add`.
-    public mutating func block(
-        _ request: Request, flags: LoggedCommand.Flags, database: Int, session: SessionID,
-        ticket: UInt32, command: UInt16, timeout: Interval?, now: Instant
-    ) -> UInt64 {
-        blocked.add(
-            request, flags: flags, database: database, session: session, ticket: ticket,
-            command: command, timeout: timeout, now: now)
-    }
-
-    public mutating func noteWaiting(_ number: UInt64, _ command: Span<UInt8>) {
-        blocked.noteWaiting(number, command)
-    }
-    public mutating func abandonWait(_ number: UInt64) { blocked.abandon(number) }
-    public mutating func expireWaits(timeout: Interval, now: Instant) {
-        blocked.expire(now: now)
-        blocked.repeatUnconfirmed(since: now - timeout, now: now)
-    }
-
-    public mutating func endAllWaits(now: Instant) { blocked.endAll(now: now) }
-
-    public mutating func endWait(_ number: UInt64, _ end: BlockedClients.End, now: Instant) -> Bool
-    {
-        blocked.end(number, end, now: now)
-    }
-
-    public mutating func giveUpWait(since limit: Instant) -> BlockedClients.Client? {
-        blocked.giveUp(since: limit)
-    }
-
-    mutating func takeNews(limit: Int, now: Instant, into output: inout ByteBuffer) -> Bool {
-        blocked.takeNews(limit: limit, now: now, into: &output)
-    }
-
     // MARK: Large commands
-
-    public mutating func addLargeCommand(
-        _ command: SharedBytes, _ kind: CommandKind, session: SessionID, ticket: UInt32,
-        flags: LoggedCommand.Flags, database: Int, slotsEnd: UInt16 = 0, tableID: UInt16,
-        limits: NodeLimits, now: Instant
-    ) {
-        largeCommands.add(
-            command, kind, session: session, ticket: ticket, flags: flags, database: database,
-            slotsEnd: slotsEnd, tableID: tableID, limits: limits, now: now)
-    }
-
-    /// The next fragment of a large command was sent.
-    mutating func sent(_ piece: Range<Int>, ofLarge position: Int, now: Instant) {
-        largeCommands.advance(position, past: piece, now: now)
-    }
-
-    /// The group has applied a large command's fragments up to `offset`.
-    mutating func confirmLarge(_ number: UInt64, upTo offset: UInt64, now: Instant) {
-        largeCommands.confirm(number, upTo: offset, now: now)
-    }
 
     /// Queues the reference to a large command whose fragments are all applied. Returns its session
     /// and sequence number; nil when there is no such command.
@@ -463,9 +393,6 @@ public struct Route: ~Copyable {
         largeCommands.keep(large, as: write)
         return (large.session, write)
     }
-
-    /// Removes and returns the large command that the pending write `write` refers to.
-    public mutating func takeLarge(_ write: UInt64) -> LargeCommand? { largeCommands.take(write) }
 
     /// Removes and returns the large commands that were dropped too often or have made no progress since `limit`.
     public mutating func giveUpLarge(since limit: Instant) -> [LargeCommand] {

@@ -40,7 +40,7 @@ extension Router {
     public mutating func fragmentApplied(
         _ group: GroupID, command: UInt64, upTo offset: UInt64, _ context: borrowing NodeContext
     ) {
-        routes[group].confirmLarge(command, upTo: offset, now: context.now.boot)
+        routes[group].largeCommands.confirm(command, upTo: offset, now: context.now.boot)
     }
 
     public mutating func receiveRefusal(

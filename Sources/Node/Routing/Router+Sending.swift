@@ -86,7 +86,7 @@ extension Router {
                     in: group, of: large.number, offset: piece.lowerBound,
                     command.span.extracting(piece), context)
                 if !isRefused {
-                    routes[group].sent(piece, ofLarge: at, now: context.now.boot)
+                    routes[group].largeCommands.advance(at, past: piece, now: context.now.boot)
                 }
             }
         }
@@ -126,7 +126,7 @@ extension Router {
         _ group: GroupID, _ intake: inout CommandIntake, _ context: borrowing NodeContext
     ) {
         var news = ByteBuffer()
-        while routes[group].takeNews(
+        while routes[group].blocked.takeNews(
             limit: context.limits.batchBytes, now: context.now.boot, into: &news)
         {
             intake.receive(in: group, news: news.readable, context)
@@ -145,9 +145,9 @@ extension Router {
             guard let item = routes[group].takePlacedRead(read.number) else {
                 invariantFailed("a placed read that nobody waits for")
             }
-            let number = routes[group].release(
-                item, after: last[item.session] ?? 0, flags: read.flags, database: read.database,
-                arguments: read.arguments)
+            let number = routes[group].resend(
+                item, .command, to: .reads, after: last[item.session] ?? 0, flags: read.flags,
+                database: read.database, slotsEnd: 0, arguments: read.arguments)
             last[item.session] = number
             requeued.append(.read(item.session, as: number, of: group))
         }
@@ -199,7 +199,7 @@ extension Router {
         {
             peers.send(.waiterNews, of: group, to: peer, in: .client) {
                 $0.append(varint: target.term)
-                _ = routes[group].takeNews(limit: batchBytes, now: instant, into: &$0)
+                _ = routes[group].blocked.takeNews(limit: batchBytes, now: instant, into: &$0)
             }
         }
         // Writes must not block reads: a read may be the SCRIPT KILL for the script that makes the leader refuse
@@ -225,7 +225,7 @@ extension Router {
                         FragmentHeader(command: large.number, offset: UInt64(piece.lowerBound)),
                         piece: large.command.span.extracting(piece), into: &$0)
                 }
-                routes[group].sent(piece, ofLarge: at, now: instant)
+                routes[group].largeCommands.advance(at, past: piece, now: instant)
             }
         }
     }

@@ -74,20 +74,11 @@ public struct Router: ~Copyable {
         }
     }
 
-    public mutating func takeSplitGroups() -> [GroupID] {
-        defer { splitGroups = [] }
-        return splitGroups
-    }
+    public mutating func takeSplitGroups() -> [GroupID] { exchange(&splitGroups, with: []) }
 
-    public mutating func takeRetiredGroups() -> [GroupID] {
-        defer { retiredGroups = [] }
-        return retiredGroups
-    }
+    public mutating func takeRetiredGroups() -> [GroupID] { exchange(&retiredGroups, with: []) }
 
-    public mutating func takeRequeued() -> [Requeued] {
-        defer { requeued = [] }
-        return requeued
-    }
+    public mutating func takeRequeued() -> [Requeued] { exchange(&requeued, with: []) }
 
     // MARK: Retries
 

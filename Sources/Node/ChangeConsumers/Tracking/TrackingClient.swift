@@ -180,8 +180,7 @@ public final class TrackingClient {
         reply.bulk("flags")
         reply.set(flags.count)
         for flag in flags { reply.bulk(flag) }
-        reply.bulk("redirect")
-        reply.integer(client?.options.redirect ?? -1)
+        reply.field("redirect", integer: client?.options.redirect ?? -1)
         reply.bulk("prefixes")
         reply.array(client?.options.prefixes.count ?? 0)
         for prefix in client?.options.prefixes ?? [] { reply.bulk(prefix.span) }

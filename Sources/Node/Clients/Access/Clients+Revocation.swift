@@ -101,7 +101,6 @@ extension Clients {
         dispatcher.gate.revoke(sessions[index].audited, &sessions[index].login, context)
         sessions[index].pipeline.closesAfterCommand = sessions[index].pipeline.changesSettings
         guard !sessions[index].pipeline.changesSettings else { return }
-        sessions[index].isClosing = true
-        sessions.markFlushing(index)
+        sessions.closeAfterFlush(index)
     }
 }

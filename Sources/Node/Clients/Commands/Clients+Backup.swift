@@ -13,10 +13,7 @@ extension Clients {
         _ index: Int, _ group: GroupID, _ spec: CommandSpec, _ router: inout Router,
         _ context: inout NodeContext
     ) -> NodeCommandStep? {
-        if let reason = sessions[index].pipeline.refusal {
-            sessions[index].pipeline.refusal = nil
-            return reply(index, reason, &context)
-        }
+        if let reason = takeRefusal(index) { return reply(index, reason, &context) }
         let size = PackedRequest([Array("DBSIZE".utf8)])
         router.routes[group].append(
             size.request, to: .followerReads, flags: sessions[index].flags, database: 0,

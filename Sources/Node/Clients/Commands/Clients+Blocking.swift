@@ -21,13 +21,15 @@ extension Clients {
     mutating func expireBlocked(
         _ group: GroupID, since limit: Instant, _ router: inout Router, _ context: inout NodeContext
     ) {
-        router.routes[group].expireWaits(
-            timeout: router.replyTimeout(context), now: context.now.boot)
-        while let client = router.routes[group].giveUpWait(since: limit) {
-            timeOut(
-                client.session, client.ticket, of: group,
-                Self.isRead(client.command) ? Self.downError : Self.uncertainError,
-                command: client.command, since: context.now.boot, &router, &context)
+        router.routes[group].blocked.expire(now: context.now.boot)
+        router.routes[group].blocked.repeatUnconfirmed(
+            since: context.now.boot - router.replyTimeout(context), now: context.now.boot)
+        while let client = router.routes[group].blocked.giveUp(since: limit) {
+            let item = CommandQueue.Item(
+                session: client.session, ticket: client.ticket, command: client.command,
+                queuedAt: context.now.boot)
+            let error = Self.isRead(client.command) ? Self.downError : Self.uncertainError
+            timeOut(item, of: group, error, &router, &context)
         }
     }
 
@@ -56,18 +58,16 @@ extension Clients {
     /// does not block for more.
     mutating func stopWaiting(_ index: Int, _ router: inout Router, _ context: inout NodeContext) {
         if sessions[index].pipeline.wait == .replicas {
-            sessions[index].isClosing = true
-            sessions.markFlushing(index)
+            sessions.closeAfterFlush(index)
             context.hasMoreWork = true
         }
         _ = endCoordinatedWait(index, .timeout, &router, &context)
         guard case .elements(let group, let number) = sessions[index].pipeline.wait else { return }
         if router.routes[group].blocked[number]?.hasWaited == true {
-            sessions[index].isClosing = true
-            sessions.markFlushing(index)
+            sessions.closeAfterFlush(index)
             context.hasMoreWork = true
         } else {
-            _ = router.routes[group].endWait(number, .timeout, now: context.now.boot)
+            _ = router.routes[group].blocked.end(number, .timeout, now: context.now.boot)
         }
     }
 
@@ -77,7 +77,7 @@ extension Clients {
         _ context: inout NodeContext
     ) {
         if case .elements(let group, let number) = sessions[index].pipeline.wait {
-            _ = router.routes[group].endWait(number, end, now: context.now.boot)
+            _ = router.routes[group].blocked.end(number, end, now: context.now.boot)
         } else if sessions[index].pipeline.wait == .coordinatedElements {
             _ = endCoordinatedWait(index, end, &router, &context)
         }
@@ -100,11 +100,10 @@ extension Clients {
         -> NodeCommandStep?
     {
         guard request.count <= 4 else {
-            return reply(index, &context) {
-                $0.error(
-                    "ERR unknown subcommand or wrong number of arguments for 'UNBLOCK'. Try CLIENT HELP."
-                )
-            }
+            return reply(
+                index,
+                "ERR unknown subcommand or wrong number of arguments for 'UNBLOCK'. Try CLIENT HELP.",
+                &context)
         }
         var end = BlockedClients.End.timeout
         if request.count == 4 {
@@ -112,20 +111,17 @@ extension Clients {
             case "timeout": break
             case "error": end = .unblocked
             default:
-                return reply(index, &context) {
-                    $0.error("ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR")
-                }
+                return reply(
+                    index, "ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR", &context)
             }
         }
         guard let id = request.integer(2) else {
-            return reply(index, &context) {
-                $0.error("ERR value is not an integer or out of range")
-            }
+            return reply(index, "ERR value is not an integer or out of range", &context)
         }
         var isUnblocked = false
         for other in sessions.openIndices where sessions[other].info.id == id {
             if case .elements(let group, let number) = sessions[other].pipeline.wait {
-                isUnblocked = router.routes[group].endWait(number, end, now: context.now.boot)
+                isUnblocked = router.routes[group].blocked.end(number, end, now: context.now.boot)
             } else if sessions[other].pipeline.job != nil {
                 isUnblocked = endCoordinatedWait(other, end, &router, &context)
             } else {

@@ -169,7 +169,7 @@ extension Clients {
         case "skip":
             if sessions[index].replyMode != .off { sessions[index].replyMode = .skipping }
         default:
-            return reply(index, &context) { $0.error("ERR syntax error") }
+            return reply(index, "ERR syntax error", &context)
         }
         return .done(.success)
     }
@@ -184,22 +184,19 @@ extension Clients {
         if request.count == 4, request.word(2) == "type" {
             type = ClientType(request.word(3))
             guard type != nil else {
-                let type = request.shown(3)
-                return reply(index, &context) {
-                    $0.error(text: "ERR Unknown client type '\(type)'")
-                }
+                return reply(index, "ERR Unknown client type '\(request.shown(3))'", &context)
             }
         } else if request.count > 3, request.word(2) == "id" {
             var ids: Set<Int64> = []
             for at in 3..<request.count {
                 guard let id = request.integer(at) else {
-                    return reply(index, &context) { $0.error("ERR Invalid client ID") }
+                    return reply(index, "ERR Invalid client ID", &context)
                 }
                 ids.insert(id)
             }
             wanted = ids
         } else if request.count != 2 {
-            return reply(index, &context) { $0.error("ERR syntax error") }
+            return reply(index, "ERR syntax error", &context)
         }
         var text = ""
         for other in sessions.openIndices where type?.includes(sessions[other]) ?? true {
@@ -244,60 +241,43 @@ extension Clients {
         var skipsMe = true
         /// MAXAGE, in seconds.
         var age: Int64?
-        var error: String?
 
-        init(_ request: NodeRequest, _ users: UserTable) {
-            var at = 2
-            while at < request.count {
-                guard at + 1 < request.count else {
-                    error = "ERR syntax error"
-                    return
-                }
+        /// Reads the options. Returns the error, if any.
+        mutating func parse(_ request: NodeRequest, _ users: UserTable) -> String? {
+            for at in stride(from: 2, to: request.count, by: 2) {
+                guard at + 1 < request.count else { return "ERR syntax error" }
                 let value = request.shown(at + 1)
                 switch request.word(at) {
                 case "id":
                     guard let id = request.integer(at + 1), id > 0 else {
-                        error = "ERR client-id should be greater than 0"
-                        return
+                        return "ERR client-id should be greater than 0"
                     }
                     self.id = id
                 case "maxage":
                     guard let age = request.integer(at + 1), age > 0 else {
-                        error =
-                            request.integer(at + 1) == nil
+                        return request.integer(at + 1) == nil
                             ? "ERR maxage is not an integer or out of range"
                             : "ERR maxage should be greater than 0"
-                        return
                     }
                     self.age = age
                 case "addr": address = value
                 case "laddr": localAddress = value
                 case "user":
                     user = users[request.arguments[at + 1]]?.name
-                    guard user != nil else {
-                        error = "ERR No such user '\(value)'"
-                        return
-                    }
+                    guard user != nil else { return "ERR No such user '\(value)'" }
                 case "type":
                     type = ClientType(value.asciiLowercased())
-                    guard type != nil else {
-                        error = "ERR Unknown client type '\(value)'"
-                        return
-                    }
+                    guard type != nil else { return "ERR Unknown client type '\(value)'" }
                 case "skipme":
                     switch value.asciiLowercased() {
                     case "yes": skipsMe = true
                     case "no": skipsMe = false
-                    default:
-                        error = "ERR syntax error"
-                        return
+                    default: return "ERR syntax error"
                     }
-                default:
-                    error = "ERR syntax error"
-                    return
+                default: return "ERR syntax error"
                 }
-                at += 2
             }
+            return nil
         }
     }
 
@@ -310,13 +290,15 @@ extension Clients {
                 let victim = sessions.openIndices.first(where: {
                     sessions[$0].info.address == address
                 })
-            else { return reply(index, &context) { $0.error("ERR No such client") } }
+            else { return reply(index, "ERR No such client", &context) }
             let step = reply(index, &context) { $0.ok() }
             cutOff(victim, by: index)
             return step
         }
-        let filter = KillFilter(request, context.access.users)
-        if let error = filter.error { return reply(index, &context) { $0.error(text: error) } }
+        var filter = KillFilter()
+        if let error = filter.parse(request, context.access.users) {
+            return reply(index, error, &context)
+        }
         let victims = sessions.openIndices.filter { other in
             if filter.skipsMe && other == index { return false }
             if let type = filter.type, !type.includes(sessions[other]) { return false }
@@ -344,8 +326,7 @@ extension Clients {
     /// more.
     private mutating func cutOff(_ victim: Int, by index: Int) {
         if victim != index { sessions[victim].output.removeAll(keepingCapacityUpTo: 0) }
-        sessions[victim].isClosing = true
-        sessions.markFlushing(victim)
+        sessions.closeAfterFlush(victim)
     }
 }
 

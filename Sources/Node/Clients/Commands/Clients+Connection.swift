@@ -103,12 +103,11 @@ extension Clients {
         var version: RESPVersion?
         if request.count > 1 {
             guard let number = request.integer(1) else {
-                return reply(index, &context) {
-                    $0.error("ERR Protocol version is not an integer or out of range")
-                }
+                return reply(
+                    index, "ERR Protocol version is not an integer or out of range", &context)
             }
             guard let known = UInt8(exactly: number).flatMap(RESPVersion.init(rawValue:)) else {
-                return reply(index, &context) { $0.error("NOPROTO unsupported protocol version") }
+                return reply(index, "NOPROTO unsupported protocol version", &context)
             }
             version = known
         }
@@ -123,15 +122,13 @@ extension Clients {
                 at += 3
             case "setname" where left >= 1:
                 guard ClientName.isValid(request.arguments[at + 1]) else {
-                    return reply(index, &context) { $0.error(text: ClientName.error) }
+                    return reply(index, ClientName.error, &context)
                 }
                 name = request.text(at + 1)
                 at += 2
             default:
                 let option = request.shown(at)
-                return reply(index, &context) {
-                    $0.error(text: "ERR Syntax error in HELLO option '\(option)'")
-                }
+                return reply(index, "ERR Syntax error in HELLO option '\(option)'", &context)
             }
         }
         if let login {
@@ -161,18 +158,12 @@ extension Clients {
         id: Int64, version: RESPVersion, mode: String, to reply: inout ReplyWriter
     ) {
         reply.map(7)
-        reply.bulk("server")
-        reply.bulk("redis")
-        reply.bulk("version")
-        reply.bulk(ServerVersion.redis)
-        reply.bulk("proto")
-        reply.integer(Int64(version.rawValue))
-        reply.bulk("id")
-        reply.integer(id)
-        reply.bulk("mode")
-        reply.bulk(mode)
-        reply.bulk("role")
-        reply.bulk("master")
+        reply.field("server", "redis")
+        reply.field("version", ServerVersion.redis)
+        reply.field("proto", integer: Int64(version.rawValue))
+        reply.field("id", integer: id)
+        reply.field("mode", mode)
+        reply.field("role", "master")
         reply.bulk("modules")
         reply.emptyArray()
     }

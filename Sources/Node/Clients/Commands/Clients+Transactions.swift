@@ -18,7 +18,7 @@ extension Clients {
         -> NodeCommandStep?
     {
         guard sessions[index].transaction == nil else {
-            return reply(index, &context) { $0.error("ERR MULTI calls can not be nested") }
+            return reply(index, "ERR MULTI calls can not be nested", &context)
         }
         sessions[index].transaction = TransactionQueue()
         return reply(index, &context) { $0.ok() }
@@ -29,7 +29,7 @@ extension Clients {
         -> NodeCommandStep?
     {
         guard sessions[index].transaction != nil else {
-            return reply(index, &context) { $0.error("ERR DISCARD without MULTI") }
+            return reply(index, "ERR DISCARD without MULTI", &context)
         }
         sessions[index].endTransaction()
         return reply(index, &context) { $0.ok() }
@@ -44,7 +44,7 @@ extension Clients {
         _ replicas: borrowing LocalReplicas, _ context: inout NodeContext
     ) -> NodeCommandStep? {
         guard let transaction = sessions[index].transaction else {
-            return reply(index, &context) { $0.error("ERR EXEC without MULTI") }
+            return reply(index, "ERR EXEC without MULTI", &context)
         }
         if let obstacle = check(index, transaction, isOnce: !once.isEmpty, &context) {
             return stop(index, at: obstacle, &context)
@@ -295,7 +295,7 @@ extension Clients {
         _ index: Int, _ command: SharedBytes, _ kind: CommandKind, _ flags: LoggedCommand.Flags,
         tableID: UInt16, group: GroupID, _ router: inout Router, _ context: borrowing NodeContext
     ) {
-        router.routes[group].addLargeCommand(
+        router.routes[group].largeCommands.add(
             command, kind, session: sessions[index].id,
             ticket: sessions[index].pipeline.order.next,
             flags: sessions[index].flags.union(flags),

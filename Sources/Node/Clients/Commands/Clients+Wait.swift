@@ -34,9 +34,7 @@ extension Clients {
             return reply(index, &context) { $0.error(ErrorText.notAnInteger) }
         }
         guard let timeout = request.integer(request.count - 1) else {
-            return reply(index, &context) {
-                $0.error("ERR timeout is not an integer or out of range")
-            }
+            return reply(index, "ERR timeout is not an integer or out of range", &context)
         }
         if let error = ErrorText.refusal(ofTimeout: timeout) {
             return reply(index, &context) { $0.error(error) }

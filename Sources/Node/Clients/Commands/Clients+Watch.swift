@@ -16,7 +16,7 @@ extension Clients {
         _ replicas: borrowing LocalReplicas, _ context: inout NodeContext
     ) -> NodeCommandStep? {
         guard sessions[index].transaction == nil else {
-            return reply(index, &context) { $0.error("ERR WATCH inside MULTI is not allowed") }
+            return reply(index, "ERR WATCH inside MULTI is not allowed", &context)
         }
         let packed = PackedRequest(request.arguments)
         if sessions[index].isInClusterMode,
@@ -29,11 +29,11 @@ extension Clients {
         let bytes = request.arguments.dropFirst().reduce(0) { $0 + $1.count + 1 }
         guard sessions[index].watched.byteCount + bytes <= EngineLimits.watchedBytesMax else {
             sessions[index].watched.isBroken = true
-            return reply(index, &context) { $0.error("ERR too many watched keys") }
+            return reply(index, "ERR too many watched keys", &context)
         }
         guard let parts = Self.parts(ofWatch: request.arguments) else {
             sessions[index].watched.isBroken = true
-            return reply(index, &context) { $0.error("ERR the key is too long to be watched") }
+            return reply(index, "ERR the key is too long to be watched", &context)
         }
         sessions[index].watched.parts = parts.dropFirst().reversed()
         let groups = Set(request.arguments.dropFirst().map { group(ofKey: $0, context) })

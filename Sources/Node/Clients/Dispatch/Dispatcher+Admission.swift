@@ -52,12 +52,11 @@ extension Dispatcher {
         -> Step?
     {
         if session.subscriptions != nil, session.resp == .two, !Self.isForSubscribers(spec) {
-            return replyInPlace(&session, spec, isRejection: true, &context) {
-                $0.error(
-                    text:
-                        "ERR Can't execute '\(spec.name)': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context"
-                )
-            }
+            return reject(
+                &session, spec,
+                text:
+                    "ERR Can't execute '\(spec.name)': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context",
+                &context)
         }
         if pause.isActive || context.configuration.importMode || session.migration.importID != nil,
             let step = restrictByPauseOrImport(&session, spec, &context)
@@ -144,8 +143,6 @@ extension Dispatcher {
         else {
             return nil
         }
-        return replyInPlace(&session, spec, isRejection: true, &context) {
-            $0.error(text: refusal.error)
-        }
+        return reject(&session, spec, text: refusal.error, &context)
     }
 }

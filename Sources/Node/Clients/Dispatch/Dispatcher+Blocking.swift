@@ -22,7 +22,7 @@ extension Dispatcher {
         }
         let timeout = Self.timeout(of: request, spec)
         session.pipeline.blockedIn = request.copied
-        let number = router.routes[group].block(
+        let number = router.routes[group].blocked.add(
             request, flags: session.flags, database: session.database, session: session.id,
             ticket: session.pipeline.nextTicket, command: UInt16(spec.id),
             timeout: timeout, now: context.now.boot)
@@ -30,7 +30,7 @@ extension Dispatcher {
         session.pipeline.beginWait(for: group, number)
         // The client has already half-closed, so a disconnect would go unnoticed: do not block.
         if session.input.hasEnded {
-            _ = router.routes[group].endWait(number, .timeout, now: context.now.boot)
+            _ = router.routes[group].blocked.end(number, .timeout, now: context.now.boot)
         }
         return .done
     }

@@ -23,9 +23,7 @@ extension Dispatcher {
             return .done
         }
         guard request.argumentBytes <= context.capacity.memory.largeCommandBytes else {
-            return replyInPlace(&session, spec, isRejection: true, &context) {
-                $0.error(AllocationBudget.error)
-            }
+            return reject(&session, spec, AllocationBudget.error, &context)
         }
         var waitsUntil: Instant?
         if spec.mayWait(request) {
@@ -72,7 +70,7 @@ extension Session {
     /// The queue item that represents the session's next command at the coordinator.
     func nextItem(_ command: UInt16, now: ClockReading) -> CommandQueue.Item {
         CommandQueue.Item(
-            session: id, ticket: pipeline.nextTicket, encodedBytes: 0, command: command,
+            session: id, ticket: pipeline.nextTicket, command: command,
             queuedAt: now.boot)
     }
 }

@@ -91,9 +91,7 @@ extension Dispatcher {
         _ context: inout NodeContext
     ) -> Step {
         if context.isLoading {
-            return replyInPlace(&session, spec, isRejection: true, &context) {
-                $0.error(Self.loadingError)
-            }
+            return reject(&session, spec, Self.loadingError, &context)
         }
         guard let reason = whyNotReady(replicas, context) else {
             return replyInPlace(&session, spec, &context) { $0.ok() }

@@ -36,9 +36,8 @@ extension Dispatcher {
             return refuse(&session, spec, OnceCall.inTransaction, &context)
         }
         guard OnceCall.mayCarry(carried) else {
-            return replyInPlace(&session, spec, isRejection: true, &context) {
-                $0.error(text: "ERR SKEIN.ONCE cannot carry '\(carried.name)'")
-            }
+            return reject(
+                &session, spec, text: "ERR SKEIN.ONCE cannot carry '\(carried.name)'", &context)
         }
         return executeKeyed(
             &session, request, spec, keysOf: command, carried, mayRead: false, &router, &reads,

@@ -47,9 +47,7 @@ extension Dispatcher {
         guard session.leaseMark == nil else { return .wait }
         if session.pipeline.wait == .nothing {
             context.diagnostics.count(.overloadRefusals)
-            return replyInPlace(&session, spec, isRejection: true, &context) {
-                $0.error(Self.overloadError)
-            }
+            return reject(&session, spec, Self.overloadError, &context)
         }
         guard session.pipeline.refusedBehind < context.limits.sessionInFlight,
             session.mayRefuseBehind
@@ -68,15 +66,7 @@ extension Session {
     var mayPipeline: Bool { replyMode == .on || replyMode == .off }
 
     /// Whether commands may be refused behind those in flight.
-    var mayRefuseBehind: Bool {
-        guard replyMode == .on else { return false }
-        switch pipeline.wait {
-        case .replies: return true
-        case .nothing, .gather, .replicas, .largeCommand, .transaction, .subscription, .elements,
-            .coordinatedElements:
-            return false
-        }
-    }
+    var mayRefuseBehind: Bool { replyMode == .on && pipeline.wait == .replies }
 
     /// Writes the errors for the refused commands, once all earlier replies are written.
     mutating func rejectRefused() {

@@ -104,10 +104,7 @@ extension Dispatcher {
             before: router.routes[group].writes.next, flags: session.flags,
             database: session.database)
         router.routes[group].addPlacedRead(
-            number,
-            CommandQueue.Item(
-                session: session.id, ticket: session.pipeline.nextTicket, encodedBytes: 0,
-                command: UInt16(spec.id), queuedAt: context.now.boot))
+            number, session.nextItem(UInt16(spec.id), now: context.now))
         context.diagnostics.commands.step(spec.id)
         session.pipeline.begin(.writes, group)
         return .done

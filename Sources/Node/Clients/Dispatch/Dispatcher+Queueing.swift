@@ -160,7 +160,19 @@ extension Dispatcher {
         {
             return refuseOverload(&session, spec, &context)
         }
-        return enqueueRead(&session, request, spec, group: group, queue, &router, &context)
+        guard router.routes[group].byteCount < context.limits.queueBytes else {
+            return blocked(&session, context)
+        }
+        if queue == .followerReads { context.diagnostics.count(.followerReads) }
+        let read = router.routes[group].append(
+            request, to: queue, flags: flags(of: session, for: spec), database: session.database,
+            session: session.id, ticket: session.pipeline.nextTicket,
+            after: session.pipeline.inProgress.last(in: queue, of: group), command: UInt16(spec.id),
+            now: context.now.boot)
+        context.diagnostics.commands.step(spec.id)
+        session.pipeline.begin(queue, group)
+        session.pipeline.inProgress.queued(read, for: group)
+        return .done
     }
 
     /// Executes a read under the leader's lease and appends its reply to the session's output. The
@@ -202,25 +214,6 @@ extension Dispatcher {
         read.script == nil ? session.flags : session.flags.union(scriptFlags(of: session))
     }
 
-    private mutating func enqueueRead(
-        _ session: inout Session, _ request: Request, _ spec: CommandSpec, group: GroupID,
-        _ queue: OriginQueue, _ router: inout Router, _ context: inout NodeContext
-    ) -> Step {
-        guard router.routes[group].byteCount < context.limits.queueBytes else {
-            return blocked(&session, context)
-        }
-        if queue == .followerReads { context.diagnostics.count(.followerReads) }
-        let read = router.routes[group].append(
-            request, to: queue, flags: flags(of: session, for: spec), database: session.database,
-            session: session.id, ticket: session.pipeline.nextTicket,
-            after: session.pipeline.inProgress.last(in: queue, of: group), command: UInt16(spec.id),
-            now: context.now.boot)
-        context.diagnostics.commands.step(spec.id)
-        session.pipeline.begin(queue, group)
-        session.pipeline.inProgress.queued(read, for: group)
-        return .done
-    }
-
     // MARK: Writes
 
     mutating func queueWrite(
@@ -248,9 +241,7 @@ extension Dispatcher {
             case .admitted: break
             case .mustWait: return blocked(&session, context)
             case .refused:
-                return replyInPlace(&session, spec, isRejection: true, &context) {
-                    $0.error(AllocationBudget.error)
-                }
+                return reject(&session, spec, AllocationBudget.error, &context)
             }
             session.pipeline.beginLargeCommand(to: group)
             session.pipeline.sendsScript = runsScript
@@ -293,7 +284,7 @@ extension Dispatcher {
         rest.append(input.readable.extracting(consumed..<input.count))
         input.truncate(to: consumed)
         swap(&input, &rest)
-        router.routes[group].addLargeCommand(
+        router.routes[group].largeCommands.add(
             SharedBytes(rest), command == CommandTable.onceID ? .once : .command,
             session: session.id, ticket: session.pipeline.order.next,
             flags: session.pipeline.sendsScript

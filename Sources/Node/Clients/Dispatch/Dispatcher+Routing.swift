@@ -20,9 +20,7 @@ extension Dispatcher {
             return replyWhetherReady(&session, spec, reads.replicas, &context)
         }
         if context.isLoading, !spec.flags.contains(.loading) {
-            return replyInPlace(&session, spec, isRejection: true, &context) {
-                $0.error(Self.loadingError)
-            }
+            return reject(&session, spec, Self.loadingError, &context)
         }
         switch spec.scope {
         case .keyed: break
@@ -95,9 +93,7 @@ extension Dispatcher {
                     context.configuration.crossSlot
                         && router.group(of: command, carried, context) == nil ? nil : group
             case .refused(let text):
-                return replyInPlace(&session, spec, isRejection: true, &context) {
-                    $0.error(text: text)
-                }
+                return reject(&session, spec, text: text, &context)
             }
         } else {
             owner = router.group(of: command, carried, context)
@@ -153,9 +149,7 @@ extension Dispatcher {
             return beginCoordinated(&session, request, spec, &router, &context)
         }
         if let script = router.busyScript(in: group, reads.replicas, context) {
-            return replyInPlace(&session, spec, isRejection: true, &context) {
-                $0.error(script.busyError)
-            }
+            return reject(&session, spec, script.busyError, &context)
         }
         if spec.mayWait(request) {
             return waitForElements(&session, request, spec, group: group, &router, &context)

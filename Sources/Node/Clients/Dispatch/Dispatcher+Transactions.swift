@@ -33,9 +33,7 @@ extension Dispatcher {
             let refusal = session.refusal(ofQueueing: request, spec, router, replicas, context)
         {
             transaction.isSpoiled = true
-            return replyInPlace(&session, spec, isRejection: true, &context) {
-                $0.error(text: refusal)
-            }
+            return reject(&session, spec, text: refusal, &context)
         }
         if let error = busyError(router, replicas, context), !spec.flags.contains(.allowBusy) {
             return refuse(&session, spec, error, &context)
@@ -105,11 +103,10 @@ extension Dispatcher {
     func refuseExec(_ session: inout Session, _ spec: CommandSpec, _ context: inout NodeContext)
         -> Step
     {
-        let step = replyInPlace(&session, spec, isRejection: true, &context) {
-            $0.error(
-                "EXECABORT Transaction discarded because of: wrong number of arguments for 'exec' command"
-            )
-        }
+        let step = reject(
+            &session, spec,
+            "EXECABORT Transaction discarded because of: wrong number of arguments for 'exec' command",
+            &context)
         if case .done = step { session.endTransaction() }
         return step
     }
@@ -118,8 +115,7 @@ extension Dispatcher {
     func countTransaction(
         _ session: inout Session, _ reply: Span<UInt8>, _ context: inout NodeContext
     ) {
-        var commands: [UInt16] = []
-        swap(&commands, &session.pipeline.executing)
+        let commands = exchange(&session.pipeline.executing, with: [])
         var elements = ReplyElements(of: reply)
         for command in commands {
             guard let element = elements.next() else { return }

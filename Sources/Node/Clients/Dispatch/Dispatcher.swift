@@ -232,9 +232,23 @@ struct Dispatcher: ~Copyable {
         _ session: inout Session, _ spec: CommandSpec, _ error: StaticString,
         _ context: inout NodeContext
     ) -> Step {
-        let step = replyInPlace(&session, spec, isRejection: true, &context) { $0.error(error) }
+        let step = reject(&session, spec, error, &context)
         if case .done = step { session.transaction?.isSpoiled = true }
         return step
+    }
+
+    /// Replies with an error, and counts the command as rejected.
+    func reject(
+        _ session: inout Session, _ spec: CommandSpec, _ error: StaticString,
+        _ context: inout NodeContext
+    ) -> Step {
+        replyInPlace(&session, spec, isRejection: true, &context) { $0.error(error) }
+    }
+
+    func reject(
+        _ session: inout Session, _ spec: CommandSpec, text: String, _ context: inout NodeContext
+    ) -> Step {
+        replyInPlace(&session, spec, isRejection: true, &context) { $0.error(text: text) }
     }
 
     static let execID = CommandTable.all.first { $0.name.description == "exec" }!.id

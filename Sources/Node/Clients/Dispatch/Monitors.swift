@@ -60,11 +60,7 @@ extension Dispatcher {
     mutating func show(
         _ transaction: TransactionQueue, of session: inout Session, _ context: borrowing NodeContext
     ) {
-        for position in transaction.commands.indices where transaction.refusals[position] == nil {
-            transaction.withRequest(at: position) { request, _ in
-                show(request, of: &session, context)
-            }
-        }
+        transaction.forEachRequest { request, _ in show(request, of: &session, context) }
     }
 
 }

@@ -107,7 +107,7 @@ extension Clients {
         -> NodeCommandStep?
     {
         if case .watch = command { sessions[index].watched.isBroken = true }
-        return reply(index, &context) { $0.error(text: error) }
+        return reply(index, error, &context)
     }
 
     /// The group that handles a SCAN cursor. SCAN visits the slots, and so the groups, in order. Any group can reject
@@ -244,18 +244,13 @@ extension Clients {
         _ context: borrowing NodeContext
     ) {
         let packed = PackedRequest(arguments)
-        let request = packed.request
-        let database = sessions[index].database
-        let session = sessions[index].id
         // It is the session's only command in flight, or a part of it.
         let ticket = sessions[index].pipeline.order.next
         let number = router.routes[group].append(
-            request, to: isWrite ? .writes : .reads, kind,
-            flags: sessions[index].flags.union(flags), database: database,
-            slotsEnd: router.slotsEnd(for: kind, in: group, context), session: session,
-            ticket: ticket,
-            command: command,
-            now: context.now.boot)
+            packed.request, to: isWrite ? .writes : .reads, kind,
+            flags: sessions[index].flags.union(flags), database: sessions[index].database,
+            slotsEnd: router.slotsEnd(for: kind, in: group, context), session: sessions[index].id,
+            ticket: ticket, command: command, now: context.now.boot)
         if sessions[index].pipeline.gather == nil {
             sessions[index].pipeline.inProgress.queued(number, for: group)
         }

@@ -129,9 +129,6 @@ public struct Pipeline: ~Copyable {
         wait = .gather
     }
 
-    /// A group's part of the reply has arrived, or an error in its place.
-    mutating func gathered(_ part: [UInt8], of group: GroupID) { gather?.add(part, of: group) }
-
     /// The gathered command, once all parts have arrived.
     mutating func takeGathered() -> Gather? {
         guard let gather, gather.remaining == 0 else { return nil }
@@ -184,9 +181,6 @@ public struct Pipeline: ~Copyable {
             wait == .replies || wait == .transaction, "a large command that was not in progress")
         wait = .largeCommand(group)
     }
-
-    /// Records that a group's slots differed from this node's map, so its part must be retried.
-    mutating func gatheredElsewhere(_ group: GroupID) { gather?.staleGroups.append(group) }
 
     /// All fragments of the large command are applied. From now on it is a write like any other.
     mutating func largeCommandQueued(as write: UInt64) {

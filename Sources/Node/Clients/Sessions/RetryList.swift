@@ -19,10 +19,7 @@ struct RetryList {
 
     /// Removes and returns the sessions due for a retry. The caller re-adds any that must keep waiting.
     mutating func takeDue(now: Instant) -> [SessionID] {
-        guard deadline <= now else { return [] }
-        var due: [SessionID] = []
-        swap(&due, &sessions)
-        return due
+        deadline <= now ? exchange(&sessions, with: []) : []
     }
 
     /// For checks of invariants.

@@ -86,6 +86,12 @@ public struct SessionTable: ~Copyable {
         flushing.append(slots[index].id)
     }
 
+    /// Ends the connection once its output is written.
+    mutating func closeAfterFlush(_ index: Int) {
+        slots[index].isClosing = true
+        markFlushing(index)
+    }
+
     func checkInvariants() {
         var (open, isReadyCount, isFlushingCount) = (0, 0, 0)
         for index in 0..<slots.count where !slots[index].isGone {

@@ -166,8 +166,7 @@ public final class TransactionQueue {
         invariant(
             ownCommands.keys.allSatisfy(commands.indices.contains),
             "the node answers a command that was not queued")
-        var bytes = 0
-        for command in commands { bytes += command.count }
+        let bytes = commands.reduce(0) { $0 + $1.count }
         invariant(bytes == byteCount, "queued commands hold \(bytes) bytes, not \(byteCount)")
     }
 }

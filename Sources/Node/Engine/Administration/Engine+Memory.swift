@@ -81,10 +81,7 @@ private struct MemoryReport {
             ("fragmentation", Self.share(resident, total)),
         ]
         reply.map(numbers.count + shares.count)
-        for (name, value) in numbers {
-            reply.bulk(name)
-            reply.integer(Int64(value))
-        }
+        for (name, value) in numbers { reply.field(name, integer: Int64(value)) }
         for (name, value) in shares {
             reply.bulk(name)
             reply.double(value)

@@ -21,9 +21,8 @@ extension Engine {
     ) -> NodeCommandStep? {
         switch command {
         case .get:
-            var writer = ReplyWriter(version: clients.sessions[index].resp)
-            writeConfiguration(matching: (2..<request.count).map { request.text($0) }, to: &writer)
-            return reply(index) { $0.raw(writer.bytes.readable) }
+            let values = context.configuration.get((2..<request.count).map { request.text($0) })
+            return reply(index) { $0.map(values) }
         case .set:
             return setConfiguration(index, request)
         case .resetStatistics:
@@ -37,15 +36,6 @@ extension Engine {
                     "SET <directive> <value> [<directive> <value> ...]", "RESETSTAT", "REWRITE",
                 ])
             }
-        }
-    }
-
-    func writeConfiguration(matching patterns: [String], to writer: inout ReplyWriter) {
-        let pairs = context.configuration.get(patterns)
-        writer.map(pairs.count)
-        for pair in pairs {
-            writer.bulk(pair.name)
-            writer.bulk(pair.value)
         }
     }
 

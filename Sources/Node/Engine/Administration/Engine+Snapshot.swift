@@ -101,10 +101,7 @@ extension Engine {
         ]
         return reply(index) { writer in
             writer.map(fields.count)
-            for (name, value) in fields {
-                writer.bulk(name)
-                writer.integer(Int64(value))
-            }
+            for (name, value) in fields { writer.field(name, integer: Int64(value)) }
         }
     }
 

@@ -58,13 +58,10 @@ enum CommandLogReplies {
         guard hasPhases else { return }
         let phases = entry.phases
         reply.map(4)
-        for (name, time) in [
-            ("queue", phases.queue), ("sync", phases.sync), ("replication", phases.replication),
-            ("apply", phases.apply),
-        ] {
-            reply.bulk(name)
-            reply.integer(time.nanoseconds / 1000)
-        }
+        reply.field("queue", integer: phases.queue.nanoseconds / 1000)
+        reply.field("sync", integer: phases.sync.nanoseconds / 1000)
+        reply.field("replication", integer: phases.replication.nanoseconds / 1000)
+        reply.field("apply", integer: phases.apply.nanoseconds / 1000)
     }
 
     private static let slowHelp = [
@@ -140,8 +137,7 @@ enum CommandLogReplies {
             let buckets = counts.indices.filter { counts[$0] > ($0 == 0 ? 0 : counts[$0 - 1]) }
             reply.bulk(spec.name)
             reply.map(2)
-            reply.bulk("calls")
-            reply.integer(Int64(histograms[spec.id].count))
+            reply.field("calls", integer: Int64(histograms[spec.id].count))
             reply.bulk("histogram_usec")
             reply.map(buckets.count)
             for bucket in buckets {

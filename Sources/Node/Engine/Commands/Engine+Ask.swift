@@ -3,6 +3,7 @@ internal import Bytes
 internal import Clients
 internal import Cluster
 internal import Commands
+internal import Configuration
 internal import Membership
 internal import NodeCore
 internal import RESP
@@ -105,7 +106,7 @@ extension Engine {
             writer.verbatim(Array(text.utf8).span)
         case .commandLog(let command):
             CommandLogReplies.write(command, request, &context.diagnostics.commandLog, to: &writer)
-        case .config(.get): writeConfiguration(matching: Array(words.dropFirst()), to: &writer)
+        case .config(.get): writer.map(context.configuration.get(Array(words.dropFirst())))
         case .config(.set):
             if let error = setOwnDirectives(Array(words.dropFirst())) {
                 writer.error(text: error)

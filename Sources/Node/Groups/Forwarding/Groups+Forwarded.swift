@@ -23,8 +23,7 @@ extension Groups {
         guard replicas.contains(group) else {
             guard kind == .forward || kind == .forwardRead else { return }
             let header = try ForwardHeader(from: &whole)
-            return sendForwardRefused(
-                to: peer, group: group, term: header.term, stream: header.stream, &peers, context)
+            return refuse(header, of: peer, &peers, context)
         }
         var reader = ByteReader(body)
         _ = try reader.readVarint()
@@ -63,8 +62,7 @@ extension Groups {
         _ context: borrowing NodeContext
     ) throws(DecodeError) {
         let message = try RaftMessage.decode(&reader)
-        let rest = reader.remaining
-        let records = try reader.readBytes(rest)
+        let records = try reader.readBytes(reader.remaining)
         try replicas[group].receive(message, records: records, from: peer, context.moment)
     }
 
@@ -78,39 +76,47 @@ extension Groups {
         let header = try ForwardHeader(from: &reader)
         let group = GroupID(header.group)
         guard replicas[group].leads(in: header.term) else {
-            sendForwardRefused(
-                to: peer, group: group, term: header.term, stream: header.stream, &peers, context)
-            return
+            return refuse(header, of: peer, &peers, context)
         }
         var version: UInt32 = 1
         var hasScripts = false
         let run = try checkedRun(
             &reader, from: peer, isRead: false, needing: &version, hasScripts: &hasScripts, peers)
-        let boot = peers.origin(of: peer)?.boot ?? 0
-        switch replicas[group].inbound.judge(header, from: peer, boot: boot, isRead: false) {
-        case .ignore: return
-        case .gap:
-            sendForwardRefused(
-                to: peer, group: group, term: header.term, stream: header.stream, &peers, context)
-            return
-        case .take: beginStream(header, .reply, to: peer, &peers)
-        }
+        guard continuesStream(header, of: peer, isRead: false, &peers, context) else { return }
         if version > context.cluster.clusterVersion || outrunsSnapshot(group, context)
             || awaitsMemory(context)
             || !addProposal(group, run: run, hasScripts: hasScripts, &peers, context)
         {
             replicas[group].inbound.spoil(peer, isRead: false)
-            sendForwardRefused(
-                to: peer, group: group, term: header.term, stream: header.stream, &peers, context)
+            refuse(header, of: peer, &peers, context)
         }
     }
 
-    /// On a new stream, the origin resends every command for which it has no complete reply. Large replies that are
-    /// still queued would arrive twice.
-    private func beginStream(
-        _ header: ForwardHeader, _ kind: PeerFrameKind, to peer: NodeID, _ peers: inout Peers
+    /// Whether a frame is the next of the peer's stream. A frame behind a gap is refused.
+    private mutating func continuesStream(
+        _ header: ForwardHeader, of peer: NodeID, isRead: Bool, _ peers: inout Peers,
+        _ context: borrowing NodeContext
+    ) -> Bool {
+        let group = GroupID(header.group)
+        let boot = peers.origin(of: peer)?.boot ?? 0
+        let verdict = replicas[group].inbound.judge(header, from: peer, boot: boot, isRead: isRead)
+        if verdict == .gap { refuse(header, of: peer, &peers, context) }
+        guard verdict == .take else { return false }
+        // On a new stream, the origin resends every command for which it has no complete reply. Large replies that are
+        // still queued would arrive twice.
+        if header.position == 0 {
+            peers.dropLongReplies(isRead ? .readReply : .reply, of: group, to: peer)
+        }
+        return true
+    }
+
+    private func refuse(
+        _ header: ForwardHeader, of peer: NodeID, _ peers: inout Peers,
+        _ context: borrowing NodeContext
     ) {
-        if header.position == 0 { peers.dropLongReplies(kind, of: GroupID(header.group), to: peer) }
+        sendForwardRefused(
+            to: peer, group: GroupID(header.group), term: header.term, stream: header.stream,
+            &peers, context)
     }
 
     /// Reads the rest of a forward frame as a run of the peer's own commands and checks all of it:
@@ -187,28 +193,16 @@ extension Groups {
         guard replicas[group].leads(in: header.term),
             replicas[group].reader.backlogBytes < EngineLimits.readBacklogBytesMax
         else {
-            sendForwardRefused(
-                to: peer, group: group, term: header.term, stream: header.stream, &peers, context)
-            return
+            return refuse(header, of: peer, &peers, context)
         }
         var version: UInt32 = 1
         var hasScripts = false
         let run = try checkedRun(
             &reader, from: peer, isRead: true, needing: &version, hasScripts: &hasScripts, peers)
-        let boot = peers.origin(of: peer)?.boot ?? 0
-        switch replicas[group].inbound.judge(header, from: peer, boot: boot, isRead: true) {
-        case .ignore: return
-        case .gap:
-            sendForwardRefused(
-                to: peer, group: group, term: header.term, stream: header.stream, &peers, context)
-            return
-        case .take: beginStream(header, .readReply, to: peer, &peers)
-        }
+        guard continuesStream(header, of: peer, isRead: true, &peers, context) else { return }
         guard version <= context.cluster.clusterVersion else {
             replicas[group].inbound.spoil(peer, isRead: true)
-            sendForwardRefused(
-                to: peer, group: group, term: header.term, stream: header.stream, &peers, context)
-            return
+            return refuse(header, of: peer, &peers, context)
         }
         if !replicas[group].reader.hasBacklog,
             replicas[group].canReadByLease(now: context.now.boot, liveness: context.liveness),
@@ -304,9 +298,8 @@ extension Groups {
         else {
             return
         }
-        let rest = reader.remaining
         try replicas[group].receive(
-            news: try reader.readBytes(rest), from: sender,
+            news: try reader.readBytes(reader.remaining), from: sender,
             refusing: context.growthRefusal(in: group), now: context.now.boot)
     }
 

@@ -32,10 +32,7 @@ struct FreedMemory {
     mutating func purge() { isDue = true }
 
     /// Whether the host is to return memory now.
-    mutating func takeDue() -> Bool {
-        defer { isDue = false }
-        return isDue
-    }
+    mutating func takeDue() -> Bool { exchange(&isDue, with: false) }
 
     func checkInvariants() {
         invariant(!returnsAtEnd || hasGarbage, "memory is still to be returned without garbage")

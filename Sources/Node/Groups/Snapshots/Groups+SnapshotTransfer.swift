@@ -227,16 +227,15 @@ extension Groups {
         let group = GroupID(piece.header.group)
         // While the replica asks for votes it knows no leader. The term is enough: only its leader sends snapshots, and
         // the leader would mistake a dropped piece for a slow one.
-        guard replicas.contains(group), let id = self.id(of: piece.header),
-            replicas[group].core.leader ?? peer == peer,
+        let id = id(of: piece.header)
+        guard replicas.contains(group), replicas[group].core.leader ?? peer == peer,
             replicas[group].core.term == piece.header.leaderTerm
         else { return }
         guard !splits.needLog(of: group) || replicas[group].lacksState else {
-            return tell(
-                .failed, id, leaderTerm: piece.header.leaderTerm, group: group, to: peer, &peers)
+            return tell(.failed, id, leaderTerm: piece.header.leaderTerm, to: peer, &peers)
         }
         if !replicas[group].lacksState, replicas[group].core.commit >= id.index {
-            tellInstalled(id, leaderTerm: piece.header.leaderTerm, group: group, to: peer, &peers)
+            tellInstalled(id, leaderTerm: piece.header.leaderTerm, to: peer, &peers)
             return
         }
         // The snapshot is already durable here and being loaded.
@@ -249,9 +248,7 @@ extension Groups {
             // Offset 0 means that the leader has restarted the transfer: tell it where to continue. Other pieces were
             // sent before the restart, or after a piece that the host dropped.
             guard piece.offset == 0 else { return }
-            tell(
-                .wants, id, leaderTerm: piece.header.leaderTerm, group: group, to: peer,
-                offset: have, &peers)
+            tell(.wants, id, leaderTerm: piece.header.leaderTerm, to: peer, offset: have, &peers)
             return
         }
         snapshots.take(piece.bytes, of: id, at: piece.offset)
@@ -264,8 +261,7 @@ extension Groups {
         else { return }
         let isBehind = snapshots.received(id, upTo: offset)
         tell(
-            isBehind ? .rewinds : .wants, id, leaderTerm: receiving.leaderTerm, group: group,
-            to: receiving.from,
+            isBehind ? .rewinds : .wants, id, leaderTerm: receiving.leaderTerm, to: receiving.from,
             offset: offset, &peers)
     }
 
@@ -277,8 +273,7 @@ extension Groups {
         else { return }
         snapshots.endReceiving(group)
         context.log(.warning, "snapshot-receive-failed id=\(id) reason=\"\(reason)\"")
-        tell(
-            .failed, id, leaderTerm: receiving.leaderTerm, group: group, to: receiving.from, &peers)
+        tell(.failed, id, leaderTerm: receiving.leaderTerm, to: receiving.from, &peers)
     }
 
     /// Installs a snapshot from the leader, which is now complete and durable, as this replica's
@@ -302,18 +297,17 @@ extension Groups {
             snapshots.dropUnread(group)
             beginLoading(StoredSnapshot(summary), into: group, isAtStart: false, &peers, &context)
         }
-        tellInstalled(
-            id, leaderTerm: receiving.leaderTerm, group: group, to: receiving.from, &peers)
+        tellInstalled(id, leaderTerm: receiving.leaderTerm, to: receiving.from, &peers)
     }
 
     /// Tells the leader that the snapshot is installed, even if it was not needed. The leader
     /// continues after the last entry committed here.
     private func tellInstalled(
-        _ id: SnapshotID, leaderTerm: Term, group: GroupID, to peer: NodeID, _ peers: inout Peers
+        _ id: SnapshotID, leaderTerm: Term, to peer: NodeID, _ peers: inout Peers
     ) {
         tell(
-            .installed, id, leaderTerm: leaderTerm, group: group, to: peer,
-            offset: Int(replicas[group].core.commit), &peers)
+            .installed, id, leaderTerm: leaderTerm, to: peer,
+            offset: Int(replicas[id.group].core.commit), &peers)
     }
 
     /// Handles a snapshot file that turned out to be damaged while it was received or read.
@@ -336,18 +330,16 @@ extension Groups {
         replicas.contains(id.group) ? id.group : nil
     }
 
-    private func id(of header: SnapshotFrameHeader) -> SnapshotID? {
-        let group = GroupID(header.group)
-        guard replicas.contains(group) else { return nil }
-        return SnapshotID(group: group, index: header.index, term: header.term)
+    private func id(of header: SnapshotFrameHeader) -> SnapshotID {
+        SnapshotID(group: GroupID(header.group), index: header.index, term: header.term)
     }
 
     private func tell(
-        _ status: SnapshotProgressFrame.Status, _ id: SnapshotID, leaderTerm: Term, group: GroupID,
-        to peer: NodeID, offset: Int = 0, _ peers: inout Peers
+        _ status: SnapshotProgressFrame.Status, _ id: SnapshotID, leaderTerm: Term, to peer: NodeID,
+        offset: Int = 0, _ peers: inout Peers
     ) {
         let header = SnapshotFrameHeader(
-            group: group.raw, leaderTerm: leaderTerm, index: id.index, term: id.term)
+            group: id.group.raw, leaderTerm: leaderTerm, index: id.index, term: id.term)
         peers.send(.snapshotProgress, to: peer) {
             SnapshotProgressFrame(header, status, offset: UInt64(offset)).encode(into: &$0)
         }

@@ -396,9 +396,7 @@ extension Groups {
     /// The slowest follower in the group that holds the log's oldest part. Nil if none lags, or if this node does not
     /// lead that group.
     public var slowestFollower: NodeID? {
-        guard let holder = wal.oldestHolder,
-            let group = replicas.ids.first(where: { $0 == holder })
-        else { return nil }
+        guard let group = wal.oldestHolder, replicas.contains(group) else { return nil }
         let followers = replicas[group].core.followers
         guard let last = followers.min(by: { $0.match < $1.match }),
             last.match < replicas[group].core.commit

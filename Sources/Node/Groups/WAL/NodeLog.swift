@@ -40,7 +40,7 @@ public struct NodeLog: ~Copyable {
     mutating func write(_ record: NodeRecord) { record.write(to: &writer) }
 
     /// Forces an fsync of the open batch, regardless of `appendfsync`.
-    mutating func requireSync() { writer.requireSync() }
+    public mutating func requireSync() { writer.requireSync() }
 
     /// Writes a record for a group's consensus core.
     mutating func write(
@@ -155,24 +155,17 @@ public struct NodeLog: ~Copyable {
 
     /// A new group's log begins after the entry that split it off.
     mutating func begin(_ group: GroupID, after index: LogIndex, term: Term) {
-        begin(group, after: index, of: term, hardState: term, vote: nil)
-    }
-
-    private mutating func begin(
-        _ group: GroupID, after index: LogIndex, of indexTerm: Term, hardState term: Term,
-        vote: NodeID?
-    ) {
-        writer.hardState(group: group, term: term, vote: vote)
-        writer.start(group: group, after: index, term: indexTerm, keepingRest: false)
+        writer.hardState(group: group, term: term, vote: nil)
+        writer.start(group: group, after: index, term: term, keepingRest: false)
     }
 
     /// The node no longer takes part in a group: its entries no longer pin any segment.
     mutating func release(_ group: GroupID, _ departure: Departure) {
         forgetReads(of: group)
         tickets.forget(group)
-        begin(
-            group, after: departure.index, of: departure.indexTerm, hardState: departure.term,
-            vote: departure.vote)
+        writer.hardState(group: group, term: departure.term, vote: departure.vote)
+        writer.start(
+            group: group, after: departure.index, term: departure.indexTerm, keepingRest: false)
     }
 
     // MARK: For the host

@@ -72,16 +72,21 @@ public struct Rates {
     public mutating func restart() { (commands, input, output) = (0, 0, 0) }
 
     private static func kilobytes(_ bytes: Int, _ elapsed: Double) -> String {
-        let hundredths = Int(Double(max(0, bytes)) / elapsed / 1024 * 100)
-        return "\(hundredths / 100).\(hundredths % 100 < 10 ? "0" : "")\(hundredths % 100)"
+        IntegerText.fixedPoint(Int(Double(max(0, bytes)) / elapsed / 1024 * 100), places: 2)
     }
 }
 
 extension IntegerText {
     /// Formats microseconds as seconds with six decimals.
     public static func seconds(_ microseconds: Int64) -> String {
-        let fraction = String(microseconds % 1_000_000)
+        fixedPoint(Int(microseconds), places: 6)
+    }
+
+    /// A number whose last `places` digits are its fraction: 1205 with two places is "12.05".
+    public static func fixedPoint(_ scaled: Int, places: Int) -> String {
+        let scale = repeatElement(10, count: places).reduce(1, *)
+        let fraction = String(scaled % scale)
         return
-            "\(microseconds / 1_000_000).\(String(repeating: "0", count: 6 - fraction.count))\(fraction)"
+            "\(scaled / scale).\(String(repeating: "0", count: places - fraction.count))\(fraction)"
     }
 }

@@ -166,8 +166,7 @@ public enum NodeRecord: Equatable, Sendable {
             }
             self = .bootstrap(admitted)
         case 4:
-            let rest = reader.remaining
-            self = .bound(try reader.readBytes(rest).copied)
+            self = .bound(try reader.readBytes(reader.remaining).copied)
         case 5:
             let count: UInt64 = try reader.read()
             self = .stopped(count, processes: try Self.processes(from: &reader, upTo: count))
@@ -185,8 +184,7 @@ public enum NodeRecord: Equatable, Sendable {
             self = .lineage(clusters)
         case 8:
             let group: UInt32 = try reader.read()
-            let rest = reader.remaining
-            self = .members(group: group, try reader.readBytes(rest).copied)
+            self = .members(group: group, try reader.readBytes(reader.remaining).copied)
         case 9:
             guard let reason = Expulsion(rawValue: try reader.read()) else {
                 throw .invalid("expulsion")

@@ -1,8 +1,8 @@
 public import Bytes
 internal import DequeModule
 public import NodeCore
-internal import RESP
-internal import Replication
+public import RESP
+public import Replication
 
 /// This node's clients that wait in blocking commands for keys of one group.
 ///
@@ -77,7 +77,7 @@ public struct BlockedClients: ~Copyable {
     // MARK: Waiting
 
     /// Begins a wait and returns its number.
-    mutating func add(
+    public mutating func add(
         _ request: Request, flags: LoggedCommand.Flags, database: Int, session: SessionID,
         ticket: UInt32, command: UInt16, timeout: Interval?, now: Instant
     ) -> UInt64 {
@@ -94,7 +94,7 @@ public struct BlockedClients: ~Copyable {
     }
 
     /// Begins a wait, or resumes one whose keys have moved here from another group. Returns its number.
-    mutating func add(_ client: Client, now: Instant) -> UInt64 {
+    public mutating func add(_ client: Client, now: Instant) -> UInt64 {
         last += 1
         clients[last] = client
         clients[last]?.end = nil
@@ -140,7 +140,7 @@ public struct BlockedClients: ~Copyable {
     ///
     /// - Parameter command: the rewritten command; empty if unchanged. For example, `$` in an XREAD is resolved to an
     ///   id, which the next leader must know too.
-    mutating func noteWaiting(_ number: UInt64, _ command: Span<UInt8>) {
+    public mutating func noteWaiting(_ number: UInt64, _ command: Span<UInt8>) {
         guard let client = clients[number] else { return }
         if !command.isEmpty {
             byteCount += command.count - client.bytes.count
@@ -153,7 +153,7 @@ public struct BlockedClients: ~Copyable {
     // MARK: Ends
 
     /// Ends a wait. Returns false if the wait is unknown or already ending.
-    mutating func end(_ number: UInt64, _ end: End, now: Instant) -> Bool {
+    public mutating func end(_ number: UInt64, _ end: End, now: Instant) -> Bool {
         guard let client = clients[number], client.end == nil else { return false }
         clients[number]?.end = end
         forgetDeadline(of: client, number)
@@ -164,7 +164,7 @@ public struct BlockedClients: ~Copyable {
     }
 
     /// The client is gone, and nobody waits for the reply.
-    mutating func abandon(_ number: UInt64) {
+    public mutating func abandon(_ number: UInt64) {
         if respond(number) != nil { news.append((.isGone, number)) }
     }
 
@@ -176,19 +176,19 @@ public struct BlockedClients: ~Copyable {
     }
 
     /// Ends the waits that have timed out.
-    mutating func expire(now: Instant) {
+    public mutating func expire(now: Instant) {
         while let first = deadlines.first, first.at <= now {
             _ = end(first.number, .timeout, now: now)
         }
     }
 
     /// Ends all waits, because the group is leaving this node.
-    mutating func endAll(now: Instant) {
+    public mutating func endAll(now: Instant) {
         for number in clients.keys.sorted() { _ = end(number, .timeout, now: now) }
     }
 
     /// Gives up on a wait that was ended at `limit` or earlier, if no leader has confirmed its end.
-    mutating func giveUp(since limit: Instant) -> Client? {
+    public mutating func giveUp(since limit: Instant) -> Client? {
         while let first = ending.first {
             if clients[first.number] != nil {
                 guard first.since <= limit else { return nil }
@@ -202,7 +202,7 @@ public struct BlockedClients: ~Copyable {
     }
 
     /// Retransmits news from `limit` or earlier that the leader has not confirmed.
-    mutating func repeatUnconfirmed(since limit: Instant, now: Instant) {
+    public mutating func repeatUnconfirmed(since limit: Instant, now: Instant) {
         while let first = unconfirmed.first, first.since <= limit {
             unconfirmed.removeFirst()
             guard let client = clients[first.number], client.end != nil || !client.hasWaited else {

@@ -20,14 +20,13 @@ extension CommandQueue {
         public internal(set) var queuedAt: Instant
 
         public init(
-            session: SessionID, ticket: UInt32, encodedBytes: UInt32, command: UInt16,
-            hasReply: Bool = false, behind: UInt32 = 0, queuedAt: Instant
+            session: SessionID, ticket: UInt32, encodedBytes: UInt32 = 0, command: UInt16,
+            behind: UInt32 = 0, queuedAt: Instant
         ) {
             self.session = session
             self.ticket = ticket
             self.encodedBytes = encodedBytes
             self.command = command
-            self.hasReply = hasReply
             self.behind = behind
             self.queuedAt = queuedAt
         }

@@ -3,7 +3,7 @@ public import NodeCore
 public import Replication
 
 /// The large commands of this node for one group whose fragments are still being sent, oldest first.
-struct LargeCommands {
+public struct LargeCommands {
     /// In ascending order of number.
     private var commands: [LargeCommand] = []
     /// Commands whose references are queued, with each reference's sequence number. They are kept because their keys
@@ -45,7 +45,7 @@ struct LargeCommands {
         return isStuck
     }
 
-    mutating func add(
+    public mutating func add(
         _ command: SharedBytes, _ kind: CommandKind, session: SessionID, ticket: UInt32,
         flags: LoggedCommand.Flags, database: Int, slotsEnd: UInt16 = 0, tableID: UInt16,
         limits: NodeLimits, now: Instant
@@ -87,7 +87,7 @@ struct LargeCommands {
     }
 
     /// Removes and returns the command that `write` refers to.
-    mutating func take(_ write: UInt64) -> LargeCommand? {
+    public mutating func take(_ write: UInt64) -> LargeCommand? {
         guard let at = queued.firstIndex(where: { $0.write == write }) else { return nil }
         return queued.remove(at: at).command
     }

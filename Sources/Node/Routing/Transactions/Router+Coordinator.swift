@@ -137,9 +137,7 @@ extension Router {
                 into: &reply)
         }
         var replies: [(item: CommandQueue.Item, reply: [UInt8])] = []
-        let effects = coordinator.outbox
-        coordinator.outbox = []
-        for effect in effects {
+        for effect in exchange(&coordinator.outbox, with: []) {
             switch effect {
             case .step(let bytes, let group, let round, let locks):
                 if let refusal = refusal(
@@ -169,7 +167,7 @@ extension Router {
                     command: CommandStatistics.none, now: context.now.boot)
             case .peek(let command, let group, let round, let database):
                 let packed = PackedRequest(command)
-                let number = routes[group].block(
+                let number = routes[group].blocked.add(
                     packed.request, flags: [.peeks, .hasWaited], database: database,
                     session: SessionID(round: round),
                     ticket: 0, command: CommandStatistics.none, timeout: nil, now: context.now.boot)
@@ -177,7 +175,7 @@ extension Router {
             case .endPeeks(let round):
                 for (group, number) in coordinated.peeks.removeValue(forKey: round) ?? []
                 where routes.contains(group) {
-                    routes[group].abandonWait(number)
+                    routes[group].blocked.abandon(number)
                 }
             case .reply(let reply, let job): replies.append((endJob(job, context), reply))
             case .log(let lines, let group): context.log(lines, ofScriptsIn: group)
@@ -228,7 +226,7 @@ extension Router {
             bytes.count
                 > (locks ? context.limits.inlineCommandBytes : EngineLimits.inlineCommandBytesMax)
         else { return append(step: bytes, to: .writes, of: group, round: round, context) }
-        routes[group].addLargeCommand(
+        routes[group].largeCommands.add(
             LargeCommand.encode([bytes]), .step, session: SessionID(round: round), ticket: 0,
             flags: [], database: 0, tableID: CommandStatistics.none, limits: context.limits,
             now: context.now.boot)

@@ -206,14 +206,8 @@ enum ClusterReport {
         reply.array(lines.count)
         for line in lines {
             reply.map(line.texts.count + line.numbers.count)
-            for (name, value) in line.texts {
-                reply.bulk(name)
-                reply.bulk(value)
-            }
-            for (name, value) in line.numbers {
-                reply.bulk(name)
-                reply.integer(Int64(value))
-            }
+            for (name, value) in line.texts { reply.field(name, value) }
+            for (name, value) in line.numbers { reply.field(name, integer: Int64(value)) }
         }
     }
 }

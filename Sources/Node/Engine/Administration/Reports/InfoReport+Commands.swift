@@ -1,6 +1,7 @@
 internal import Bytes
 internal import Commands
 internal import NodeCore
+internal import RESP
 
 /// INFO commandstats, errorstats and latencystats, in the format of redis-server 7.0.
 /// `CommandStatistics` explains the numbers.
@@ -40,11 +41,8 @@ extension InfoReport {
     }
 
     /// Formats a non-negative number with 2 or 3 decimals.
-    private static func decimal(_ value: Double, _ places: Int) -> String {
+    static func decimal(_ value: Double, _ places: Int) -> String {
         let scale = places == 2 ? 100 : 1000
-        let scaled = Int((value * Double(scale)).rounded())
-        let fraction = String(scaled % scale)
-        return
-            "\(scaled / scale).\(String(repeating: "0", count: places - fraction.count))\(fraction)"
+        return IntegerText.fixedPoint(Int((value * Double(scale)).rounded()), places: places)
     }
 }

@@ -3,6 +3,7 @@ internal import Commands
 internal import Groups
 internal import NodeCore
 internal import Peers
+internal import RESP
 internal import Raft
 internal import Replication
 internal import Tiering
@@ -52,9 +53,7 @@ extension InfoReport {
 
     private static func line(_ name: String, _ times: LatencyHistogram) -> String {
         let counts = zip(powers, times.counts(below: powers)).map { power, count in
-            let fraction = String((1 << power) % 1000)
-            let zeros = String(repeating: "0", count: 3 - fraction.count)
-            return ",\((1 << power) / 1000).\(zeros)\(fraction)=\(count)"
+            ",\(IntegerText.fixedPoint(1 << power, places: 3))=\(count)"
         }
         return "\(name):count=\(times.count),sum=\(UInt64(times.sum / 1000))\(counts.joined())"
     }

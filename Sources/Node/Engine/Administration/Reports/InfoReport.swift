@@ -10,6 +10,7 @@ internal import NodeCore
 internal import PeerProtocol
 internal import Peers
 internal import PubSub
+internal import RESP
 internal import Raft
 internal import Replication
 internal import Routing
@@ -441,9 +442,7 @@ enum InfoReport {
 
     /// Formats a ratio as in Redis, with two decimals.
     private static func ratio(_ part: Int, _ whole: Int) -> String {
-        let hundredths = whole == 0 ? 0 : part * 100 / whole
-        let fraction = hundredths % 100
-        return "\(hundredths / 100).\(fraction < 10 ? "0" : "")\(fraction)"
+        IntegerText.fixedPoint(whole == 0 ? 0 : part * 100 / whole, places: 2)
     }
 
     /// Formats a human-readable size as in Redis, with two decimals.
@@ -456,8 +455,6 @@ enum InfoReport {
             unit += 1
         }
         if unit == 0 { return "\(bytes)B" }
-        let hundredths = Int((value * 100).rounded())
-        let fraction = hundredths % 100
-        return "\(hundredths / 100).\(fraction < 10 ? "0" : "")\(fraction)\(units[unit])"
+        return decimal(value, 2) + units[unit]
     }
 }
