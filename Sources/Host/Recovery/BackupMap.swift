@@ -1,6 +1,5 @@
 internal import Bytes
 internal import Cluster
-internal import Raft
 
 /// The cluster map in a backup.
 public struct BackupMap: Sendable {

@@ -1,7 +1,6 @@
 internal import Bytes
 internal import Cluster
 internal import NodeCore
-internal import PeerProtocol
 internal import Raft
 internal import Replication
 public import Snapshot

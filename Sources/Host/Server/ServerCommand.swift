@@ -4,7 +4,6 @@ internal import CSkein
 internal import Cluster
 internal import Commands
 internal import Configuration
-internal import Engine
 internal import Glibc
 internal import Logging
 internal import NodeCore

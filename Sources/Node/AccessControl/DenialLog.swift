@@ -3,7 +3,6 @@ internal import Bytes
 internal import DequeModule
 internal import NodeCore
 internal import RESP
-internal import Raft
 
 /// ACL LOG: the latest refusals of this node's clients, newest first.
 struct DenialLog {

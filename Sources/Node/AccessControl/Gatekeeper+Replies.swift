@@ -1,7 +1,6 @@
 public import Access
 internal import Bytes
 public import Commands
-internal import Configuration
 internal import Cryptography
 public import NodeCore
 public import RESP

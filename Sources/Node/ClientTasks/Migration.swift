@@ -4,7 +4,6 @@ internal import Commands
 public import NodeCore
 public import RESP
 internal import Raft
-internal import Store
 
 /// `MIGRATE host port key|"" db timeout [COPY] [REPLACE] [AUTH password | AUTH2 user password] [KEYS key ...]`
 ///

@@ -5,7 +5,6 @@ internal import Configuration
 public import NodeCore
 public import PeerProtocol
 internal import PubSub
-internal import RESP
 public import Raft
 public import Replication
 public import Routing

@@ -2,7 +2,6 @@ internal import Bytes
 internal import Commands
 internal import Configuration
 public import NodeCore
-internal import PeerProtocol
 internal import RESP
 public import Raft
 internal import Replication

@@ -1,11 +1,7 @@
-internal import Bytes
-internal import Cluster
 public import Commands
-internal import Configuration
 public import NodeCore
 public import RESP
 public import Raft
-internal import Replication
 
 /// The replies to SENTINEL and ROLE.
 extension SentinelView {

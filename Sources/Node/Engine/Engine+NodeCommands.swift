@@ -1,15 +1,11 @@
-internal import AccessControl
 internal import Bytes
 internal import Clients
-internal import Cluster
 internal import Commands
 internal import Configuration
 internal import Groups
-internal import Membership
 internal import NodeCore
 internal import PubSub
 internal import RESP
-internal import Raft
 
 /// Dispatches commands about the connection, the node or all groups to the part that owns them. They are rare, so their
 /// requests are copied, and they may access the whole engine.

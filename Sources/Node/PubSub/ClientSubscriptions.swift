@@ -1,7 +1,6 @@
 public import Bytes
 public import Commands
 public import NodeCore
-internal import Store
 
 /// What a client is subscribed to.
 public final class ClientSubscriptions {

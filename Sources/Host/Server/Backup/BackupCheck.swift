@@ -1,5 +1,3 @@
-internal import Bytes
-internal import Engine
 internal import Raft
 public import Recovery
 internal import Snapshot

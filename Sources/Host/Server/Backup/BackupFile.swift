@@ -1,5 +1,4 @@
 internal import Bytes
-internal import Engine
 internal import Glibc
 internal import Recovery
 internal import Snapshot

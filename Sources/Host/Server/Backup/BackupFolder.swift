@@ -1,7 +1,5 @@
 internal import Bytes
-internal import Engine
 internal import Glibc
-internal import Snapshot
 
 /// A directory of backups, one folder for each, named after its start time:
 ///

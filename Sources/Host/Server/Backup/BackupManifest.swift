@@ -1,5 +1,4 @@
 internal import Bytes
-internal import Engine
 internal import Raft
 public import Snapshot
 

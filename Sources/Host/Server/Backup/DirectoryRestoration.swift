@@ -1,12 +1,9 @@
 internal import Bytes
 internal import Configuration
-internal import Engine
-internal import Glibc
 internal import Raft
 internal import Recovery
 internal import Snapshot
 internal import Tiering
-internal import WAL
 
 /// Creates the data directory of a new cluster's first node from a backup: for `skein restore`.
 ///

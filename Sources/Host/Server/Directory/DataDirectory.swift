@@ -1,7 +1,5 @@
-internal import Bytes
 internal import Glibc
 internal import UV
-internal import WAL
 
 /// A failed system call on a file.
 public struct FileError: Error, Equatable, Sendable, CustomStringConvertible {

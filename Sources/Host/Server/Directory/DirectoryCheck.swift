@@ -1,5 +1,3 @@
-internal import Engine
-internal import Glibc
 internal import Raft
 internal import Recovery
 internal import Snapshot

@@ -1,4 +1,3 @@
-internal import Engine
 internal import Recovery
 internal import Snapshot
 internal import WAL

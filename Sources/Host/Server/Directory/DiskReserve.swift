@@ -1,4 +1,3 @@
-internal import Bytes
 internal import CSkein
 internal import Glibc
 internal import UV

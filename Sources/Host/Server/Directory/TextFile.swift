@@ -1,4 +1,3 @@
-internal import Bytes
 internal import Glibc
 
 /// Whether a text is a URL, scp's `HOST:/PATH` or rclone's `REMOTE:BUCKET/PATH`. The file system would take `s3://bucket` for a folder named `s3:`.

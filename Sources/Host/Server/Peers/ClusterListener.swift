@@ -1,5 +1,3 @@
-internal import Bytes
-internal import Engine
 internal import NodeCore
 internal import UV
 

@@ -1,5 +1,4 @@
 internal import CCommit
-internal import Engine
 internal import NodeCore
 
 /// The version of this build, and its commit if the build script passed one.

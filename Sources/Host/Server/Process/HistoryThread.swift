@@ -1,6 +1,5 @@
 internal import Glibc
 internal import Logging
-internal import Tiering
 internal import UV
 
 /// Does the disk work behind events and metrics, so that the loop never waits for it. It writes the `HistoryFile`, and once a

@@ -1,5 +1,4 @@
 internal import Bytes
-internal import Logging
 
 /// Limits the log lines of each topic (`LogLine.topic`) and counts the omitted ones, so that a flood of similar events
 /// neither fills the disk, nor slows the loop, nor hides other events.

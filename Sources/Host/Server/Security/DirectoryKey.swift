@@ -2,7 +2,6 @@ internal import Bytes
 internal import Cryptography
 internal import Glibc
 internal import UV
-internal import WAL
 
 /// The random key from which the keys of a directory's files are derived. It is stored in the directory, wrapped by a key of
 /// `encryption-key-file` (envelope encryption). So a rotation rewrites two small files, and the old key can be destroyed at once.

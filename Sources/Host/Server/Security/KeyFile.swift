@@ -1,5 +1,4 @@
 internal import Cryptography
-internal import Glibc
 internal import UV
 
 /// A file of 256-bit keys, one per line as 64 hexadecimal digits: `cluster-secret-file` and `encryption-key-file`. The first

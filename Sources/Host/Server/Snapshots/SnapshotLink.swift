@@ -1,4 +1,3 @@
-internal import Bytes
 internal import Snapshot
 internal import UV
 

@@ -1,4 +1,3 @@
-internal import Bytes
 internal import CSkein
 public import Snapshot
 public import UV

@@ -1,6 +1,5 @@
 internal import Bytes
 internal import Configuration
-internal import Glibc
 internal import UV
 internal import WAL
 

@@ -1,6 +1,5 @@
 public import Bytes
 public import Configuration
-internal import Glibc
 public import UV
 public import WAL
 

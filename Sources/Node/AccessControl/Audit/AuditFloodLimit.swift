@@ -1,6 +1,5 @@
 internal import Access
 internal import Bytes
-internal import Raft
 
 /// Bounds the audit lines that anybody can cause without a login. Within a period, the first few events of each kind and
 /// source get a line each. The others are counted, and the counts are reported at growing intervals.

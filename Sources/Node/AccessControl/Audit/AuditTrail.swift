@@ -4,7 +4,6 @@ public import Commands
 internal import Configuration
 public import NodeCore
 public import RESP
-internal import Raft
 
 /// Composes the lines of the audit log: docs/security.md describes them.
 public struct AuditTrail {

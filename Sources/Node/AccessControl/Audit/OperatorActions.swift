@@ -1,4 +1,3 @@
-internal import Bytes
 public import Commands
 public import NodeCore
 internal import RESP

@@ -6,7 +6,6 @@ public import NodeCore
 internal import PubSub
 public import RESP
 internal import Replication
-internal import Store
 
 /// Client-side caching: which of this node's clients may have cached which keys, and their invalidations.
 ///

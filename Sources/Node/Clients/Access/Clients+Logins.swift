@@ -2,9 +2,7 @@ internal import Access
 internal import AccessControl
 public import Bytes
 public import Commands
-internal import Configuration
 internal import Cryptography
-internal import DequeModule
 public import NodeCore
 public import RESP
 

@@ -1,9 +1,7 @@
 internal import Access
 internal import AccessControl
-internal import Bytes
 internal import ChangeConsumers
 internal import Commands
-internal import Configuration
 public import NodeCore
 internal import PubSub
 public import Routing

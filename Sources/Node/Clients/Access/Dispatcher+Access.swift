@@ -1,9 +1,6 @@
 internal import Access
 internal import AccessControl
-internal import Bytes
 internal import Commands
-internal import Configuration
-internal import DequeModule
 internal import NodeCore
 internal import RESP
 

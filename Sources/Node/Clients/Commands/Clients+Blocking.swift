@@ -1,10 +1,8 @@
 internal import Bytes
-internal import Commands
 internal import Configuration
 public import NodeCore
 internal import RESP
 internal import Raft
-internal import Replication
 public import Routing
 
 /// Timeouts and cancellation of blocking commands: see `BlockedClients`.

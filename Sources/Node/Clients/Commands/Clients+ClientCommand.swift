@@ -4,7 +4,6 @@ internal import Bytes
 internal import ChangeConsumers
 internal import ClientTasks
 public import Commands
-internal import Configuration
 public import NodeCore
 internal import PubSub
 internal import RESP

@@ -1,9 +1,7 @@
-internal import Access
 internal import AccessControl
 internal import Bytes
 internal import ChangeConsumers
 internal import ClusterMode
-internal import Commands
 public import NodeCore
 internal import PubSub
 internal import RESP

@@ -3,7 +3,6 @@ internal import AccessControl
 public import Commands
 public import NodeCore
 internal import RESP
-internal import Raft
 internal import Replication
 public import Routing
 

@@ -1,4 +1,3 @@
-internal import Access
 internal import Bytes
 internal import Cluster
 internal import ClusterMode

@@ -3,7 +3,6 @@ internal import Commands
 internal import Configuration
 internal import NodeCore
 internal import RESP
-internal import Raft
 internal import Replication
 internal import Routing
 

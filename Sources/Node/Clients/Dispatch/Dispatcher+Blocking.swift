@@ -3,7 +3,6 @@ internal import Commands
 internal import NodeCore
 internal import RESP
 internal import Raft
-internal import Replication
 internal import Routing
 
 /// Where BLPOP and the other blocking commands begin. `BlockedClients` keeps them, and `Clients+Blocking` ends them early.

@@ -2,10 +2,8 @@ internal import AccessControl
 internal import Bytes
 internal import Cluster
 internal import Commands
-internal import Configuration
 internal import NodeCore
 internal import RESP
-internal import Raft
 internal import Replication
 internal import Routing
 

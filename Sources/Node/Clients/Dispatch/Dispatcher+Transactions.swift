@@ -1,12 +1,8 @@
-internal import AccessControl
-internal import Bytes
-internal import Cluster
 internal import ClusterMode
 internal import Commands
 internal import Configuration
 internal import NodeCore
 internal import RESP
-internal import Replication
 internal import Routing
 
 /// MULTI: queues a session's commands until EXEC.

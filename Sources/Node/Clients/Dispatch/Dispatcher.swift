@@ -1,15 +1,12 @@
 internal import AccessControl
 internal import Bytes
 internal import ChangeConsumers
-internal import ClusterMode
 internal import Commands
 internal import Configuration
 internal import NodeCore
-internal import PeerProtocol
 internal import PubSub
 internal import RESP
 internal import Raft
-internal import Replication
 internal import Routing
 
 /// Why the execution of a session's input stopped.

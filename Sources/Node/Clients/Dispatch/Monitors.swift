@@ -1,10 +1,8 @@
-internal import Access
 internal import Bytes
 internal import Commands
 internal import NodeCore
 internal import PubSub
 internal import RESP
-internal import Replication
 
 /// The MONITOR clients, which see the commands of this node's clients.
 struct Monitors {

@@ -1,7 +1,6 @@
 internal import Bytes
 internal import Clients
 internal import Commands
-internal import Configuration
 internal import Groups
 internal import Membership
 internal import NodeCore

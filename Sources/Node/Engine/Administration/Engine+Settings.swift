@@ -7,12 +7,7 @@ internal import Configuration
 internal import Groups
 internal import Membership
 internal import NodeCore
-internal import PeerProtocol
-internal import Peers
 internal import RESP
-internal import Raft
-internal import Replication
-internal import Store
 
 /// CONFIG and its subcommands.
 extension Engine {

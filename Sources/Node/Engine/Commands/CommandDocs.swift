@@ -1,5 +1,4 @@
 internal import Commands
-internal import NodeCore
 internal import RESP
 
 /// COMMAND DOCS, from which redis-cli makes its help and its hints.

@@ -1,6 +1,5 @@
 internal import Bytes
 internal import Cluster
-internal import Commands
 internal import Configuration
 public import NodeCore
 public import PeerProtocol

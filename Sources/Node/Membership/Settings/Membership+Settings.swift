@@ -6,7 +6,6 @@ public import NodeCore
 internal import PeerProtocol
 public import Peers
 internal import Raft
-internal import Replication
 
 /// The cluster-wide directives and the ACL users. They are part of the map, so every node keeps them durably, and gets them from
 /// the system group's log or from any peer. A node that adopts a new version sends the map to the peers that lack it, and then

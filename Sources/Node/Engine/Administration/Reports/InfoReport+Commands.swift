@@ -1,7 +1,6 @@
 internal import Bytes
 internal import Commands
 internal import NodeCore
-internal import RESP
 
 /// INFO commandstats, errorstats and latencystats, in the format of redis-server 7.0.
 /// `CommandStatistics` explains the numbers.

@@ -3,7 +3,6 @@ internal import Commands
 internal import Groups
 internal import NodeCore
 internal import Peers
-internal import RESP
 internal import Raft
 internal import Replication
 internal import Tiering

@@ -10,7 +10,6 @@ internal import NodeCore
 internal import PeerProtocol
 internal import Peers
 internal import PubSub
-internal import RESP
 internal import Raft
 internal import Replication
 internal import Routing
