@@ -4,12 +4,9 @@ internal import Store
 
 /// All commands, and the lookup of a request's command.
 ///
-/// To add a command, write its handler in the file of its family (`Families/Strings.swift` is the
-/// model) and its row in `Families/<Family>+Commands.swift`, with the facts that redis-server 7.0
-/// reports for `COMMAND INFO name`. Add the rows of a new family to `families` below. Nothing else
-/// is needed: routing, arity checks, COMMAND and its errors use the row. A command without keys also
-/// gets a case in `EveryGroupCommand`, or one in `NodeCommand` instead of a handler: the compiler
-/// then asks the engine for its reply.
+/// `docs/CONTRIBUTING.md` says how to add a command. Its row has the facts that redis-server reports
+/// for `COMMAND INFO name`. A command without keys also gets a case in `EveryGroupCommand`, or one in
+/// `NodeCommand` instead of a handler: the compiler then asks the engine for its reply.
 public enum CommandTable {
     /// All commands and subcommands; each container comes right before its subcommands.
     public static let all: [CommandSpec] = build(families.flatMap { $0 })

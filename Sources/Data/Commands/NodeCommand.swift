@@ -129,7 +129,7 @@ public enum NodeCommand: Sendable {
     }
 }
 
-/// The commands that every group executes for its own slots. `Engine.executeOnAllGroups` switches
+/// The commands that every group executes for its own slots. `Clients.executeOnAllGroups` switches
 /// over them without a default.
 public enum EveryGroupCommand: Sendable {
     case keys, scan, randomKey, size, range
