@@ -35,8 +35,7 @@ static inline EVP_PKEY *skein_public_key_from_fields(const char *type, OSSL_PARA
 static inline EVP_PKEY *skein_rsa_public_key(const uint8_t *modulus, long modulus_bytes, const uint8_t *exponent, long exponent_bytes) {
     BIGNUM *n = BN_bin2bn(modulus, (int)modulus_bytes, NULL), *e = BN_bin2bn(exponent, (int)exponent_bytes, NULL);
     OSSL_PARAM_BLD *fields = OSSL_PARAM_BLD_new();
-    // With an exponent of 1, anybody can sign.
-    int is_valid = n && e && fields && BN_num_bits(e) > 1 && OSSL_PARAM_BLD_push_BN(fields, OSSL_PKEY_PARAM_RSA_N, n) &&
+    int is_valid = n && e && fields && OSSL_PARAM_BLD_push_BN(fields, OSSL_PKEY_PARAM_RSA_N, n) &&
                    OSSL_PARAM_BLD_push_BN(fields, OSSL_PKEY_PARAM_RSA_E, e);
     EVP_PKEY *key = is_valid ? skein_public_key_from_fields("RSA", fields) : NULL;
     OSSL_PARAM_BLD_free(fields);

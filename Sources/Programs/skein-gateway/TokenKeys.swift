@@ -31,7 +31,7 @@ final class TokenKeys: @unchecked Sendable {
         switch algorithm {
         case "HS256", "HS384", "HS512": family = .hmac
         case "RS256", "RS384", "RS512": family = .rsa
-        case "PS256": family = .pss
+        case "PS256", "PS384", "PS512": family = .pss
         case "ES256": family = .ecdsa(curve: "P-256", bits: 256)
         case "ES384": family = .ecdsa(curve: "P-384", bits: 384)
         case "ES512": family = .ecdsa(curve: "P-521", bits: 521)
@@ -60,6 +60,9 @@ final class TokenKeys: @unchecked Sendable {
         }
     }
 
+    /// Whether no token can be valid.
+    var isEmpty: Bool { keys.isEmpty && secret.isEmpty }
+
     deinit { for each in keys { EVP_PKEY_free(each.key) } }
 
     private func key(from jwk: JSON) -> OpaquePointer? {
@@ -68,9 +71,13 @@ final class TokenKeys: @unchecked Sendable {
         case (.rsa, "RSA", _), (.pss, "RSA", _):
             let (modulus, exponent) = (field("n"), field("e"))
             return skein_rsa_public_key(modulus, modulus.count, exponent, exponent.count)
-        case (.ecdsa(let curve, _), "EC", let named) where named == curve:
-            // An uncompressed point, as in SEC 1.
-            let point = [4] + field("x") + field("y")
+        case (.ecdsa(let curve, let bits), "EC", let named) where named == curve:
+            // An uncompressed point, as in SEC 1. Some providers omit the coordinates' leading zeros.
+            var point: [UInt8] = [4]
+            for coordinate in [field("x"), field("y")] {
+                point += repeatElement(0, count: max(0, Int(bits + 7) / 8 - coordinate.count))
+                point += coordinate
+            }
             return skein_ec_public_key(curve, point, point.count)
         case (.eddsa, "OKP", "Ed25519"):
             let point = field("x")
@@ -87,11 +94,19 @@ final class TokenKeys: @unchecked Sendable {
             case .hmac: false
             case .rsa, .pss:
                 EVP_PKEY_is_a(key, "RSA") == 1 && EVP_PKEY_get_bits(key) >= Self.rsaBitsMin
-            case .ecdsa(_, let bits):
-                EVP_PKEY_is_a(key, "EC") == 1 && EVP_PKEY_get_bits(key) == bits
+            case .ecdsa(let curve, _): Self.curve(of: key) == EC_curve_nist2nid(curve)
             case .eddsa: EVP_PKEY_is_a(key, "ED25519") == 1
             }
-        if suits { keys.append((id, key)) } else { EVP_PKEY_free(key) }
+        let check = EVP_PKEY_CTX_new(key, nil)
+        defer { EVP_PKEY_CTX_free(check) }
+        // Some keys parse and let anybody sign, such as one for RSA with the exponent 1.
+        guard suits, let check, EVP_PKEY_public_check(check) == 1 else { return EVP_PKEY_free(key) }
+        keys.append((id, key))
+    }
+
+    private static func curve(of key: OpaquePointer) -> Int32? {
+        var name = [CChar](repeating: 0, count: 64)
+        return EVP_PKEY_get_group_name(key, &name, name.count, nil) == 1 ? OBJ_sn2nid(name) : nil
     }
 
     /// Whether the key with this id, or else the first key, has signed the message.

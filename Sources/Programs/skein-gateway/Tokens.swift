@@ -59,8 +59,14 @@ struct Tokens: Sendable {
         userClaim = options.jwtUserClaim
         let isSet = options.jwtKeyFile == nil
         keys = try WatchedFiles([path], logger) { [algorithm = self.algorithm] in
-            try TokenKeys(
+            let keys = try TokenKeys(
                 String(contentsOfFile: path, encoding: .utf8), isSet: isSet, algorithm: algorithm)
+            // Not an error, which would keep the previous keys although they were revoked.
+            if keys.isEmpty {
+                logger.warning(
+                    "jwt-no-usable-key", metadata: ["file": "\(path)", "algorithm": "\(algorithm)"])
+            }
+            return keys
         }
     }
 

@@ -13,6 +13,8 @@ from .. import SERVER
 from ..nodes import resident
 from .support import GONE, Client, run, same, trial, wait
 
+GATEWAY = os.path.join(os.path.dirname(SERVER), "skein-gateway")
+
 
 @trial
 def bodies_wait_for_the_login(site):
@@ -125,7 +127,8 @@ def tokens_of_each_algorithm(site):
         der = subprocess.check_output(["openssl", "pkey", "-pubout", "-outform", "der", "-in", key])
         if algorithm in curves:
             curve, size = curves[algorithm]
-            return {"kty": "EC", "crv": curve, "x": encode(der[-2 * size:-size]), "y": encode(der[-size:])}
+            # Without leading zeros, as some providers write them.
+            return {"kty": "EC", "crv": curve, "x": encode(der[-2 * size:-size].lstrip(b"\0")), "y": encode(der[-size:].lstrip(b"\0"))}
         if algorithm == "EdDSA":
             return {"kty": "OKP", "crv": "Ed25519", "x": encode(der[-32:])}
         return {"kty": "RSA", "n": encode(der[-261:-5]), "e": "AQAB"}
@@ -157,6 +160,24 @@ def tokens_with_a_key_set(site):
 
 
 @trial
+def unusable_token_keys(site):
+    def start(algorithm, option, text):
+        # On a taken port, so that it ends even if it accepts the key.
+        with socket.create_server(("127.0.0.1", 0)) as taken:
+            return run(GATEWAY, "--port", taken.getsockname()[1], "--jwt-issuer", "issuer", "--jwt-audience", "skein", "--jwt-algorithm", algorithm,
+                       option, site.file("key", text), code=None, env={"SKEIN_GATEWAY_TOKEN": "secret"})
+
+    _, public, jwk = rsa_key(site, "rsa")
+    der = subprocess.check_output(["openssl", "pkey", "-pubin", "-outform", "der", "-in", public])
+    exponent_one = "-----BEGIN PUBLIC KEY-----\n%s-----END PUBLIC KEY-----\n" % base64.encodebytes(der[:-3] + b"\0\0\1").decode()
+    other_curve = run("openssl", "pkey", "-pubout", stdin=run("openssl", "ecparam", "-genkey", "-noout", "-name", "secp256k1"))
+    for algorithm, key, is_refused in ("rs256", run("cat", public), False), ("rs256", exponent_one, True), ("es256", other_curve, True):
+        same("has no public key" in start(algorithm, "--jwt-key-file", key), is_refused, key)
+    for key, is_ignored in (jwk, False), ({**jwk, "e": "AQ"}, True):
+        same("jwt-no-usable-key" in start("rs256", "--jwt-jwks-file", json.dumps({"keys": [key]})), is_ignored, key)
+
+
+@trial
 def tokens_with_a_shared_secret(site):
     secret = "0123456789abcdef" * 2
     _, status = start_with_tokens(site, "http-jwt-algorithm hs256", "http-jwt-key-file " + site.file("key", secret + "\n"))
@@ -168,5 +189,5 @@ def taken_port_is_logged(site):
     with socket.create_server(("127.0.0.1", 0)) as taken:
         # The last line races with the exit.
         for _ in range(15):
-            output = run(os.path.join(os.path.dirname(SERVER), "skein-gateway"), "--port", taken.getsockname()[1], code=1)
+            output = run(GATEWAY, "--port", taken.getsockname()[1], code=1)
             assert "http-not-listening" in output, output
