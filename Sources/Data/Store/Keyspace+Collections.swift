@@ -57,6 +57,11 @@ extension Keyspace {
     mutating func store(
         _ place: CollectionPlace, at key: Span<UInt8>, in database: Int
     ) -> KeyHandle {
+        // No snapshot that has the value could be loaded.
+        invariant(
+            place.item.form != .composite
+                || extensions.valueType(of: place.item.compositeType.kind) != nil,
+            "\(place.item.compositeType.name) is not registered")
         let site = site(of: key, in: database)
         let item = core.put(key, at: site, headroom: 0, expiry: .remove, now: logTime) {
             place.move(to: $0, core, site)

@@ -21,6 +21,11 @@ public struct Extensions {
     fileprivate func position(of part: any StatePart.Type) -> Int? {
         parts.firstIndex { type(of: $0) == part }
     }
+
+    fileprivate func position(ofRegistered part: any StatePart.Type) -> Int {
+        guard let at = position(of: part) else { invariantFailed("\(part) is not registered") }
+        return at
+    }
 }
 
 extension Keyspace {
@@ -30,9 +35,12 @@ extension Keyspace {
     /// Adds the value types, and empty parts of the types, that the keyspace lacks.
     public mutating func register(_ added: Extensions) {
         for type in added.valueTypes {
-            invariant(ValueKind.composites.contains(type.kind.rawValue), "a kind without a tag")
+            invariant(
+                ValueKind.composites.contains(type.kind.rawValue),
+                "the kind of \(type.name) is not in \(ValueKind.composites)")
             if let known = extensions.valueType(of: type.kind) {
-                invariant(known.handle == type.handle, "two value types of one kind")
+                invariant(
+                    known.handle == type.handle, "\(known.name) and \(type.name) have one kind")
             } else {
                 core.state.extensions.valueTypes.append(type)
             }
@@ -44,7 +52,7 @@ extension Keyspace {
 
     /// A registered part. Changes happen in place.
     public subscript<Part: StatePart>(_: Part.Type) -> Part {
-        get { extensions.parts[extensions.position(of: Part.self)!] as! Part }
+        get { extensions.parts[extensions.position(ofRegistered: Part.self)] as! Part }
         _modify {
             var part = self[Part.self]
             // A second reference to its storage would force a copy.
@@ -56,9 +64,7 @@ extension Keyspace {
 
     /// Replaces the registered part of the same type.
     public mutating func replace(_ part: any StatePart) {
-        guard let at = extensions.position(of: type(of: part)) else {
-            invariantFailed("\(type(of: part)) is not registered")
-        }
+        let at = extensions.position(ofRegistered: type(of: part))
         core.state.extensions.parts[at] = part
     }
 }

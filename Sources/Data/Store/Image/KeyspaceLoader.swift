@@ -248,7 +248,7 @@ public struct KeyspaceLoader: ~Copyable {
         _ kind: ValueKind, _ reader: inout ByteReader, _ extensions: Extensions
     ) throws -> OpenItem {
         guard let type = extensions.valueType(of: kind) else {
-            throw ImageError.damaged(field: "tag")
+            throw ImageError.damaged(field: "value type, unknown to this version")
         }
         return try type.decodeHead(&reader)
     }

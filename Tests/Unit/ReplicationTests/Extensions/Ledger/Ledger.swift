@@ -76,6 +76,7 @@ extension Ledger: StatePart {
         }
     }
 
+    /// A real part keeps a counter, because this is read for every write.
     var byteCount: Int { pages.values.reduce(0) { $0 + $1.count } }
 
     func byteCount(inBlock block: Int) -> Int {
