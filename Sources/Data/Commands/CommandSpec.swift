@@ -15,7 +15,7 @@ public struct CommandSpec: Sendable {
     /// The number of arguments, including the name; a negative number is a minimum.
     public let arity: Int
     public let flags: CommandFlags
-    public let categories: CommandCategories
+    public private(set) var categories: CommandCategories
     public let tips: CommandTips
     public let scope: CommandScope
     /// The positions of the keys: at most two ranges.
@@ -34,17 +34,17 @@ public struct CommandSpec: Sendable {
     /// The subcommands' indices in `CommandTable.all`; empty for most commands.
     public internal(set) var subcommands = 0..<0
 
+    /// - Parameter categories: the ACL categories besides those that the flags imply.
     public init(
-        _ name: StaticString, arity: Int, _ flags: CommandFlags, _ categories: CommandCategories,
-        scope: CommandScope = .keyed, keys: KeySpecs = .none, crossGroup: CrossGroupKind? = nil,
-        tips: CommandTips = [],
-        since: UInt32 = 1, script: ScriptCommand? = nil, isLogged: Bool = false,
-        _ handler: CommandHandler? = nil
+        _ name: StaticString, arity: Int, _ flags: CommandFlags,
+        _ categories: CommandCategories = [], scope: CommandScope = .keyed, keys: KeySpecs = .none,
+        crossGroup: CrossGroupKind? = nil, tips: CommandTips = [], since: UInt32 = 1,
+        script: ScriptCommand? = nil, isLogged: Bool = false, _ handler: CommandHandler? = nil
     ) {
         self.name = name
         self.arity = arity
         self.flags = flags
-        self.categories = categories
+        self.categories = categories.addingImplied(by: flags)
         self.tips = tips
         self.scope = scope
         self.keys = keys
@@ -53,6 +53,23 @@ public struct CommandSpec: Sendable {
         self.script = script
         isWrite = script != nil || isLogged || flags.contains(.write)
         self.handler = handler
+    }
+
+    /// A command that exists only through its subcommands.
+    static func container(_ name: StaticString) -> CommandSpec {
+        CommandSpec(name, arity: -2, [], scope: .container)
+    }
+
+    /// A HELP subcommand that the client's node serves.
+    static func help(_ name: StaticString, _ command: NodeCommand) -> CommandSpec {
+        CommandSpec(name, arity: 2, [.loading, .stale], scope: .node(command))
+    }
+
+    /// The same command outside these categories, even if its flags imply them.
+    func excluded(from categories: CommandCategories) -> CommandSpec {
+        var spec = self
+        spec.categories.subtract(categories)
+        return spec
     }
 
     /// The position of the first key; 0 if there is none or it depends on the arguments.
@@ -220,6 +237,18 @@ public struct CommandCategories: OptionSet, Sendable {
         "hyperloglog", "geo", "stream", "pubsub", "admin", "fast", "slow", "blocking", "dangerous",
         "connection", "transaction", "scripting",
     ]
+
+    /// These categories and the ones that follow from a command's flags.
+    fileprivate func addingImplied(by flags: CommandFlags) -> CommandCategories {
+        var all = union(flags.contains(.fast) ? .fast : .slow)
+        if flags.contains(.write) { all.formUnion(.write) }
+        // Permission to read is no permission to run scripts.
+        if flags.contains(.readonly), !contains(.scripting) { all.formUnion(.read) }
+        if flags.contains(.admin) { all.formUnion([.admin, .dangerous]) }
+        if flags.contains(.pubsub) { all.formUnion(.pubsub) }
+        if flags.contains(.blocking) { all.formUnion(.blocking) }
+        return all
+    }
 }
 
 /// COMMAND's hints for proxies, in the order in which Redis prints them.

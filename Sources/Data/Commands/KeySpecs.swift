@@ -156,6 +156,16 @@ public struct KeySpecs: Sendable {
 
     public static let none = KeySpecs(first: nil, second: nil)
 
+    /// Most commands have one key, their first argument. These say what they do with the user data
+    /// in it; `inspect` returns only facts about the data, such as a length.
+    static let inspect = one(.at(1, .ro))
+    static let read = one(.at(1, [.ro, .access]))
+    static let insert = one(.at(1, [.rw, .insert]))
+    static let update = one(.at(1, [.rw, .update]))
+    static let delete = one(.at(1, [.rw, .delete]))
+    static let readAndUpdate = one(.at(1, [.rw, .access, .update]))
+    static let readAndDelete = one(.at(1, [.rw, .access, .delete]))
+
     public static func one(_ spec: KeySpec) -> KeySpecs { KeySpecs(first: spec, second: nil) }
 
     public static func two(_ first: KeySpec, _ second: KeySpec) -> KeySpecs {

@@ -16,80 +16,71 @@ extension Scripts {
             reads
                 ? [.readonly, .noscript, .stale, .skipMonitor, .noMandatoryKeys, .movablekeys]
                 : [.noscript, .stale, .skipMonitor, .noMandatoryKeys, .movablekeys],
-            [.slow, .scripting], keys: .one(.ofScript(reads: reads, hasNotes: hasNotes)),
+            .scripting, keys: .one(.ofScript(reads: reads, hasNotes: hasNotes)),
             script: script, notRun)
     }
 
     private static let scriptCommands: [CommandSpec] = [
-        CommandSpec("script", arity: -2, [], [.slow], scope: .container),
+        .container("script"),
+        CommandSpec("script|debug", arity: 3, [.noscript], .scripting, scope: .node(.scriptDebug)),
         CommandSpec(
-            "script|debug", arity: 3, [.noscript], [.slow, .scripting], scope: .node(.scriptDebug)),
+            "script|help", arity: 2, [.loading, .stale], .scripting, scope: .node(.scriptHelp)),
         CommandSpec(
-            "script|help", arity: 2, [.loading, .stale], [.slow, .scripting],
-            scope: .node(.scriptHelp)),
-        CommandSpec(
-            "script|flush", arity: -2, [.noscript], [.slow, .scripting],
+            "script|flush", arity: -2, [.noscript], .scripting,
             scope: .everyGroup(.scripts(.change)), tips: [.requestAllNodes, .responseAllSucceeded],
             isLogged: true, flush),
         CommandSpec(
-            "script|kill", arity: 2, [.noscript, .allowBusy], [.slow, .scripting],
+            "script|kill", arity: 2, [.noscript, .allowBusy], .scripting,
             scope: .everyGroup(.scripts(.kill)), tips: [.requestAllShards, .responseOneSucceeded],
             kill),
         CommandSpec(
-            "script|load", arity: 3, [.noscript, .stale], [.slow, .scripting],
+            "script|load", arity: 3, [.noscript, .stale], .scripting,
             scope: .everyGroup(.scripts(.change)), tips: [.requestAllNodes, .responseAllSucceeded],
             script: .loadScript, notRun),
         CommandSpec(
-            "script|exists", arity: -3, [.noscript], [.slow, .scripting],
+            "script|exists", arity: -3, [.noscript], .scripting,
             scope: .everyGroup(.scripts(.exists)), tips: [.requestAllShards, .responseLogicalAnd],
             exists),
         // From Valkey 8.
         CommandSpec(
-            "script|show", arity: 3, [.noscript], [.slow, .scripting],
-            scope: .everyGroup(.scripts(.show)), show),
+            "script|show", arity: 3, [.noscript], .scripting, scope: .everyGroup(.scripts(.show)),
+            show),
     ]
 
     private static let functionCommands: [CommandSpec] = [
-        CommandSpec("function", arity: -2, [], [.slow], scope: .container),
+        .container("function"),
         CommandSpec(
-            "function|kill", arity: 2, [.noscript, .allowBusy], [.slow, .scripting],
+            "function|kill", arity: 2, [.noscript, .allowBusy], .scripting,
             scope: .everyGroup(.scripts(.kill)), tips: [.requestAllShards, .responseOneSucceeded],
             kill),
         CommandSpec(
-            "function|flush", arity: -2, [.write, .noscript], [.write, .slow, .scripting],
+            "function|flush", arity: -2, [.write, .noscript], .scripting,
             scope: .everyGroup(.scripts(.change)),
-            tips: [.requestAllShards, .responseAllSucceeded],
-            Functions.flush),
+            tips: [.requestAllShards, .responseAllSucceeded], Functions.flush),
         CommandSpec(
-            "function|help", arity: 2, [.loading, .stale], [.slow, .scripting],
-            scope: .node(.functionHelp)),
+            "function|help", arity: 2, [.loading, .stale], .scripting, scope: .node(.functionHelp)),
         CommandSpec(
-            "function|load", arity: -3, [.write, .denyoom, .noscript], [.write, .slow, .scripting],
+            "function|load", arity: -3, [.write, .denyoom, .noscript], .scripting,
             scope: .everyGroup(.scripts(.change)),
-            tips: [.requestAllShards, .responseAllSucceeded],
-            script: .loadLibrary, notRun),
+            tips: [.requestAllShards, .responseAllSucceeded], script: .loadLibrary, notRun),
         CommandSpec(
-            "function|list", arity: -2, [.noscript], [.slow, .scripting],
+            "function|list", arity: -2, [.noscript], .scripting,
             scope: .everyGroup(.scripts(.list)), tips: [.nondeterministicOutputOrder],
             Functions.list),
         CommandSpec(
-            "function|dump", arity: 2, [.noscript], [.slow, .scripting],
-            scope: .everyGroup(.scripts(.list)), Functions.dump),
+            "function|dump", arity: 2, [.noscript], .scripting, scope: .everyGroup(.scripts(.list)),
+            Functions.dump),
         CommandSpec(
-            "function|delete", arity: 3, [.write, .noscript], [.write, .slow, .scripting],
+            "function|delete", arity: 3, [.write, .noscript], .scripting,
             scope: .everyGroup(.scripts(.change)),
-            tips: [.requestAllShards, .responseAllSucceeded],
-            Functions.delete),
+            tips: [.requestAllShards, .responseAllSucceeded], Functions.delete),
         CommandSpec(
-            "function|restore", arity: -3, [.write, .denyoom, .noscript],
-            [.write, .slow, .scripting],
+            "function|restore", arity: -3, [.write, .denyoom, .noscript], .scripting,
             scope: .everyGroup(.scripts(.change)),
-            tips: [.requestAllShards, .responseAllSucceeded],
-            script: .restoreLibraries, notRun),
+            tips: [.requestAllShards, .responseAllSucceeded], script: .restoreLibraries, notRun),
         CommandSpec(
-            "function|stats", arity: 2, [.noscript, .allowBusy], [.slow, .scripting],
+            "function|stats", arity: 2, [.noscript, .allowBusy], .scripting,
             scope: .everyGroup(.scripts(.list)),
-            tips: [.nondeterministicOutput, .requestAllShards, .responseSpecial],
-            Functions.stats),
+            tips: [.nondeterministicOutput, .requestAllShards, .responseSpecial], Functions.stats),
     ]
 }

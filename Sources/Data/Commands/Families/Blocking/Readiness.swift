@@ -7,10 +7,11 @@ import RESP
 enum Readiness {
     static let commands: [CommandSpec] = [
         CommandSpec(
-            "skein.ready", arity: 1, [.readonly, .noMulti, .noAuth, .fast], [.fast, .connection],
-            ready),
+            "skein.ready", arity: 1, [.readonly, .noMulti, .noAuth, .fast], .connection, ready
+        )
+        .excluded(from: .read),
         CommandSpec(
-            "skein.health", arity: -1, [.noMulti, .noAuth, .loading, .stale], [.slow, .connection],
+            "skein.health", arity: -1, [.noMulti, .noAuth, .loading, .stale], .connection,
             scope: .node(.health), tips: [.nondeterministicOutput]),
     ]
 

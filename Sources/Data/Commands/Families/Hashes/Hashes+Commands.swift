@@ -1,53 +1,34 @@
 extension Hashes {
     /// The hash commands, with the facts of Redis 7.4.
     static let commands: [CommandSpec] = [
+        CommandSpec("hset", arity: -4, [.write, .denyoom, .fast], .hash, keys: .update, hset),
+        CommandSpec("hget", arity: 3, [.readonly, .fast], .hash, keys: .read, hget),
+        CommandSpec("hmset", arity: -4, [.write, .denyoom, .fast], .hash, keys: .update, hmset),
+        CommandSpec("hmget", arity: -3, [.readonly, .fast], .hash, keys: .read, hmget),
         CommandSpec(
-            "hset", arity: -4, [.write, .denyoom, .fast], [.write, .hash, .fast],
-            keys: .one(.at(1, [.rw, .update])), hset),
+            "hgetall", arity: 2, [.readonly], .hash, keys: .read,
+            tips: [.nondeterministicOutputOrder], hgetall),
+        CommandSpec("hdel", arity: -3, [.write, .fast], .hash, keys: .delete, hdel),
+        CommandSpec("hlen", arity: 2, [.readonly, .fast], .hash, keys: .inspect, hlen),
+        CommandSpec("hstrlen", arity: 3, [.readonly, .fast], .hash, keys: .inspect, hstrlen),
+        CommandSpec("hexists", arity: 3, [.readonly, .fast], .hash, keys: .inspect, hexists),
         CommandSpec(
-            "hget", arity: 3, [.readonly, .fast], [.read, .hash, .fast],
-            keys: .one(.at(1, [.ro, .access])), hget),
+            "hkeys", arity: 2, [.readonly], .hash, keys: .read,
+            tips: [.nondeterministicOutputOrder], hkeys),
         CommandSpec(
-            "hmset", arity: -4, [.write, .denyoom, .fast], [.write, .hash, .fast],
-            keys: .one(.at(1, [.rw, .update])), hmset),
+            "hvals", arity: 2, [.readonly], .hash, keys: .read,
+            tips: [.nondeterministicOutputOrder], hvals),
         CommandSpec(
-            "hmget", arity: -3, [.readonly, .fast], [.read, .hash, .fast],
-            keys: .one(.at(1, [.ro, .access])), hmget),
+            "hincrby", arity: 4, [.write, .denyoom, .fast], .hash, keys: .readAndUpdate, hincrby),
         CommandSpec(
-            "hgetall", arity: 2, [.readonly], [.read, .hash, .slow],
-            keys: .one(.at(1, [.ro, .access])), tips: [.nondeterministicOutputOrder], hgetall),
+            "hincrbyfloat", arity: 4, [.write, .denyoom, .fast], .hash, keys: .readAndUpdate,
+            hincrbyfloat),
+        CommandSpec("hsetnx", arity: 4, [.write, .denyoom, .fast], .hash, keys: .insert, hsetnx),
         CommandSpec(
-            "hdel", arity: -3, [.write, .fast], [.write, .hash, .fast],
-            keys: .one(.at(1, [.rw, .delete])), hdel),
+            "hrandfield", arity: -2, [.readonly], .hash, keys: .read,
+            tips: [.nondeterministicOutput], hrandfield),
         CommandSpec(
-            "hlen", arity: 2, [.readonly, .fast], [.read, .hash, .fast],
-            keys: .one(.at(1, .ro)), hlen),
-        CommandSpec(
-            "hstrlen", arity: 3, [.readonly, .fast], [.read, .hash, .fast],
-            keys: .one(.at(1, .ro)), hstrlen),
-        CommandSpec(
-            "hexists", arity: 3, [.readonly, .fast], [.read, .hash, .fast],
-            keys: .one(.at(1, .ro)), hexists),
-        CommandSpec(
-            "hkeys", arity: 2, [.readonly], [.read, .hash, .slow],
-            keys: .one(.at(1, [.ro, .access])), tips: [.nondeterministicOutputOrder], hkeys),
-        CommandSpec(
-            "hvals", arity: 2, [.readonly], [.read, .hash, .slow],
-            keys: .one(.at(1, [.ro, .access])), tips: [.nondeterministicOutputOrder], hvals),
-        CommandSpec(
-            "hincrby", arity: 4, [.write, .denyoom, .fast], [.write, .hash, .fast],
-            keys: .one(.at(1, [.rw, .access, .update])), hincrby),
-        CommandSpec(
-            "hincrbyfloat", arity: 4, [.write, .denyoom, .fast], [.write, .hash, .fast],
-            keys: .one(.at(1, [.rw, .access, .update])), hincrbyfloat),
-        CommandSpec(
-            "hsetnx", arity: 4, [.write, .denyoom, .fast], [.write, .hash, .fast],
-            keys: .one(.at(1, [.rw, .insert])), hsetnx),
-        CommandSpec(
-            "hrandfield", arity: -2, [.readonly], [.read, .hash, .slow],
-            keys: .one(.at(1, [.ro, .access])), tips: [.nondeterministicOutput], hrandfield),
-        CommandSpec(
-            "hscan", arity: -3, [.readonly], [.read, .hash, .slow],
-            keys: .one(.at(1, [.ro, .access])), tips: [.nondeterministicOutput], hscan),
+            "hscan", arity: -3, [.readonly], .hash, keys: .read, tips: [.nondeterministicOutput],
+            hscan),
     ]
 }

@@ -1,32 +1,20 @@
 extension Expiry {
     /// The expiry commands, with the facts of Redis 7.4.
     static let commands: [CommandSpec] = [
+        CommandSpec("expire", arity: -3, [.write, .fast], .keyspace, keys: .update, expire),
+        CommandSpec("pexpire", arity: -3, [.write, .fast], .keyspace, keys: .update, pexpire),
+        CommandSpec("expireat", arity: -3, [.write, .fast], .keyspace, keys: .update, expireat),
+        CommandSpec("pexpireat", arity: -3, [.write, .fast], .keyspace, keys: .update, pexpireat),
         CommandSpec(
-            "expire", arity: -3, [.write, .fast], [.keyspace, .write, .fast],
-            keys: .one(.at(1, [.rw, .update])), expire),
+            "ttl", arity: 2, [.readonly, .fast], .keyspace, keys: .read,
+            tips: [.nondeterministicOutput], ttl),
         CommandSpec(
-            "pexpire", arity: -3, [.write, .fast], [.keyspace, .write, .fast],
-            keys: .one(.at(1, [.rw, .update])), pexpire),
+            "pttl", arity: 2, [.readonly, .fast], .keyspace, keys: .read,
+            tips: [.nondeterministicOutput], pttl),
         CommandSpec(
-            "expireat", arity: -3, [.write, .fast], [.keyspace, .write, .fast],
-            keys: .one(.at(1, [.rw, .update])), expireat),
+            "expiretime", arity: 2, [.readonly, .fast], .keyspace, keys: .read, expiretime),
         CommandSpec(
-            "pexpireat", arity: -3, [.write, .fast], [.keyspace, .write, .fast],
-            keys: .one(.at(1, [.rw, .update])), pexpireat),
-        CommandSpec(
-            "ttl", arity: 2, [.readonly, .fast], [.keyspace, .read, .fast],
-            keys: .one(.at(1, [.ro, .access])), tips: [.nondeterministicOutput], ttl),
-        CommandSpec(
-            "pttl", arity: 2, [.readonly, .fast], [.keyspace, .read, .fast],
-            keys: .one(.at(1, [.ro, .access])), tips: [.nondeterministicOutput], pttl),
-        CommandSpec(
-            "expiretime", arity: 2, [.readonly, .fast], [.keyspace, .read, .fast],
-            keys: .one(.at(1, [.ro, .access])), expiretime),
-        CommandSpec(
-            "pexpiretime", arity: 2, [.readonly, .fast], [.keyspace, .read, .fast],
-            keys: .one(.at(1, [.ro, .access])), pexpiretime),
-        CommandSpec(
-            "persist", arity: 2, [.write, .fast], [.keyspace, .write, .fast],
-            keys: .one(.at(1, [.rw, .update])), persist),
+            "pexpiretime", arity: 2, [.readonly, .fast], .keyspace, keys: .read, pexpiretime),
+        CommandSpec("persist", arity: 2, [.write, .fast], .keyspace, keys: .update, persist),
     ]
 }

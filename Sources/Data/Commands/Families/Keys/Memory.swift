@@ -4,29 +4,21 @@ internal import Store
 /// MEMORY USAGE. The other subcommands concern the node, and the engine serves them.
 enum Memory {
     static let commands: [CommandSpec] = [
+        .container("memory"),
         CommandSpec(
-            "memory", arity: -2, [], [.slow], scope: .container),
+            "memory|doctor", arity: 2, [], scope: .node(.memory(.doctor)),
+            tips: [.nondeterministicOutput, .requestAllShards, .responseSpecial]),
+        .help("memory|help", .memory(.help)),
         CommandSpec(
-            "memory|doctor", arity: 2, [], [.slow],
-            scope: .node(.memory(.doctor)),
+            "memory|malloc-stats", arity: 2, [], scope: .node(.memory(.allocatorStatistics)),
             tips: [.nondeterministicOutput, .requestAllShards, .responseSpecial]),
         CommandSpec(
-            "memory|help", arity: 2, [.loading, .stale], [.slow],
-            scope: .node(.memory(.help))),
+            "memory|purge", arity: 2, [], scope: .node(.memory(.purge)),
+            tips: [.requestAllShards, .responseAllSucceeded]),
         CommandSpec(
-            "memory|malloc-stats", arity: 2, [], [.slow],
-            scope: .node(.memory(.allocatorStatistics)),
+            "memory|stats", arity: 2, [], scope: .node(.memory(.statistics)),
             tips: [.nondeterministicOutput, .requestAllShards, .responseSpecial]),
-        CommandSpec(
-            "memory|purge", arity: 2, [], [.slow],
-            scope: .node(.memory(.purge)), tips: [.requestAllShards, .responseAllSucceeded]),
-        CommandSpec(
-            "memory|stats", arity: 2, [], [.slow],
-            scope: .node(.memory(.statistics)),
-            tips: [.nondeterministicOutput, .requestAllShards, .responseSpecial]),
-        CommandSpec(
-            "memory|usage", arity: -3, [.readonly], [.read, .slow],
-            keys: .one(.at(2, .ro)), usage),
+        CommandSpec("memory|usage", arity: -3, [.readonly], keys: .one(.at(2, .ro)), usage),
     ]
 
     /// `MEMORY USAGE key [SAMPLES count]`. Sizes are always up to date, so no sampling is needed.

@@ -8,12 +8,11 @@ enum Sorting {
     static let commands: [CommandSpec] = [
         CommandSpec(
             "sort", arity: -2, [.write, .denyoom, .movablekeys],
-            [.write, .set, .sortedset, .list, .slow, .dangerous],
+            [.set, .sortedset, .list, .dangerous],
             keys: .three(.at(1, [.ro, .access]), .ofSortPatterns, .ofSortStore), crossGroup: .sort,
             sort),
         CommandSpec(
-            "sort_ro", arity: -2, [.readonly, .movablekeys],
-            [.read, .set, .sortedset, .list, .slow, .dangerous],
+            "sort_ro", arity: -2, [.readonly, .movablekeys], [.set, .sortedset, .list, .dangerous],
             keys: .two(.at(1, [.ro, .access]), .ofSortPatterns), crossGroup: .sort, sortReadOnly),
     ]
 

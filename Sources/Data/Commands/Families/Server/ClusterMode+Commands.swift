@@ -3,20 +3,18 @@
 enum ClusterMode {
     static let commands: [CommandSpec] =
         [
-            CommandSpec("asking", arity: 1, [.fast], [.fast, .connection], scope: .node(.asking)),
-            CommandSpec("cluster", arity: -2, [], [.slow], scope: .container),
-            CommandSpec(
-                "cluster|help", arity: 2, [.loading, .stale], [.slow],
-                scope: .node(.cluster(.help))),
+            CommandSpec("asking", arity: 1, [.fast], .connection, scope: .node(.asking)),
+            .container("cluster"),
+            .help("cluster|help", .cluster(.help)),
             CommandSpec(
                 "cluster|reset", arity: -2, [.admin, .noscript, .stale],
-                [.admin, .slow, .dangerous], scope: .node(.cluster(.reset))),
+                scope: .node(.cluster(.reset))),
         ]
         + rows(
             [
                 ("cluster|countkeysinslot", 3, .slotKeys), ("cluster|keyslot", 3, .keySlot),
                 ("cluster|myid", 2, .id),
-            ], [.stale], [.slow])
+            ], [.stale])
         + rows(
             [
                 ("cluster|getkeysinslot", 4, .slotKeys), ("cluster|info", 2, .info),
@@ -24,15 +22,15 @@ enum ClusterMode {
                 ("cluster|nodes", 2, .nodes), ("cluster|shards", 2, .shards),
                 ("cluster|slots", 2, .slots), ("cluster|myshardid", 2, .shardID),
                 ("cluster|slot-stats", -4, .slotStatistics),
-            ], [.stale], [.slow], tips: [.nondeterministicOutput])
+            ], [.stale], tips: [.nondeterministicOutput])
         + rows(
             [
                 ("cluster|count-failure-reports", 3, .failureReports),
                 ("cluster|replicas", 3, .replicas), ("cluster|slaves", 3, .replicas),
-            ], [.admin, .stale], [.admin, .slow, .dangerous], tips: [.nondeterministicOutput])
+            ], [.admin, .stale], tips: [.nondeterministicOutput])
         + rows(
             [("cluster|bumpepoch", 2, .changeEpoch)], [.admin, .noAsyncLoading, .stale],
-            [.admin, .slow, .dangerous], tips: [.nondeterministicOutput])
+            tips: [.nondeterministicOutput])
         + rows(
             [
                 ("cluster|addslots", -3, .changeSlots), ("cluster|delslots", -3, .changeSlots),
@@ -43,16 +41,15 @@ enum ClusterMode {
                 ("cluster|failover", -2, .failover), ("cluster|forget", 3, .forget),
                 ("cluster|meet", -4, .meet), ("cluster|replicate", 3, .replicate),
                 ("cluster|saveconfig", 2, .saveConfiguration),
-            ], [.admin, .noAsyncLoading, .stale], [.admin, .slow, .dangerous])
+            ], [.admin, .noAsyncLoading, .stale])
 
     private static func rows(
         _ rows: [(name: StaticString, arity: Int, command: NodeCommand.ClusterCommand)],
-        _ flags: CommandFlags, _ categories: CommandCategories, tips: CommandTips = []
+        _ flags: CommandFlags, tips: CommandTips = []
     ) -> [CommandSpec] {
         rows.map {
             CommandSpec(
-                $0.name, arity: $0.arity, flags, categories, scope: .node(.cluster($0.command)),
-                tips: tips)
+                $0.name, arity: $0.arity, flags, scope: .node(.cluster($0.command)), tips: tips)
         }
     }
 }

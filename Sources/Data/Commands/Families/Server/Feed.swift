@@ -34,11 +34,10 @@ public enum Feed {
 
     static let commands: [CommandSpec] = [
         CommandSpec(
-            "skein.feed", arity: -2, [.admin, .noscript, .noMulti], [.admin, .slow, .dangerous],
-            scope: .everyGroup(.feed), run),
+            "skein.feed", arity: -2, [.admin, .noscript, .noMulti], scope: .everyGroup(.feed), run),
         CommandSpec(
             "skein.retain", arity: 4, [.write, .admin, .noscript, .noMulti],
-            [.write, .admin, .slow, .dangerous], scope: .everyGroup(.feed), retain),
+            scope: .everyGroup(.feed), retain),
     ]
 
     /// The longest key that a request may name, in bytes.

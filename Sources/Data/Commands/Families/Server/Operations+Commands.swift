@@ -2,20 +2,20 @@
 /// them, so this file has only their facts: those of redis-server 7.0, and for COMMANDLOG of Valkey 8.1.
 enum Operations {
     static let commands: [CommandSpec] =
-        [container("slowlog")]
+        [CommandSpec.container("slowlog")]
         + administration(
             [
                 ("slowlog|get", -2, .commandLog(.get)), ("slowlog|len", 2, .commandLog(.length)),
                 ("slowlog|reset", 2, .commandLog(.reset)),
             ], [.loading, .stale])
-        + [help("slowlog|help", .commandLog(.help)), container("commandlog")]
+        + [CommandSpec.help("slowlog|help", .commandLog(.help)), .container("commandlog")]
         + administration(
             [
                 ("commandlog|get", -4, .commandLog(.get)),
                 ("commandlog|len", 3, .commandLog(.length)),
                 ("commandlog|reset", 3, .commandLog(.reset)),
             ], [.loading, .stale])
-        + [help("commandlog|help", .commandLog(.help)), container("latency")]
+        + [CommandSpec.help("commandlog|help", .commandLog(.help)), .container("latency")]
         + administration(
             [
                 ("latency|doctor", 2, .latency(.doctor)), ("latency|graph", 3, .latency(.graph)),
@@ -23,13 +23,13 @@ enum Operations {
                 ("latency|history", 3, .latency(.history)),
                 ("latency|latest", 2, .latency(.latest)), ("latency|reset", -2, .latency(.reset)),
             ], [.noscript, .loading, .stale])
-        + [help("latency|help", .latency(.help)), container("module")]
+        + [CommandSpec.help("latency|help", .latency(.help)), .container("module")]
         + administration(
             [
                 ("module|list", 2, .module(.list)), ("module|load", -3, .module(.change)),
                 ("module|loadex", -3, .module(.change)), ("module|unload", 3, .module(.change)),
             ], [.noscript])
-        + [help("module|help", .module(.help))]
+        + [CommandSpec.help("module|help", .module(.help))]
         + others
 
     private static let others: [CommandSpec] =
@@ -47,25 +47,14 @@ enum Operations {
         + administration(
             [("shutdown", -1, .shutdown)], [.noscript, .loading, .stale, .noMulti, .allowBusy])
         + [
-            CommandSpec(
-                "lolwut", arity: -1, [.readonly, .fast], [.read, .fast], scope: .node(.lolwut))
+            CommandSpec("lolwut", arity: -1, [.readonly, .fast], scope: .node(.lolwut))
         ]
-
-    private static func container(_ name: StaticString) -> CommandSpec {
-        CommandSpec(name, arity: -2, [], [.slow], scope: .container)
-    }
-
-    private static func help(_ name: StaticString, _ command: NodeCommand) -> CommandSpec {
-        CommandSpec(name, arity: 2, [.loading, .stale], [.slow], scope: .node(command))
-    }
 
     private static func administration(
         _ rows: [(name: StaticString, arity: Int, command: NodeCommand)], _ flags: CommandFlags
     ) -> [CommandSpec] {
         rows.map {
-            CommandSpec(
-                $0.name, arity: $0.arity, flags.union(.admin), [.admin, .slow, .dangerous],
-                scope: .node($0.command))
+            CommandSpec($0.name, arity: $0.arity, flags.union(.admin), scope: .node($0.command))
         }
     }
 }

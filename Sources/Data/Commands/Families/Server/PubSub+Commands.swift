@@ -8,43 +8,32 @@ enum PubSub {
     ]
 
     static let commands: [CommandSpec] = [
+        CommandSpec("subscribe", arity: -2, own, scope: .node(.subscribe(.channel))),
+        CommandSpec("unsubscribe", arity: -1, own, scope: .node(.unsubscribe(.channel))),
+        CommandSpec("psubscribe", arity: -2, own, scope: .node(.subscribe(.pattern))),
+        CommandSpec("punsubscribe", arity: -1, own, scope: .node(.unsubscribe(.pattern))),
         CommandSpec(
-            "subscribe", arity: -2, own, [.pubsub, .slow], scope: .node(.subscribe(.channel))),
-        CommandSpec(
-            "unsubscribe", arity: -1, own, [.pubsub, .slow], scope: .node(.unsubscribe(.channel))),
-        CommandSpec(
-            "psubscribe", arity: -2, own, [.pubsub, .slow], scope: .node(.subscribe(.pattern))),
-        CommandSpec(
-            "punsubscribe", arity: -1, own, [.pubsub, .slow], scope: .node(.unsubscribe(.pattern))),
-        CommandSpec(
-            "ssubscribe", arity: -2, own, [.pubsub, .slow], scope: .node(.subscribe(.shardChannel)),
+            "ssubscribe", arity: -2, own, scope: .node(.subscribe(.shardChannel)),
             keys: .one(.from(1, to: -1, .notKey))),
         CommandSpec(
-            "sunsubscribe", arity: -1, own, [.pubsub, .slow],
-            scope: .node(.unsubscribe(.shardChannel)), keys: .one(.from(1, to: -1, .notKey))),
+            "sunsubscribe", arity: -1, own, scope: .node(.unsubscribe(.shardChannel)),
+            keys: .one(.from(1, to: -1, .notKey))),
+        CommandSpec("publish", arity: 3, publishing, scope: .node(.publish(.channel))),
         CommandSpec(
-            "publish", arity: 3, publishing, [.pubsub, .fast],
-            scope: .node(.publish(.channel))),
+            "spublish", arity: 3, publishing, scope: .node(.publish(.shardChannel)),
+            keys: .one(.at(1, .notKey))),
+        .container("pubsub"),
+        .help("pubsub|help", .pubsub(.help)),
         CommandSpec(
-            "spublish", arity: 3, publishing, [.pubsub, .fast],
-            scope: .node(.publish(.shardChannel)), keys: .one(.at(1, .notKey))),
-        CommandSpec("pubsub", arity: -2, [], [.slow], scope: .container),
+            "pubsub|channels", arity: -2, asking, scope: .node(.pubsub(.channels(.channel)))),
+        CommandSpec("pubsub|numpat", arity: 2, asking, scope: .node(.pubsub(.patternCount))),
         CommandSpec(
-            "pubsub|help", arity: 2, [.loading, .stale], [.slow], scope: .node(.pubsub(.help))),
+            "pubsub|numsub", arity: -2, asking, scope: .node(.pubsub(.subscriberCounts(.channel)))),
         CommandSpec(
-            "pubsub|channels", arity: -2, asking, [.pubsub, .slow],
-            scope: .node(.pubsub(.channels(.channel)))),
-        CommandSpec(
-            "pubsub|numpat", arity: 2, asking, [.pubsub, .slow],
-            scope: .node(.pubsub(.patternCount))),
-        CommandSpec(
-            "pubsub|numsub", arity: -2, asking, [.pubsub, .slow],
-            scope: .node(.pubsub(.subscriberCounts(.channel)))),
-        CommandSpec(
-            "pubsub|shardchannels", arity: -2, asking, [.pubsub, .slow],
+            "pubsub|shardchannels", arity: -2, asking,
             scope: .node(.pubsub(.channels(.shardChannel)))),
         CommandSpec(
-            "pubsub|shardnumsub", arity: -2, asking, [.pubsub, .slow],
+            "pubsub|shardnumsub", arity: -2, asking,
             scope: .node(.pubsub(.subscriberCounts(.shardChannel)))),
     ]
 }

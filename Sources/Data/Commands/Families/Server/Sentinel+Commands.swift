@@ -4,19 +4,16 @@ enum Sentinel {
     static let commands: [CommandSpec] =
         [
             CommandSpec(
-                "role", arity: 1, [.noscript, .loading, .stale, .fast],
-                [.admin, .fast, .dangerous],
+                "role", arity: 1, [.noscript, .loading, .stale, .fast], [.admin, .dangerous],
                 scope: .node(.role)),
+            CommandSpec("sentinel", arity: -2, [.admin], scope: .container),
             CommandSpec(
-                "sentinel", arity: -2, [.admin], [.admin, .slow, .dangerous], scope: .container),
-            CommandSpec(
-                "sentinel|help", arity: 2, [.loading, .stale, .noAuth], [.slow],
+                "sentinel|help", arity: 2, [.loading, .stale, .noAuth],
                 scope: .node(.sentinel(.help))),
         ]
         + questions.map {
             CommandSpec(
-                $0.name, arity: $0.arity, [.admin, .noAuth], [.admin, .slow, .dangerous],
-                scope: .node(.sentinel($0.command)))
+                $0.name, arity: $0.arity, [.admin, .noAuth], scope: .node(.sentinel($0.command)))
         }
 
     private static let questions:

@@ -4,12 +4,10 @@ internal import RESP
 enum Wait {
     static let commands: [CommandSpec] = [
         CommandSpec(
-            "wait", arity: 3, [.blocking], [.slow, .blocking, .connection],
-            scope: .everyGroup(.replicas),
+            "wait", arity: 3, [.blocking], .connection, scope: .everyGroup(.replicas),
             tips: [.requestAllShards, .responseMin], countReplicas),
         CommandSpec(
-            "waitaof", arity: 4, [.blocking], [.slow, .blocking, .connection],
-            scope: .everyGroup(.replicas),
+            "waitaof", arity: 4, [.blocking], .connection, scope: .everyGroup(.replicas),
             tips: [.requestAllShards, .responseMin], countReplicas),
     ]
 

@@ -6,12 +6,11 @@ internal import Store
 enum Watch {
     static let commands: [CommandSpec] = [
         CommandSpec(
-            "watch", arity: -2, [.noscript, .loading, .stale, .fast, .allowBusy],
-            [.fast, .transaction], scope: .everyGroup(.watch), keys: .one(.from(1, to: -1, .ro)),
-            watch),
+            "watch", arity: -2, [.noscript, .loading, .stale, .fast, .allowBusy], .transaction,
+            scope: .everyGroup(.watch), keys: .one(.from(1, to: -1, .ro)), watch),
         CommandSpec(
-            "unwatch", arity: 1, [.noscript, .loading, .stale, .fast, .allowBusy],
-            [.fast, .transaction], scope: .node(.unwatch)),
+            "unwatch", arity: 1, [.noscript, .loading, .stale, .fast, .allowBusy], .transaction,
+            scope: .node(.unwatch)),
     ]
 
     /// The leader's part: replies with the condition for EXEC, encoded as it will be logged. The
