@@ -17,8 +17,16 @@ extension Directive {
     }
 
     /// Labels are compared as strings, which is the same as comparing their bytes only for ASCII.
-    private static func isLabel(_ text: String) -> Bool {
-        text.utf8.allSatisfy { 0x21..<0x7F ~= $0 }
+    private static func label(
+        _ name: String, _ field: any WritableKeyPath<Configuration, String> & Sendable,
+        bytesMax: Int
+    ) -> Directive {
+        .text(name, field, .atStart) { (label) throws(ValueError) in
+            guard label.utf8.count <= bytesMax, label.utf8.allSatisfy({ 0x21..<0x7F ~= $0 }) else {
+                throw ValueError(
+                    "a name of at most \(bytesMax) ASCII characters without blanks is needed")
+            }
+        }
     }
 
     private static let node: [Directive] = [
@@ -57,22 +65,8 @@ extension Directive {
             }),
         .integer("initial-groups", \.initialGroups, 1...Configuration.groupsMax, .atStart),
         .integer("replication-factor", \.replicationFactor, 1...7, .atRunTime),
-        .text(
-            "zone", \.zone, .atStart,
-            check: { (zone) throws(ValueError) in
-                guard zone.utf8.count <= 255, isLabel(zone) else {
-                    throw ValueError(
-                        "a name of at most 255 ASCII characters without blanks is needed")
-                }
-            }),
-        .text(
-            "host", \.machine, .atStart,
-            check: { (label) throws(ValueError) in
-                guard label.utf8.count <= 64, isLabel(label) else {
-                    throw ValueError(
-                        "a name of at most 64 ASCII characters without blanks is needed")
-                }
-            }),
+        label("zone", \.zone, bytesMax: 255),
+        label("host", \.machine, bytesMax: 64),
         .flag("witness", \.witness, .atStart),
         .integer("node-replace-after", \.nodeReplaceAfterSeconds, 0...Int(Int32.max), .clusterWide),
         .bytes("replica-move-rate", \.replicaMoveRate, 0...1 << 40, .clusterWide),
@@ -92,9 +86,7 @@ extension Directive {
                     throw ValueError("Too many bind addresses specified.")
                 }
                 guard !words.isEmpty else { throw ValueError("at least one address is needed") }
-                var addresses: [BindAddress] = []
-                for word in words { addresses.append(try BindAddress(parsing: word)) }
-                configuration.bind = addresses
+                configuration.bind = try words.map(BindAddress.init(parsing:))
             }),
         .flag("protected-mode", \.protectedMode, .atRunTime),
         .text(
@@ -119,10 +111,7 @@ extension Directive {
                 }
                 var ports: [Int] = []
                 for word in words where word != "0" || words.count > 1 {
-                    guard let port = strictInteger(word) else {
-                        throw ValueError("argument couldn't be parsed into an integer")
-                    }
-                    try check(port, in: 1...65535)
+                    let port = try parseInteger(word, in: 1...65535)
                     guard !ports.contains(port) else { throw ValueError("\(port) is there twice") }
                     ports.append(port)
                 }

@@ -62,11 +62,7 @@ extension Directive {
             name: name, change: change, takesWords: false,
             read: { String($0[keyPath: field]) },
             write: { (configuration, words) throws(ValueError) in
-                guard let value = strictInteger(words[0]) else {
-                    throw ValueError("argument couldn't be parsed into an integer")
-                }
-                try check(value, in: range)
-                configuration[keyPath: field] = value
+                configuration[keyPath: field] = try parseInteger(words[0], in: range)
             })
     }
 
@@ -94,10 +90,7 @@ extension Directive {
             name: name, change: change, takesWords: false,
             read: { String($0[keyPath: field].milliseconds) },
             write: { (configuration, words) throws(ValueError) in
-                guard let value = strictInteger(words[0]) else {
-                    throw ValueError("argument couldn't be parsed into an integer")
-                }
-                try check(value, in: range)
+                let value = try parseInteger(words[0], in: range)
                 configuration[keyPath: field] = .milliseconds(Int64(value))
             })
     }
@@ -179,6 +172,14 @@ extension Directive {
                     throw ValueError("only '\(value)' is possible: \(reason)")
                 }
             })
+    }
+
+    static func parseInteger(_ word: String, in range: ClosedRange<Int>) throws(ValueError) -> Int {
+        guard let value = strictInteger(word) else {
+            throw ValueError("argument couldn't be parsed into an integer")
+        }
+        try check(value, in: range)
+        return value
     }
 
     static func check(_ value: Int, in range: ClosedRange<Int>) throws(ValueError) {

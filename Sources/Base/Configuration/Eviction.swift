@@ -32,11 +32,7 @@ extension Directive {
             write: { (configuration, words) throws(ValueError) in
                 var databases: Set<Int> = []
                 for word in words where !word.isEmpty {
-                    guard let number = strictInteger(word) else {
-                        throw ValueError("argument couldn't be parsed into an integer")
-                    }
-                    try check(number, in: 0...15)
-                    databases.insert(number)
+                    databases.insert(try parseInteger(word, in: 0...15))
                 }
                 configuration.eviction.databases = databases.sorted()
             }),

@@ -227,11 +227,9 @@ extension Directive {
 
     static let gateway: [Directive] = [
         .text("backup-dir", \.gateway.backupDirectory, .atStart),
-        Directive(
-            name: "otlp-endpoint", change: .atStart, takesWords: false,
-            read: { $0.gateway.traceEndpoint },
-            write: { (configuration, words) throws(ValueError) in
-                let url = words[0]
+        .text(
+            "otlp-endpoint", \.gateway.traceEndpoint, .atStart,
+            check: { (url) throws(ValueError) in
                 guard
                     url.isEmpty
                         || ["http://", "https://"].contains(where: {
@@ -240,7 +238,6 @@ extension Directive {
                 else {
                     throw ValueError("argument must be a URL that begins with http:// or https://")
                 }
-                configuration.gateway.traceEndpoint = url
             }),
         .integer("otlp-sample-percent", \.gateway.tracePercent, 0...100, .atStart),
         .flag("http-tls", \.gateway.usesTLS, .atStart),
