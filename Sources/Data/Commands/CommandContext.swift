@@ -215,6 +215,13 @@ public struct CommandContext: ~Copyable {
         reply.error(ErrorText.wrongType)
         return .refused
     }
+
+    /// Writes an error reply and returns nil, for parsers and lookups whose nil ends the command.
+    @inline(__always)
+    mutating func refuse<Value>(_ error: StaticString) -> Value? {
+        reply.error(error)
+        return nil
+    }
 }
 
 /// The result of a lookup with an expected type.

@@ -61,8 +61,10 @@ public struct CommandSpec: Sendable {
     }
 
     /// A HELP subcommand that the client's node serves.
-    static func help(_ name: StaticString, _ command: NodeCommand) -> CommandSpec {
-        CommandSpec(name, arity: 2, [.loading, .stale], scope: .node(command))
+    static func help(
+        _ name: StaticString, _ command: NodeCommand, _ categories: CommandCategories = []
+    ) -> CommandSpec {
+        CommandSpec(name, arity: 2, [.loading, .stale], categories, scope: .node(command))
     }
 
     /// The same command outside these categories, even if its flags imply them.

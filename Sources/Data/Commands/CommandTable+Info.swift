@@ -80,6 +80,13 @@ extension CommandTable {
     }
 
     private static func write(_ keys: KeySpec, to reply: inout ReplyWriter) {
+        func beginStep(_ name: String, type: String) {
+            reply.bulk(name)
+            reply.map(2)
+            reply.bulk("type")
+            reply.bulk(type)
+            reply.bulk("spec")
+        }
         reply.map(keys.notes == nil ? 3 : 4)
         if let notes = keys.notes {
             reply.bulk("notes")
@@ -88,21 +95,13 @@ extension CommandTable {
         reply.bulk("flags")
         writeFlags(UInt32(keys.flags.rawValue), KeyFlags.names, to: &reply)
         guard keys.search != .sortStore, keys.search != .derived else {
-            for field: StaticString in ["begin_search", "find_keys"] {
-                reply.bulk(field)
-                reply.map(2)
-                reply.bulk("type")
-                reply.bulk("unknown")
-                reply.bulk("spec")
+            for field in ["begin_search", "find_keys"] {
+                beginStep(field, type: "unknown")
                 reply.map(0)
             }
             return
         }
-        reply.bulk("begin_search")
-        reply.map(2)
-        reply.bulk("type")
-        reply.bulk(keys.search.keyword == nil ? "index" : "keyword")
-        reply.bulk("spec")
+        beginStep("begin_search", type: keys.search.keyword == nil ? "index" : "keyword")
         if let keyword = keys.search.keyword {
             reply.map(2)
             reply.bulk("keyword")
@@ -112,11 +111,7 @@ extension CommandTable {
             reply.map(1)
             reply.field("index", Int(keys.begin))
         }
-        reply.bulk("find_keys")
-        reply.map(2)
-        reply.bulk("type")
-        reply.bulk(keys.search == .counted ? "keynum" : "range")
-        reply.bulk("spec")
+        beginStep("find_keys", type: keys.search == .counted ? "keynum" : "range")
         reply.map(3)
         if keys.search == .counted {
             reply.field("keynumidx", 0)

@@ -8,10 +8,7 @@ extension CommandContext {
         _ request: borrowing Request, _ position: Int,
         error: StaticString = "ERR value is out of range, must be positive"
     ) -> Int? {
-        guard let number = request.integer(at: position), number >= 0 else {
-            reply.error(error)
-            return nil
-        }
+        guard let number = request.integer(at: position), number >= 0 else { return refuse(error) }
         return Int(number)
     }
 

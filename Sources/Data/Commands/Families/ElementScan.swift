@@ -7,8 +7,7 @@ extension CommandContext {
     /// returns nil if it is invalid.
     mutating func scanCursor(_ request: borrowing Request, at position: Int = 2) -> UInt64? {
         if let cursor = CommandTable.scanCursor(request[position]) { return cursor }
-        reply.error("ERR invalid cursor")
-        return nil
+        return refuse("ERR invalid cursor")
     }
 
     /// Writes the reply around the elements that `body` writes. `body` returns the next cursor and

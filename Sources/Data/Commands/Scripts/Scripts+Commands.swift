@@ -23,8 +23,7 @@ extension Scripts {
     private static let scriptCommands: [CommandSpec] = [
         .container("script"),
         CommandSpec("script|debug", arity: 3, [.noscript], .scripting, scope: .node(.scriptDebug)),
-        CommandSpec(
-            "script|help", arity: 2, [.loading, .stale], .scripting, scope: .node(.scriptHelp)),
+        .help("script|help", .scriptHelp, .scripting),
         CommandSpec(
             "script|flush", arity: -2, [.noscript], .scripting,
             scope: .everyGroup(.scripts(.change)), tips: [.requestAllNodes, .responseAllSucceeded],
@@ -57,8 +56,7 @@ extension Scripts {
             "function|flush", arity: -2, [.write, .noscript], .scripting,
             scope: .everyGroup(.scripts(.change)),
             tips: [.requestAllShards, .responseAllSucceeded], Functions.flush),
-        CommandSpec(
-            "function|help", arity: 2, [.loading, .stale], .scripting, scope: .node(.functionHelp)),
+        .help("function|help", .functionHelp, .scripting),
         CommandSpec(
             "function|load", arity: -3, [.write, .denyoom, .noscript], .scripting,
             scope: .everyGroup(.scripts(.change)),

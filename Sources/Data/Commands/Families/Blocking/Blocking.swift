@@ -164,12 +164,10 @@ extension CommandContext {
         orElse missing: (inout CommandContext) -> Void = Missing.nullArray
     ) -> (position: Int, handle: KeyHandle)? {
         guard let milliseconds = Blocking.timeout(request, at: timeout) else {
-            reply.error("ERR timeout is not a float or out of range")
-            return nil
+            return refuse("ERR timeout is not a float or out of range")
         }
         if let error = ErrorText.refusal(ofTimeout: milliseconds) {
-            reply.error(error)
-            return nil
+            return refuse(error)
         }
         // The other keys are left to those who have waited longer for them.
         if let written = attempt?.key, written > 0, !holds(kind, request[written]) {
@@ -182,8 +180,7 @@ extension CommandContext {
                 return mode == .apply ? (position, handle) : nil
             }
             if let attempt, attempt.isLater, attempt.key == 0 { continue }
-            reply.error(ErrorText.wrongType)
-            return nil
+            return refuse(ErrorText.wrongType)
         }
         if attempt == nil { missing(&self) } else { attempt?.mustWait = true }
         return nil

@@ -93,10 +93,7 @@ extension CommandContext {
     mutating func geoPoint(_ request: borrowing Request, _ position: Int) -> GeoPoint? {
         guard let longitude = request.double(at: position),
             let latitude = request.double(at: position + 1)
-        else {
-            reply.error(ErrorText.notAFloat)
-            return nil
-        }
+        else { return refuse(ErrorText.notAFloat) }
         guard abs(longitude) <= GeoPoint.longitudeMax, abs(latitude) <= GeoPoint.latitudeMax else {
             reply.openError("ERR invalid longitude,latitude pair ")
             FixedText.append(longitude, to: &reply.bytes)
@@ -114,8 +111,7 @@ extension CommandContext {
         if request.matches(position, "km") { return 1000 }
         if request.matches(position, "ft") { return 0.3048 }
         if request.matches(position, "mi") { return 1609.34 }
-        reply.error("ERR unsupported unit provided. please use M, KM, FT, MI")
-        return nil
+        return refuse("ERR unsupported unit provided. please use M, KM, FT, MI")
     }
 }
 

@@ -153,10 +153,7 @@ extension CommandContext {
         _ request: borrowing Request, _ option: ExpiryOption, command: StaticString
     ) -> Int64? {
         guard let number = integer(request, option.position) else { return nil }
-        guard number >= 0 else {
-            reply.error("ERR invalid expire time, must be >= 0")
-            return nil
-        }
+        guard number >= 0 else { return refuse("ERR invalid expire time, must be >= 0") }
         let scale: Int64 = option.unit == .seconds ? 1000 : 1
         let base = option.isRelative ? now - keyspace.ahead : 0
         guard number <= Self.lastFieldTime / scale, number * scale <= Self.lastFieldTime - base
@@ -174,17 +171,14 @@ extension CommandContext {
         noCount: StaticString = "ERR Number of fields must be a positive integer"
     ) -> Range<Int>? {
         guard request.matches(position, "fields") else {
-            reply.error("ERR Mandatory argument FIELDS is missing or not at the right position")
-            return nil
+            return refuse("ERR Mandatory argument FIELDS is missing or not at the right position")
         }
         guard let count = IntegerText.parse(request[position + 1]), count > 0 else {
-            reply.error(noCount)
-            return nil
+            return refuse(noCount)
         }
         let first = position + 2
         guard count == request.count - first else {
-            reply.error("ERR The `numfields` parameter must match the number of arguments")
-            return nil
+            return refuse("ERR The `numfields` parameter must match the number of arguments")
         }
         return first..<request.count
     }

@@ -124,12 +124,10 @@ extension CommandContext {
             conditions.insert(condition)
         }
         if conditions.contains(.ifNone), conditions != .ifNone {
-            reply.error("ERR NX and XX, GT or LT options at the same time are not compatible")
-            return nil
+            return refuse("ERR NX and XX, GT or LT options at the same time are not compatible")
         }
         if conditions.contains([.ifLater, .ifEarlier]) {
-            reply.error("ERR GT and LT options at the same time are not compatible")
-            return nil
+            return refuse("ERR GT and LT options at the same time are not compatible")
         }
         return conditions
     }

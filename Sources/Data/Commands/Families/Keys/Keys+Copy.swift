@@ -70,13 +70,11 @@ extension CommandContext {
     {
         guard let number = integer(request, position) else { return nil }
         guard Int32(exactly: number) != nil else {
-            reply.error(
+            return refuse(
                 "ERR value is out of range, value must between -2147483648 and 2147483647")
-            return nil
         }
         guard number >= 0, number < Int64(Keyspace.databaseCount) else {
-            reply.error(ErrorText.noSuchDatabase)
-            return nil
+            return refuse(ErrorText.noSuchDatabase)
         }
         return Int(number)
     }

@@ -198,8 +198,7 @@ extension CommandContext {
         guard let handle = find(key) else { return elements }
         let kind = keyspace.kind(of: handle)
         guard kind == .list || kind == .set || kind == .sortedSet else {
-            reply.error(ErrorText.wrongType)
-            return nil
+            return refuse(ErrorText.wrongType)
         }
         // Each element may cost a lookup for BY and for each GET.
         let lookups =

@@ -53,9 +53,7 @@ enum Connection {
         CommandSpec(
             "command|getkeysandflags", arity: -3, [.loading, .stale], .connection,
             scope: .node(.command(.getKeysAndFlags))),
-        CommandSpec(
-            "command|help", arity: 2, [.loading, .stale], .connection, scope: .node(.command(.help))
-        ),
+        .help("command|help", .command(.help), .connection),
         CommandSpec(
             "command|info", arity: -2, [.loading, .stale], .connection,
             scope: .node(.command(.info)), tips: [.nondeterministicOutputOrder]),
@@ -65,8 +63,7 @@ enum Connection {
         .container("client"),
         CommandSpec(
             "client|getname", arity: 2, ordinary, .connection, scope: .node(.client(.getName))),
-        CommandSpec(
-            "client|help", arity: 2, [.loading, .stale], .connection, scope: .node(.client(.help))),
+        .help("client|help", .client(.help), .connection),
         CommandSpec("client|id", arity: 2, ordinary, .connection, scope: .node(.client(.id))),
         CommandSpec(
             "client|info", arity: 2, ordinary, .connection, scope: .node(.client(.info)),

@@ -243,8 +243,7 @@ extension CommandContext {
         switch keyspace.kind(of: handle) {
         case .set, .sortedSet: return SetOperand(handle, in: keyspace)
         default:
-            reply.error(ErrorText.wrongType)
-            return nil
+            return refuse(ErrorText.wrongType)
         }
     }
 }

@@ -72,8 +72,7 @@ extension CommandContext {
         -> StreamID?
     {
         if let id = StreamIDText.parse(text, sequence: sequence, isStrict: isStrict) { return id }
-        reply.error("ERR Invalid stream ID specified as stream command argument")
-        return nil
+        return refuse("ERR Invalid stream ID specified as stream command argument")
     }
 
     /// The first id of an interval; `(` excludes the one that follows.

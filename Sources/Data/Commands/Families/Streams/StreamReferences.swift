@@ -94,24 +94,18 @@ extension CommandContext {
                 position += 1
             } else if position + 1 < request.count, request.matches(position, "ids") {
                 guard let count = request.integer(at: position + 1), count > 0 else {
-                    reply.error("ERR Number of IDs must be a positive integer")
-                    return nil
+                    return refuse("ERR Number of IDs must be a positive integer")
                 }
                 guard count <= request.count - position - 2 else {
-                    reply.error("ERR The `numids` parameter must match the number of arguments")
-                    return nil
+                    return refuse("ERR The `numids` parameter must match the number of arguments")
                 }
                 ids = position + 2..<position + 2 + Int(count)
                 position += 2 + Int(count)
             } else {
-                reply.error(ErrorText.syntax)
-                return nil
+                return refuse(ErrorText.syntax)
             }
         }
-        guard let ids else {
-            reply.error("ERR IDS option is required")
-            return nil
-        }
+        guard let ids else { return refuse("ERR IDS option is required") }
         return (references ?? .keep, ids)
     }
 }

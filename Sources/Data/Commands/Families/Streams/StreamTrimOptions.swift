@@ -19,7 +19,8 @@ struct StreamTrimOptions {
             if isAdding, request.matches(end, "*") { break }
             let isLength = request.matches(end, "maxlen")
             if hasValue, isLength || request.matches(end, "minid") {
-                guard readTrimming(&context, request, isLength: isLength) else { return nil }
+                trimming = readTrimming(&context, request, isLength: isLength)
+                guard trimming != nil else { return nil }
             } else if hasValue, request.matches(end, "limit") {
                 guard let limit = context.integer(request, end + 1) else { return nil }
                 guard limit >= 0 else {
@@ -52,27 +53,20 @@ struct StreamTrimOptions {
 
     private mutating func readTrimming(
         _ context: inout CommandContext, _ request: borrowing Request, isLength: Bool
-    ) -> Bool {
+    ) -> StreamTrimming? {
         guard trimming == nil else {
-            context.reply.error(
+            return context.refuse(
                 "ERR syntax error, MAXLEN and MINID options at the same time are not compatible")
-            return false
         }
         end += 1
         wholeBlocks = end + 1 < request.count && request.matches(end, "~")
         if wholeBlocks || end + 1 < request.count && request.matches(end, "=") { end += 1 }
-        guard isLength else {
-            guard let id = context.streamID(request[end]) else { return false }
-            trimming = .from(id)
-            return true
-        }
-        guard let length = context.integer(request, end) else { return false }
+        guard isLength else { return context.streamID(request[end]).map { .from($0) } }
+        guard let length = context.integer(request, end) else { return nil }
         guard length >= 0 else {
-            context.reply.error("ERR The MAXLEN argument must be >= 0.")
-            return false
+            return context.refuse("ERR The MAXLEN argument must be >= 0.")
         }
-        trimming = .length(Int(length))
-        return true
+        return .length(Int(length))
     }
 
     private mutating func finish(isAdding: Bool, isLimited: Bool) -> StaticString? {

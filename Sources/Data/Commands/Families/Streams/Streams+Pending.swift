@@ -178,6 +178,11 @@ extension CommandContext {
     ) -> Bool {
         var position = start
         var time: Int64 = -1
+        func number(of option: String) -> Int64? {
+            if let number = request.integer(at: position) { return number }
+            reply.error(text: "ERR Invalid \(option) option argument for XCLAIM")
+            return nil
+        }
         while position < request.count {
             let hasValue = position + 1 < request.count
             if request.matches(position, "force") {
@@ -186,24 +191,15 @@ extension CommandContext {
                 claim.onlyIDs = true
             } else if hasValue, request.matches(position, "idle") {
                 position += 1
-                guard let idle = request.integer(at: position) else {
-                    reply.error("ERR Invalid IDLE option argument for XCLAIM")
-                    return false
-                }
+                guard let idle = number(of: "IDLE") else { return false }
                 time = now &- idle
             } else if hasValue, request.matches(position, "time") {
                 position += 1
-                guard let given = request.integer(at: position) else {
-                    reply.error("ERR Invalid TIME option argument for XCLAIM")
-                    return false
-                }
+                guard let given = number(of: "TIME") else { return false }
                 time = given
             } else if hasValue, request.matches(position, "retrycount") {
                 position += 1
-                guard let count = request.integer(at: position) else {
-                    reply.error("ERR Invalid RETRYCOUNT option argument for XCLAIM")
-                    return false
-                }
+                guard let count = number(of: "RETRYCOUNT") else { return false }
                 claim.deliveries = count < 0 ? nil : count
             } else if hasValue, request.matches(position, "lastid") {
                 position += 1

@@ -264,10 +264,9 @@ extension CommandContext {
                 let beforeLast = text[0] == UInt8(ascii: "+") ? stream?.lastEntryID?.previous : nil
                 ids.append(known ?? beforeLast ?? stream?.head.lastID ?? .zero)
             } else if text.count == 1, text[0] == UInt8(ascii: ">") {
-                reply.error(
+                return refuse(
                     "ERR The > ID can be specified only when calling XREADGROUP. With XREAD, $ asks for new entries"
                 )
-                return nil
             } else if let id = streamID(text) {
                 ids.append(id)
             } else {

@@ -158,9 +158,8 @@ extension CommandContext {
         _ text: Span<UInt8>, _ given: StreamID?, after last: StreamID, _ bytes: Int
     ) -> StreamID? {
         guard let next = last.next else {
-            reply.error(
+            return refuse(
                 "ERR The stream has exhausted the last possible ID, unable to add more items")
-            return nil
         }
         var id = given
         if id == nil, let milliseconds = StreamIDText.milliseconds(text) {
@@ -174,13 +173,11 @@ extension CommandContext {
             id = time.milliseconds > last.milliseconds ? time : next
         }
         guard let id, bytes <= Streams.entryBytesMax else {
-            reply.error("ERR Elements are too large to be stored")
-            return nil
+            return refuse("ERR Elements are too large to be stored")
         }
         guard id > last else {
-            reply.error(
+            return refuse(
                 "ERR The ID specified in XADD is equal or smaller than the target stream top item")
-            return nil
         }
         return id
     }

@@ -199,8 +199,7 @@ extension CommandContext {
             let arguments = request.count - position - 1
             if arguments >= 1, request.matches(position, "overflow") {
                 guard let given = FieldStep.Overflow(request, position + 1) else {
-                    reply.error("ERR Invalid OVERFLOW type specified")
-                    return nil
+                    return refuse("ERR Invalid OVERFLOW type specified")
                 }
                 overflow = given
                 position += 2
@@ -209,13 +208,10 @@ extension CommandContext {
             let gets = arguments >= 2 && request.matches(position, "get")
             let sets = arguments >= 3 && request.matches(position, "set")
             guard gets || sets || arguments >= 3 && request.matches(position, "incrby") else {
-                reply.error(ErrorText.syntax)
-                return nil
+                return refuse(ErrorText.syntax)
             }
             guard var field = BitField(request[position + 1]) else {
-                reply.error(
-                    "ERR Invalid bitfield type. The types are i1 to i64, and u1 to u63")
-                return nil
+                return refuse("ERR Invalid bitfield type. The types are i1 to i64, and u1 to u63")
             }
             guard let offset = bitOffset(request, position + 2, width: field.width) else {
                 return nil

@@ -199,8 +199,7 @@ extension CommandContext {
             offset = IntegerText.parse(text)
         }
         guard let offset, offset >= 0, offset >> 3 < Strings.bytesMax else {
-            reply.error("ERR bit offset is not an integer or out of range")
-            return nil
+            return refuse("ERR bit offset is not an integer or out of range")
         }
         return Int(offset)
     }

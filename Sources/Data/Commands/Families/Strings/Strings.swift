@@ -167,8 +167,7 @@ extension CommandContext {
     /// Parses an integer argument. Writes the error reply and returns nil if it is not an integer.
     mutating func integer(_ request: borrowing Request, _ position: Int) -> Int64? {
         if let number = request.integer(at: position) { return number }
-        reply.error(ErrorText.notAnInteger)
-        return nil
+        return refuse(ErrorText.notAnInteger)
     }
 
     /// Writes the arity error of a command that checks the number of its arguments itself.
