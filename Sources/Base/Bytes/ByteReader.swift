@@ -77,6 +77,16 @@ public struct ByteReader: ~Escapable {
         return count
     }
 
+    /// Reads a varint that must fit its type; `field` names it in the error.
+    @inlinable
+    @_lifetime(self: copy self)
+    public mutating func readNumber<T: FixedWidthInteger>(_ field: StaticString = "number")
+        throws(DecodeError) -> T
+    {
+        guard let number = T(exactly: try readVarint()) else { throw .invalid(field) }
+        return number
+    }
+
     /// Reads a byte that must be the raw value of a case; `field` names it in the error.
     @inlinable
     @_lifetime(self: copy self)

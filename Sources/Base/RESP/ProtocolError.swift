@@ -41,14 +41,10 @@ extension ProtocolError {
 
     /// Appends the complete reply: `-ERR Protocol error: ...` and its line end.
     public func write(to reply: inout ReplyWriter) {
-        reply.openError("ERR ")
         if case .expectedBulk(let found) = self {
-            reply.errorText("Protocol error: expected '$', got '")
-            reply.errorText([found].span)
-            reply.errorText("'")
+            reply.error("ERR Protocol error: expected '$', got '", [found].span, "'")
         } else {
-            reply.errorText(self.reply)
+            reply.error(text: "ERR " + self.reply)
         }
-        reply.closeError()
     }
 }

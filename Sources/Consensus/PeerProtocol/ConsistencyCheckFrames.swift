@@ -19,8 +19,7 @@ public struct CheckDigestFrame: Equatable, Sendable {
     }
 
     public init(from reader: inout ByteReader) throws(DecodeError) {
-        guard let group = UInt32(exactly: try reader.readVarint()) else { throw .invalid("group") }
-        self.group = group
+        group = try reader.readNumber("group")
         index = try reader.readVarint()
         digest = try reader.read()
     }

@@ -27,8 +27,7 @@ public struct ForwardHeader: Equatable, Sendable {
     }
 
     public init(from reader: inout ByteReader) throws(DecodeError) {
-        guard let group = UInt32(exactly: try reader.readVarint()) else { throw .invalid("group") }
-        self.group = group
+        group = try reader.readNumber("group")
         term = try reader.readVarint()
         stream = try reader.readVarint()
         position = try reader.readVarint()

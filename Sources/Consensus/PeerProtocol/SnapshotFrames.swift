@@ -24,8 +24,7 @@ public struct SnapshotFrameHeader: Equatable, Sendable {
     }
 
     public init(from reader: inout ByteReader) throws(DecodeError) {
-        guard let group = UInt32(exactly: try reader.readVarint()) else { throw .invalid("group") }
-        self.group = group
+        group = try reader.readNumber("group")
         leaderTerm = try reader.readVarint()
         index = try reader.readVarint()
         term = try reader.readVarint()
@@ -56,9 +55,8 @@ public struct SnapshotPieceFrame: ~Escapable {
     @_lifetime(copy reader)
     public init(from reader: inout ByteReader) throws(DecodeError) {
         header = try SnapshotFrameHeader(from: &reader)
-        guard let fileBytes = Int(exactly: try reader.readVarint()),
-            let offset = Int(exactly: try reader.readVarint())
-        else { throw .invalid("snapshot offset") }
+        let fileBytes: Int = try reader.readNumber("snapshot offset")
+        let offset: Int = try reader.readNumber("snapshot offset")
         let rest = reader.remaining
         bytes = try reader.readBytes(rest)
         guard offset + bytes.count <= fileBytes, rest <= Self.bytesMax else {

@@ -120,13 +120,7 @@ struct Segment: Equatable {
 
     /// The same for large segments, whose hashes are not uniform.
     private func binaryLowerBound(_ hash: UInt64) -> Int {
-        var low = 0
-        var high = count
-        while low < high {
-            let middle = (low + high) / 2
-            if unsafe hashes[middle] < hash { low = middle + 1 } else { high = middle }
-        }
-        return low
+        (0..<count).partitionPoint { unsafe hashes[$0] >= hash }
     }
 
     /// The index of the key, or the index at which to insert it.

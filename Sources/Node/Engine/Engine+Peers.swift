@@ -123,8 +123,7 @@ extension Engine {
         aboutGroup frame: PeerFrame, from peer: NodeID, over link: LinkID
     ) throws(DecodeError) {
         var reader = ByteReader(frame.body)
-        guard let number = UInt32(exactly: try reader.readVarint()) else { throw .invalid("group") }
-        let group = GroupID(number)
+        let group = GroupID(try reader.readNumber("group"))
         if frame.kind == .leader { return try hearLeader(&reader, of: group) }
         // This node does not know the group yet: genesis has not arrived here.
         guard router.routes.contains(group), context.cluster.muteReason == nil else { return }

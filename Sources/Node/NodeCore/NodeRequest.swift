@@ -22,9 +22,7 @@ public struct NodeRequest {
     /// The argument with ASCII letters in lower case, for comparisons with names. Unicode's rules would turn the Kelvin sign
     /// into `k`, and so find keywords where the permission check has found none.
     public func word(_ position: Int) -> String {
-        String(
-            decoding: arguments[position].map { (0x41...0x5A).contains($0) ? $0 | 0x20 : $0 },
-            as: UTF8.self)
+        String(decoding: arguments[position].map(asciiLowercase), as: UTF8.self)
     }
 
     /// The argument as Redis prints it in errors: up to the first zero byte.

@@ -64,9 +64,7 @@ extension ClientSessions: StatePart {
 
     private static func decodeEntry(_ reader: inout ByteReader) throws(DecodeError) -> Entry {
         let origin = try reader.readVarint()
-        guard let number = Int64(exactly: try reader.readVarint()) else {
-            throw .invalid("session")
-        }
+        let number: Int64 = try reader.readNumber("session")
         let window = try reader.readCount()
         guard window >= 1, window <= OnceSession.windowMax else { throw .invalid("window") }
         let session = OnceSession(

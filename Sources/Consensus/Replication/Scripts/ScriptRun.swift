@@ -88,7 +88,7 @@ extension ReplicatedState {
             return .complete
         }
         var reader = ByteReader(command.arguments)
-        guard let node = UInt16(exactly: try reader.readVarint()) else { throw .invalid("leader") }
+        let node: UInt16 = try reader.readNumber("leader")
         let leader = Origin(node: node, boot: try reader.readVarint())
         let reference = LargeReference(
             command: try reader.readVarint(), length: try reader.readVarint())

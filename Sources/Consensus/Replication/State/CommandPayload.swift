@@ -89,7 +89,7 @@ public struct Origin: Hashable, Sendable {
     }
 
     init(from reader: inout ByteReader) throws(DecodeError) {
-        guard let node = UInt16(exactly: try reader.readVarint()) else { throw .invalid("origin") }
+        let node: UInt16 = try reader.readNumber("origin")
         self.init(node: node, boot: try reader.readVarint())
     }
 

@@ -111,8 +111,7 @@ public struct SplitPayload {
         var reader = ByteReader(payload)
         try reader.expectVersion()
         time = try LogTime(from: &reader)
-        guard let group = UInt32(exactly: try reader.readVarint()) else { throw .invalid("group") }
-        self.group = GroupID(group)
+        group = GroupID(try reader.readNumber("group"))
         let slot: UInt16 = try reader.read()
         guard slot < UInt16(HashSlot.count) else { throw .invalid("slot") }
         self.slot = HashSlot(slot)

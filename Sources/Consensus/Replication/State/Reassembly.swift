@@ -194,9 +194,7 @@ struct Reassembly: UninheritedPart {
         for _ in 0..<(try reader.readCount()) {
             let origin = try Origin(from: &reader)
             let command = try reader.readVarint()
-            guard let count = Int(exactly: try reader.readVarint()) else {
-                throw .invalid("partial command size")
-            }
+            let count: Int = try reader.readNumber("partial command size")
             let checksum: UInt32 = try reader.read()
             let partial = PartialCommand(origin: origin, command: command, time: try reader.read())
             partial.checksum = checksum

@@ -152,12 +152,3 @@ public enum StepVerdict: UInt8, Sendable {
     /// A watched key has changed.
     case changed = 4
 }
-
-extension ByteReader {
-    /// Reads a LEB128 number that must fit its type.
-    @_lifetime(self: copy self)
-    mutating func readNumber<Number: FixedWidthInteger>() throws(DecodeError) -> Number {
-        guard let number = Number(exactly: try readVarint()) else { throw .invalid("number") }
-        return number
-    }
-}

@@ -23,11 +23,7 @@ extension Engine {
             return reply(index, nil)
         case ("error", 3):
             let text = request.arguments[2]
-            return reply(index) {
-                $0.openError("")
-                $0.errorText(text.span)
-                $0.closeError()
-            }
+            return reply(index) { $0.error("", text.span) }
         case ("protocol", 3):
             return reply(index) { NodeReplies.sample(of: request.word(2), to: &$0) }
         case ("object", 3...), ("digest", 2), ("digest-value", _), ("populate", 3...5):
@@ -43,10 +39,9 @@ extension Engine {
         default:
             let name = request.arguments[1]
             return reply(index) {
-                $0.openError("ERR unknown subcommand or wrong number of arguments for '")
-                $0.errorText(CommandTable.clipped(name.span))
-                $0.errorText("'. Try DEBUG HELP.")
-                $0.closeError()
+                $0.error(
+                    "ERR unknown subcommand or wrong number of arguments for '",
+                    CommandTable.clipped(name.span), "'. Try DEBUG HELP.")
             }
         }
     }

@@ -80,10 +80,9 @@ extension Engine {
             // Print the raw name, which may be invalid UTF-8.
             let bytes = request.arguments[at]
             return reply(index) {
-                $0.openError("ERR Unknown option or number of arguments for CONFIG SET - '")
-                $0.errorText(bytes.span.beforeZero)
-                $0.errorText("'")
-                $0.closeError()
+                $0.error(
+                    "ERR Unknown option or number of arguments for CONFIG SET - '",
+                    bytes.span.beforeZero, "'")
             }
         }
         let directives = stride(from: 2, to: request.count, by: 2).compactMap {

@@ -186,10 +186,7 @@ public enum NodeRecord: Equatable, Sendable {
             let group: UInt32 = try reader.read()
             self = .members(group: group, try reader.readBytes(reader.remaining).copied)
         case 9:
-            guard let reason = Expulsion(rawValue: try reader.read()) else {
-                throw .invalid("expulsion")
-            }
-            self = .expelled(reason)
+            self = .expelled(try reader.readCase("expulsion"))
         case 10:
             var starts: [SeenStart] = []
             for _ in 0..<(try reader.readCount()) {

@@ -114,12 +114,7 @@ public struct BlockedClients: ~Copyable {
         guard let latest = deadlines.last, (deadline, number) <= latest else {
             return deadlines.count
         }
-        var (low, high) = (0, deadlines.count)
-        while low < high {
-            let middle = (low + high) / 2
-            if deadlines[middle] < (deadline, number) { low = middle + 1 } else { high = middle }
-        }
-        return low
+        return deadlines.indices.partitionPoint { deadlines[$0] >= (deadline, number) }
     }
 
     /// Removes and returns the client that a reply is for; nil if the reply is a duplicate.
