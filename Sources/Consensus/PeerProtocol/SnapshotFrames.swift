@@ -59,7 +59,7 @@ public struct SnapshotPieceFrame: ~Escapable {
         let offset: Int = try reader.readNumber("snapshot offset")
         let rest = reader.remaining
         bytes = try reader.readBytes(rest)
-        guard offset + bytes.count <= fileBytes, rest <= Self.bytesMax else {
+        guard offset <= fileBytes - rest, rest <= Self.bytesMax else {
             throw .invalid("snapshot piece")
         }
         self.fileBytes = fileBytes

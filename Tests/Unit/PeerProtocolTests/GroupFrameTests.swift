@@ -78,6 +78,18 @@ extension OperatorRequest: GroupFrame {}
         }
     }
 
+    @Test func `a snapshot's piece at the largest offset is refused`() {
+        var written = ByteBuffer()
+        SnapshotPieceFrame.encode(
+            SnapshotFrameHeader(group: 1, leaderTerm: 1, index: 1, term: 1), fileBytes: .max,
+            offset: .max, piece: [8, 9].span, into: &written)
+        let bytes = written.copyBytes()
+        #expect(throws: DecodeError.invalid("snapshot piece")) {
+            var reader = ByteReader(bytes.span)
+            _ = try SnapshotPieceFrame(from: &reader)
+        }
+    }
+
     @Test func `a piece of a large command comes back as it was sent`() throws {
         let header = FragmentHeader(command: 2, offset: 300)
         var written = ByteBuffer()
