@@ -277,6 +277,8 @@ def main():
     parser.add_argument("--check", action="store_true", help="only see whether the patches apply")
     options = parser.parse_args()
     chosen = mutations()
+    # All are numbered and built, whichever are played, so that another choice needs no new build.
+    numbered = dict(enumerate(chosen, 1))
     known = [each.name for each in chosen]
     for name in options.names:
         if name not in known + [CONTROL]:
@@ -294,16 +296,17 @@ def main():
     os.nice(max(0, 10 - os.nice(0)))
     before = judged(options.into)
     chosen = [each for each in chosen if each.name not in before]
-    numbered, seconds = dict(enumerate(chosen, 1)), options.minutes * 60
+    played, seconds = {number for number, each in numbered.items() if each in chosen}, options.minutes * 60
     originals, mutants = tree(), {number: each.sources() for number, each in numbered.items()}
     shared = build_together(originals, mutants)
     print("| mutation | covers | caught by | seeds | s | how |")
     print("|---|---|---|---|---|---|", flush=True)
     with concurrent.futures.ThreadPoolExecutor(options.jobs) as pool:
         results = {CONTROL: pool.submit(control, chosen, seconds, options.into)} if not options.names or CONTROL in options.names else {}
-        results |= {numbered[number].name: pool.submit(judge, numbered[number], number, seconds, options.into) for number in sorted(shared)}
+        results |= {numbered[number].name: pool.submit(judge, numbered[number], number, seconds, options.into)
+                    for number in sorted(played & shared)}
     failures = [name for name, result in results.items() if not result.result()]
-    for number in sorted(numbered.keys() - shared):
+    for number in sorted(played - shared):
         each = numbered[number]
         errors = build(originals | {path: text.encode() for path, text in mutants[number].items()})
         if errors:
