@@ -11,7 +11,7 @@ extension Scenario {
         + blockingScenarios + messageScenarios + splitScenarios + balanceScenarios
         + moveScenarios + placementScenarios + automaticSplitScenarios + witnessScenarios
         + transactionScenarios + quiescenceScenarios + splitOutageScenarios + affinityScenarios
-        + importScenarios
+        + importScenarios + applyScenarios
         + unloggedReadScenarios + trackingScenarios + changeScenarios + evictionScenarios
         + tieringScenarios + pairScenarios
 }

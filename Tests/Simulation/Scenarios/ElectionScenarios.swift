@@ -1,4 +1,5 @@
 internal import Bytes
+internal import PeerProtocol
 internal import RESP
 
 @testable import Simulator
@@ -137,6 +138,11 @@ extension Scenario {
             let term = stage.reading(old)?.term ?? 0
             try stage.connect(1, to: old)
             stage.isolate(old)
+            // A partition only delays messages. These must be lost, or they would reveal the new term.
+            let links = others.flatMap { [(old, $0), ($0, old)] }
+            for (from, to) in links {
+                stage.simulation.network.stash(.kinds([.raft]), from: from, to: to)
+            }
             stage.send(1, ClientCommand("SET", "b", "\(round)"))
             try stage.wait("another node to begin a term") {
                 others.contains { stage.reading($0)?.term ?? 0 > term }
@@ -154,6 +160,7 @@ extension Scenario {
                 stage.reading(old)?.lastIndex ?? 0 > stage.reading(ahead[0])?.lastIndex ?? 0,
                 "the cut off node has nothing of its own")
             stage.met("nodes that were behind in their term")
+            for (from, to) in links { stage.simulation.network.dropStash(from: from, to: to) }
             stage.rejoin(old)
             try stage.wait("the node with the longer log to lead", within: .seconds(3)) {
                 stage.reading(old)?.isLeader == true

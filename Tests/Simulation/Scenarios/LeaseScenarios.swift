@@ -236,8 +236,9 @@ extension Scenario {
             let wrote = try stage.call(1, ClientCommand("SET", "t", "old\(round)"))
             try stage.expect(wrote == .simple("OK"), "SET: \(wrote.summary)")
             stage.pass(.milliseconds(20))
+            // Nor may the new leader announce itself, or the follower would not ask the old one.
             for other in stage.others(than: follower) where other != old {
-                simulation.network.stash(.kinds([.raft]), from: other, to: follower)
+                simulation.network.stash(.kinds([.raft, .leader]), from: other, to: follower)
             }
             let new = try succeed(old, stage)
             try write("t", "new\(round)", at: new, stage)

@@ -140,8 +140,9 @@ extension Scenario {
                 slowest = max(slowest, stage.simulation.now - before)
                 sent += 1
             }
+            // A transfer that fails is given up after an election timeout, and an ordinary election follows.
             try stage.expect(
-                slowest < .milliseconds(400),
+                slowest + slowest < stage.simulation.options.electionTimeout,
                 "a leadership transfer took \(slowest.milliseconds) ms")
             try stage.require(
                 !stage.simulation.nodes[leader].isUp

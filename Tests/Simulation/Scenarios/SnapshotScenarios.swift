@@ -2,6 +2,7 @@ internal import Bytes
 internal import PeerProtocol
 internal import RESP
 internal import Raft
+internal import Snapshot
 
 @testable import Simulator
 
@@ -44,6 +45,14 @@ extension Scenario {
             "snapshot-turn-renewed",
             "a slow snapshot keeps the permit, and a node whose WAL outgrows its limit meanwhile says so",
             options: smallLogs, play: renewPermit),
+        Scenario(
+            "snapshot-sessions",
+            "SKEIN.ONCE is repeated to nodes that know its session only from a snapshot",
+            play: snapshotSessions),
+        Scenario(
+            "snapshot-damaged-reply",
+            "a bit flips in a snapshot where only the chunk's checksums can tell: the node does not use it",
+            play: snapshotDamagedReply),
     ]
 
     private static func smallLogs() -> SwarmOptions {
@@ -347,5 +356,62 @@ extension Scenario {
             let read = try stage.call(2, to: victim, ClientCommand("STRLEN", "f\(round):7"))
             try stage.expect(read == .integer(1500), "round \(round): \(read.summary)")
         }
+    }
+
+    /// Has no repetitions, so that compression leaves it as it is.
+    private static let savedReply = "Qz7Xw2Kv9Jp4"
+
+    /// Has all nodes save a snapshot in which a session remembers `savedReply`. Returns the request for that reply.
+    private static func saveSession(_ stage: Stage) throws(ScenarioError) -> ClientCommand {
+        guard case .bulk(let id) = try stage.call(1, to: 1, ClientCommand("SKEIN.SESSION", "OPEN"))
+        else { throw .broken("no session") }
+        let request = ClientCommand(
+            "SKEIN.ONCE", String(decoding: id, as: UTF8.self), "1", "GETDEL", "k")
+        try stage.call(1, ClientCommand("SET", "k", savedReply))
+        try stage.call(1, request)
+        try stage.call(1, ClientCommand("SET", "k", "later"))
+        stage.pass(.milliseconds(100))
+        stage.compareStates()
+        for node in stage.nodes { try stage.call(1, to: node, ClientCommand("BGSAVE")) }
+        try stage.wait("snapshots everywhere") {
+            stage.nodes.allSatisfy { node in
+                stage.simulation.nodes[node].snapshots.ids.contains { $0.group.raw == 1 }
+            }
+        }
+        stage.pass(.milliseconds(100))
+        return request
+    }
+
+    private static func snapshotSessions(_ stage: Stage) throws(ScenarioError) {
+        let request = try saveSession(stage)
+        for node in stage.nodes { stage.kill(node) }
+        for node in stage.nodes { stage.start(node) }
+        let reply = try stage.call(1, to: try stage.waitForLeader(), request)
+        stage.met("states from a snapshot", times: stage.simulation.snapshotsLoaded)
+        try stage.expect(reply == text(savedReply), "the repetition got \(reply.summary)")
+    }
+
+    /// The keys in a snapshot have a checksum of their own, but the sessions do not.
+    private static func snapshotDamagedReply(_ stage: Stage) throws(ScenarioError) {
+        let request = try saveSession(stage)
+        let leader = try stage.waitForLeader()
+        let victim = stage.others(than: leader)[0]
+        stage.kill(victim)
+        let files = stage.simulation.nodes[victim].snapshots
+        guard let id = files.ids.first(where: { $0.group.raw == 1 }),
+            let place = files[id].ranges(of: Array(savedReply.utf8)).last
+        else { throw .precondition("the reply is not in the snapshot") }
+        let flip = BitFlip(file: .snapshot(id), offset: place.lowerBound, bit: 0)
+        stage.met(
+            "damaged replies",
+            times: stage.simulation.apply(flip, to: victim, .snapshotChunk) ? 1 : 0)
+        stage.start(victim)
+        try stage.wait("the node to have its state again") {
+            stage.simulation.nodes[victim].process?.hasStates == true
+                && stage.reading(victim)?.applied == stage.reading(leader)?.applied
+        }
+        stage.compareStates()
+        let reply = try stage.call(1, to: victim, request)
+        try stage.expect(reply == text(savedReply), "the repetition got \(reply.summary)")
     }
 }

@@ -41,6 +41,10 @@ extension Scenario {
             "split-late-swap",
             "SWAPDB reaches one group after its split: the other one does not swap again",
             options: { weighing(nodes: 3, groups: 2) }, play: splitBeforeSwap),
+        Scenario(
+            "split-late-library",
+            "FUNCTION LOAD reaches a group after its split: both halves get the library",
+            play: splitBeforeLoad),
     ]
 
     private static func hasLogged(_ stage: Stage, _ node: Int, _ text: String) -> Bool {
@@ -256,5 +260,24 @@ extension Scenario {
         stage.pass(.seconds(10))
         try stage.expect(
             node.snapshots.ids.contains { $0.group.raw == 2 }, "the new group has no snapshot")
+    }
+
+    private static func splitBeforeLoad(_ stage: Stage) throws(ScenarioError) {
+        let leader = try stage.waitForLeader()
+        let origin = stage.others(than: leader)[0]
+        let code = "#!lua name=l\nredis.register_function('f', function() return 1 end)"
+        try stage.connect(1, to: origin)
+        stage.simulation.network.stash(.kinds([.forward]), from: origin, to: leader)
+        stage.send(1, ClientCommand("FUNCTION", "LOAD", code))
+        try split(stage, 1, at: 4, through: leader)
+        try awaitGroup(stage, 2)
+        stage.met("late loads", times: stage.simulation.network.stashed(from: origin, to: leader))
+        releaseStashes(stage)
+        let loaded = try stage.awaitReplies(1)
+        for name in stage.keys(inParts: 2) {
+            let reply = try stage.call(1, ClientCommand("FCALL", "f", "1", name))
+            try stage.expect(reply == .integer(1), "a half lacks the library: \(reply.summary)")
+        }
+        try stage.expect(loaded == [text("l")], "FUNCTION LOAD: \(loaded.map(\.summary))")
     }
 }

@@ -34,6 +34,10 @@ extension Scenario {
             "stale-cross-group",
             "an MSET that one group has not applied is not acknowledged, and ends bounded reads of its keys",
             options: { weighing(nodes: 4, groups: 4, factor: 1) }, play: readUnappliedCommit),
+        Scenario(
+            "range-uneven-groups",
+            "one group has most names of a range: SKEIN.RANGE skips none of them",
+            options: acrossFourGroups, play: listUnevenGroups),
     ]
 
     /// The commit indexes of all replicas.
@@ -240,7 +244,6 @@ extension Scenario {
         try stage.call(2, to: follower, ClientCommand("SKEIN.CONSISTENCY", "BOUNDED", "100"))
         try stage.call(3, to: follower, ClientCommand("SKEIN.CONSISTENCY", "EVENTUAL"))
         try stage.call(4, to: follower, ClientCommand("SKEIN.CONSISTENCY", "EVENTUAL"))
-        try stage.call(5, to: follower, ClientCommand("SKEIN.CONSISTENCY", "BOUNDED", "100"))
         // The proof is renewed in the background, so only the first read waits for the leader.
         for _ in 0..<50 {
             try expect(2, 1, "a stale read misses an old write")
@@ -248,6 +251,8 @@ extension Scenario {
         }
         try stage.expect(
             try stage.info("follower_reads", of: follower) == 1, "reads wait for the leader")
+        // Only now, because `info` reconnects this client.
+        try stage.call(5, to: follower, ClientCommand("SKEIN.CONSISTENCY", "BOUNDED", "100"))
 
         stash(.appends, to: follower, stage)
         try stage.call(1, increment)
@@ -261,6 +266,7 @@ extension Scenario {
         // The replica has the leader's read index by now, but not its entries.
         stage.send(5, get)
         stage.pass(.milliseconds(10))
+        stage.met("bounded reads that waited for entries", times: stage.replies(5).isEmpty ? 1 : 0)
         releaseStashes(stage)
         for client in [2, 5] {
             try stage.expect(
@@ -288,5 +294,21 @@ extension Scenario {
         stage.pass(.seconds(1))
         try expect(5, 4, "a leader that has served a client's write needs a majority to repeat it")
         stage.rejoin(leader)
+    }
+
+    /// Each group is asked for little more than its share of the limit, so the large one needs a second page.
+    private static func listUnevenGroups(_ stage: Stage) throws(ScenarioError) {
+        let names = (100..<300).map { "name:\($0){\(keys[$0 % 20 == 0 ? 1 : 0])}" }
+        try stage.connect(1, to: 1)
+        stage.send(1, names.map { ClientCommand("SET", $0, "v") })
+        let written = try stage.awaitReplies(1).count { !$0.isError }
+        stage.met("unevenly spread names", times: written)
+        for (order, sorted) in [([], names), (["REV"], names.reversed())] {
+            let reply = try stage.call(
+                1, ClientCommand(["SKEIN.RANGE", "name:", "name;", "LIMIT", "100"] + order))
+            try stage.expect(
+                reply == .array(sorted.prefix(100).map(text)),
+                "names are skipped or out of order: \(reply.summary)")
+        }
     }
 }

@@ -61,6 +61,7 @@ struct ModelBudget: Equatable {
     var reads = 0
     var transfers = 0
     var removals = 0
+    var additions = 0
 
     /// Uses up one action; false if none of its kind is left.
     mutating func take(_ action: ModelAction) -> Bool {
@@ -73,7 +74,8 @@ struct ModelBudget: Equatable {
         case .read: Self.take(&reads)
         case .transfer: Self.take(&transfers)
         case .remove: Self.take(&removals)
-        case .tick, .deliver, .sync, .add, .become: true
+        case .add: Self.take(&additions)
+        case .tick, .deliver, .sync, .become: true
         }
     }
 
@@ -84,7 +86,7 @@ struct ModelBudget: Equatable {
     }
 
     var all: [Int] {
-        [passes, pings, restarts, duplicates, proposals, reads, transfers, removals]
+        [passes, pings, restarts, duplicates, proposals, reads, transfers, removals, additions]
     }
 }
 

@@ -42,7 +42,8 @@ extension ModelSituation {
     static let all: [ModelSituation] =
         [
             election, transfer, lostTransfer, lease, latePromise, unquoted, restartedGranter,
-            ledAgain, reads, unwritten, olderTerm, replaced, removal, settling, addition,
+            ledAgain, ledAgainChallenged, reads, unwritten, olderTerm, replaced, removal, settling,
+            addition, earlyAddition,
         ] + ofLogsAndVoters
 
     /// Nobody leads, any node may campaign, disks are slow, and processes restart.
@@ -168,6 +169,23 @@ extension ModelSituation {
             world.elect(1, by: [3])
             world.exchange(1, 3)
             world.wait(.milliseconds(420))
+        }
+        return situation
+    }
+
+    /// Like `led-again`, but node 3 is a candidate already, and its request for node 2's vote is in flight.
+    private static var ledAgainChallenged: ModelSituation {
+        var situation = ledAgain.named(
+            "challenged", "a restarted leader's first append and ping race with a candidate")
+        situation.budget = ModelBudget(pings: 1)
+        situation.pings = [(1, 2)]
+        situation.depth = (4, 4)
+        situation.prepare = { world in
+            ledAgain.prepare(world)
+            world.stand(3)
+            world.deliverAll(from: 3, to: 1)
+            world.deliverAll(from: 1, to: 3)
+            invariant(world.node(3).core.role == .candidate, "challenged: n3 does not campaign")
         }
         return situation
     }
@@ -315,6 +333,24 @@ extension ModelSituation {
                 world.deliverAll(from: 1, to: 4)
                 world.deliverAll(from: 4, to: 1)
             }
+        }
+        return situation
+    }
+
+    /// A leader that has committed nothing yet is asked to add node 4. A removal would not test
+    /// that rule: it is refused anyway until followers have acknowledged entries.
+    private static var earlyAddition: ModelSituation {
+        var situation = addition.named(
+            "early-addition", "a node is added, right after an election or later")
+        situation.nodes = 4
+        situation.votersAtFirst = 3
+        situation.ratesPPM = [0, 0, 0, 0]
+        situation.changesMembers = true
+        situation.budget = ModelBudget(additions: 1)
+        situation.depth = (4, 6)
+        situation.prepare = { world in
+            world.lead(1, commits: false)
+            invariant(!world.node(1).core.committedInTerm, "early-addition: n1 has committed")
         }
         return situation
     }

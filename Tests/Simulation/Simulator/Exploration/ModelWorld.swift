@@ -80,6 +80,9 @@ final class ModelWorld {
                     actions.append(.remove(Int(other.raw), by: number))
                 }
             }
+            if budget.additions > 0 {
+                actions += numbers.dropFirst(situation.voters.count).map { .add($0, by: number) }
+            }
         }
         if budget.pings > 0 { actions += situation.pings.map { .ping($0.from, $0.to) } }
         if budget.passes > 0 { actions.append(.pass) }
