@@ -79,7 +79,7 @@ extension Router {
         }
         for at in routes[group].largeCommands.indices
         where !isRefused && !isTooFast && !intake.replicas[group].isRunningScript {
-            while !isRefused, let piece = routes[group].largeCommands[at].nextPiece() {
+            while !isRefused, let piece = routes[group].largeCommands.nextPiece(of: at) {
                 let large = routes[group].largeCommands[at]
                 let command = large.command
                 isRefused = !intake.addFragment(
@@ -216,7 +216,7 @@ extension Router {
         }
         for at in routes[group].largeCommands.indices {
             while peers.queuedBytes(in: .bulk, to: peer) < PeerLimits.bulkWindowBytes,
-                let piece = routes[group].largeCommands[at].nextPiece()
+                let piece = routes[group].largeCommands.nextPiece(of: at)
             {
                 let large = routes[group].largeCommands[at]
                 peers.send(.fragment, of: group, to: peer, in: .bulk) {

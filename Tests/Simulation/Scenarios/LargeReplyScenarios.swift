@@ -1,4 +1,5 @@
 internal import Bytes
+internal import NodeCore
 internal import PeerProtocol
 internal import RESP
 
@@ -25,7 +26,48 @@ extension Scenario {
             "lost-long-answer",
             "a long answer is lost: the next read of the pipeline must not have an older one",
             play: lostLongReply),
+        Scenario(
+            "many-large-commands",
+            "clients send more in fragments than the leader takes uncommitted: they only wait",
+            options: { fragmenting(clients: 300, uncommittedBytes: 200_000) },
+            play: largeCommandsAtOnce),
+        Scenario(
+            "narrow-fragment-window",
+            "the leader takes one uncommitted entry: no fragment waits for a retransmission",
+            options: { fragmenting(clients: 1, uncommittedBytes: 1) }, play: largeCommandsAtOnce),
     ]
+
+    private static func fragmenting(clients: Int, uncommittedBytes: Int) -> SwarmOptions {
+        var options = threeNodes()
+        options.clients = 1 + clients
+        options.limits.inlineCommandBytes = 500
+        options.limits.fragmentBytes = 500
+        options.limits.uncommittedBytes = uncommittedBytes
+        return options
+    }
+
+    private static func largeCommandsAtOnce(_ stage: Stage) throws(ScenarioError) {
+        let options = stage.simulation.options
+        let leader = try stage.waitForLeader()
+        let clients = 1..<options.clients
+        let value = String(repeating: "v", count: 4000)
+        try stage.require(
+            clients.count * value.count > options.limits.uncommittedBytes, "the commands do not fit"
+        )
+        for origin in [leader, stage.others(than: leader)[0]] {
+            for client in clients { try stage.connect(client, to: origin) }
+            let before = stage.reading(leader)?.lastIndex ?? 0
+            for client in clients { stage.send(client, ClientCommand("SET", "large", value)) }
+            // Less than the retransmission timeout.
+            try stage.wait("the replies through n\(origin)", within: .seconds(2)) {
+                clients.allSatisfy { stage.replies($0) == [.simple("OK")] }
+            }
+            let entries = Int((stage.reading(leader)?.lastIndex ?? 0) - before)
+            // Each command has nine fragments and a reference.
+            try stage.expect(entries <= clients.count * 10 + 5, "duplicates: \(entries) entries")
+            stage.met("commands in fragments", times: entries / 9)
+        }
+    }
 
     private static let valueBytes = 200_000
 

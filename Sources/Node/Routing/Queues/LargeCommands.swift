@@ -3,7 +3,13 @@ public import NodeCore
 public import Replication
 
 /// The large commands of this node for one group whose fragments are still being sent, oldest first.
+///
+/// A leader drops the fragments that exceed its limit of uncommitted bytes, and a retransmission takes seconds. So the
+/// commands share a window that is a fraction of that limit.
 public struct LargeCommands {
+    /// Commands that may have fragments in flight. The others wait.
+    private static let activeMax = 128
+
     /// In ascending order of number.
     private var commands: [LargeCommand] = []
     /// Commands whose references are queued, with each reference's sequence number. They are kept because their keys
@@ -21,7 +27,15 @@ public struct LargeCommands {
             + queued.reduce(0) { $0 + $1.command.command.count }
     }
 
-    var hasUnsentPieces: Bool { commands.contains { $0.isComplete || $0.nextPiece() != nil } }
+    var hasUnsentPieces: Bool {
+        indices.contains { commands[$0].isComplete || nextPiece(of: $0) != nil }
+    }
+
+    /// A command's next fragment, when its share of two full windows allows one.
+    func nextPiece(of position: Int) -> Range<Int>? {
+        guard position < Self.activeMax else { return nil }
+        return commands[position].nextPiece(shares: (commands.count + 1) / 2)
+    }
 
     /// The earliest time at which a command was queued or last made progress. A large command does not time out while
     /// it makes progress.
@@ -55,7 +69,8 @@ public struct LargeCommands {
             LargeCommand(
                 number: lastNumber, command: command, kind: kind, session: session, ticket: ticket,
                 flags: flags, database: database, tableID: tableID,
-                pieceBytes: limits.fragmentBytes, windowBytes: limits.fragmentWindowBytes,
+                pieceBytes: limits.fragmentBytes,
+                windowBytes: max(1, min(limits.fragmentWindowBytes, limits.uncommittedBytes / 32)),
                 startedAt: now))
         commands[commands.count - 1].slotsEnd = slotsEnd
     }
@@ -74,6 +89,9 @@ public struct LargeCommands {
     mutating func confirm(_ number: UInt64, upTo offset: UInt64, now: Instant) {
         guard let position = commands.firstIndex(where: { $0.number == number }) else { return }
         commands[position].confirm(upTo: Int(clamping: offset), now: now)
+        guard commands[position].progressAt == now else { return }
+        // Waiting commands do not time out while the queue advances.
+        for waiting in indices.dropFirst(Self.activeMax) { commands[waiting].progressAt = now }
     }
 
     /// Removes the first command whose fragments are all applied.
@@ -144,7 +162,7 @@ public struct LargeCommand {
     /// Bytes that are applied. They are retransmitted only if the group drops them.
     private(set) var applied = 0
     /// When bytes were last confirmed; before that, when the command was queued.
-    private(set) var progressAt: Instant
+    fileprivate(set) var progressAt: Instant
     /// When the first of the bytes in flight were sent.
     private var sentAt: Instant
     /// When the command was queued or last restarted.
@@ -207,9 +225,9 @@ public struct LargeCommand {
 
     var isComplete: Bool { applied == command.count }
 
-    /// The next fragment to send, when the window allows one.
-    func nextPiece() -> Range<Int>? {
-        guard sent < command.count, sent - applied < windowBytes, !isGivenUp else {
+    /// The next fragment to send, when one of `shares` equal parts of the window allows one.
+    func nextPiece(shares: Int = 1) -> Range<Int>? {
+        guard sent < command.count, (sent - applied) * shares < windowBytes, !isGivenUp else {
             return nil
         }
         return sent..<min(command.count, sent + pieceBytes)
