@@ -244,12 +244,13 @@ extension Scenario {
             try write("t", "new\(round)", at: new, stage)
             stage.send(1, ClientCommand("GET", "t"))
             stage.pass(.milliseconds(10))
-            try stage.require(
-                stage.reading(old)?.isLeader == true, "the old leader knows that it is deposed")
             try stage.expect(
                 stage.replies(1) != [.bulk(Array("old\(round)".utf8))],
                 "round \(round): a follower read what was overwritten")
-            stage.met("reads at a follower of a leader that had transferred its leadership")
+            // A transfer may fail, for example if a voter has just restarted. The old leader has then stopped.
+            stage.met(
+                "reads at a follower of a leader that had transferred its leadership",
+                times: stage.reading(old)?.isLeader == true ? 1 : 0)
             for other in stage.others(than: follower) {
                 simulation.network.releaseStash(from: other, to: follower, now: simulation.now)
             }

@@ -137,6 +137,13 @@ extension Scenario {
     }
 
     private static func coordinatorCutOff(_ stage: Stage) throws(ScenarioError) {
+        // Repeat the elections if one node has won them all.
+        for _ in 0..<8 where Set((1...4).map { stage.leader(of: $0) }).count == 1 {
+            let leader = try stage.waitForLeader()
+            stage.kill(leader)
+            stage.start(leader)
+            stage.pass(.seconds(2))
+        }
         for (round, moment) in try moments(stage, of: setAll(0)).enumerated() {
             guard let home = stage.leader(of: 1),
                 let other = (2...4).compactMap({ stage.leader(of: $0) }).first(where: { $0 != home }
