@@ -100,7 +100,7 @@ end_tests() {
 build() {
     [ -z "$is_built" ] || return 0
     is_built=1
-    case "$parts" in *" build "* | *" console "* | *" deployment "* | *" http "* | *" library "* | *" security "*)
+    case "$parts" in *" build "* | *" console "* | *" deployment "* | *" etcd "* | *" http "* | *" library "* | *" security "*)
         beside nio build-nio build_nio --build-tests ;;
     esac
     part build build_store

@@ -42,6 +42,7 @@ SUBCOMMANDS = {
     "deployment haproxy": ("deployment.haproxy:main", "HAProxy in front of a cluster that loses nodes"),
     "deployment package": ("deployment.debian:main", "installs the Debian package, and runs a node from it"),
     "differential": ("differential.main:main", "random commands, with every reply compared with redis-server's"),
+    "etcd": ("etcd.main:main", "the etcd API, compared with etcd, and used by etcdctl, Kubernetes and Patroni"),
     "hostile": ("hostile.scripting:main", "Lua scripts that try to crash, stall or take over a node"),
     "hostile --memory": ("hostile.memory:main", "commands that allocate more than the nodes have"),
     "hostile --partition": ("hostile.partition:main", "a node that reaches the leader only through another node"),
