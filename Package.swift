@@ -103,7 +103,7 @@ let hummingbird = Target.Dependency.product(name: "Hummingbird", package: "hummi
 
 // MARK: Targets
 
-let data: Dependencies = ["Commands", "Store", "Cluster", "RESP", "Bytes"]
+let data: Dependencies = ["Commands", "Tenants", "Store", "Cluster", "RESP", "Bytes"]
 /// Everything below the node's parts.
 let belowNode: Dependencies =
     data + [
@@ -153,7 +153,8 @@ let targets: [Target] = [
 
     pure("Sources/Data/Tiering", ["Bytes", deque]),
     pure("Sources/Data/Store", ["Tiering", "Cluster", "Bytes", "CSkein", deque]),
-    pure("Sources/Data/Commands", ["Store", "Cluster", "RESP", "Bytes"]),
+    pure("Sources/Data/Tenants", ["Store", "Tiering", "Cluster", "Bytes"]),
+    pure("Sources/Data/Commands", ["Tenants", "Store", "Cluster", "RESP", "Bytes"]),
     pure("Sources/Data/Access", ["Commands", "RESP", "Cryptography", "Bytes"]),
     pure("Sources/Data/Scripting", data + ["Access", "CScripting"]),
 

@@ -32,6 +32,7 @@ extension CommandContext {
         if case .everyGroup(.feed) = spec.scope, !spec.isWrite {
             return Feed.requestValues(of: request, self, in: database)
         }
+        if spec.isEtcd { return Etcd.requestValues(of: request, self) }
         guard spec.readsValues(request) else { return 0 }
         var bytes = 0
         spec.keys.forEachKey(of: request) {

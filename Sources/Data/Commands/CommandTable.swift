@@ -1,6 +1,7 @@
 internal import Bytes
 public import RESP
 internal import Store
+internal import Tenants
 
 /// All commands, and the lookup of a request's command.
 ///
@@ -18,7 +19,7 @@ public enum CommandTable {
         Bitmaps.commands, HyperLogLogs.commands, Geo.commands, Connection.commands,
         ClusterMode.commands, Memory.commands, Once.commands, Watch.commands, Blocking.commands,
         Streams.commands, PubSub.commands, Readiness.commands, Sentinel.commands, Scripts.commands,
-        Operations.commands, Feed.commands,
+        Operations.commands, Feed.commands, Etcd.commands,
     ]
 
     /// The number of commands without subcommands, as of a cluster version.
@@ -108,7 +109,7 @@ public enum CommandTable {
 
 extension Extensions {
     /// The value types and parts that the command families need.
-    static var standard: Extensions { Extensions(valueTypes: [], parts: []) }
+    static var standard: Extensions { Extensions(valueTypes: [], parts: [TenantTable()]) }
 }
 
 /// An open-addressing index over the names, so that a lookup is one hash and about one comparison.

@@ -287,8 +287,9 @@ public struct Proposer: ~Copyable {
 }
 
 extension ReplicatedState {
-    /// The earliest expiry that no transaction holds up, in log time.
+    /// The earliest expiry that no transaction holds up, or deadline of a part, in log time.
     var nextExpiry: Int64? {
-        context.keyspace.nextExpiry.flatMap { $0 <= transactions.expiryLimit ? $0 : nil }
+        let key = context.keyspace.nextExpiry.flatMap { $0 <= transactions.expiryLimit ? $0 : nil }
+        return context.keyspace.partsDeadline.map { min($0, key ?? .max) } ?? key
     }
 }

@@ -16,7 +16,9 @@ extension Replica {
     /// Proposes an entry without effect, unless another one is in progress.
     public mutating func proposeNothing(_ moment: Moment) {
         guard core.commit == core.lastIndex, !isRunningScript else { return }
-        propose(.noop, Span(), moment)
+        // An empty one would mean an election.
+        let payload: [UInt8] = [0]
+        propose(.noop, payload.span, moment)
     }
 
     /// Logs that the date has changed, in the system group. False when one such entry is in flight, or none can be made.

@@ -39,7 +39,8 @@ extension ReplicatedState {
         if isWitness, kind != .split { return }
         do throws(DecodeError) {
             switch kind {
-            case .noop: break
+            // Only the entry that begins a term is empty.
+            case .noop: if payload.isEmpty { context.keyspace.notifyParts(.elected) }
             case .genesis: if map == nil { map = payload.copied }
             case .refoundation: map = payload.copied
             case .nodes: try applyNodes(payload)
@@ -91,6 +92,7 @@ extension ReplicatedState {
     private mutating func applyExpiry(_ payload: Span<UInt8>) throws(DecodeError) {
         let expiry = try ExpirePayload(decoding: payload)
         advance(to: expiry.time)
+        context.keyspace.notifyParts(.timePassed(logTime: context.keyspace.logTime))
         let time = min(context.keyspace.logTime, transactions.expiryLimit)
         let count = expiry.atMost
         let events = context.events

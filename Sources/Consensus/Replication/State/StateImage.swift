@@ -58,6 +58,7 @@ public struct StateImage: ~Copyable {
         while bytes.count < end, head.isEmpty, let write = bodies.first, write(&bytes, end) {
             bodies.removeFirst()
         }
+        keyspace.isImageAwaitingValue = bytes.count < end && !bodies.isEmpty
         guard bytes.count < end, head.isEmpty, bodies.isEmpty else { return false }
         if isOutline { return true }
         return keyspace.continueImage(into: &bytes, budget: end - bytes.count)
@@ -71,7 +72,7 @@ public struct StateImageLoader: ~Copyable {
 
     private var head = ByteBuffer()
     private var hasHead = false
-    /// The parts whose bodies are incomplete. They enter the state when they are whole.
+    /// The parts whose bodies are incomplete, except those in `Extensions`. They enter the state when they are whole.
     private var loading: [any StatePart] = []
     private var keys: KeyspaceLoader
 
@@ -99,6 +100,8 @@ public struct StateImageLoader: ~Copyable {
                 from += try loading[0].loadBody(bytes.extracting(from..<bytes.count))
                 if !loading[0].isLoading { try state.restore(loading.removeFirst()) }
             }
+            from += try state.context.keyspace.loadBodiesOfParts(
+                bytes.extracting(droppingFirst: from))
         } catch {
             throw SnapshotContentError("the body of a part: \(error)")
         }
@@ -148,9 +151,14 @@ public struct StateImageLoader: ~Copyable {
             throw .invalid("version")
         }
         guard try reader.readVarint() == UInt64(state.group.raw) else { throw .invalid("group") }
-        for type in types[...version] {
+        let storedCount = types.count - state.context.keyspace.extensions.parts.count
+        for (position, type) in types[...version].enumerated() {
             let part = try type.init(decoding: &reader)
-            if part.isLoading { loading.append(part) } else { try state.restore(part) }
+            if part.isLoading, position < storedCount {
+                loading.append(part)
+            } else {
+                try state.restore(part)
+            }
         }
         if reader.remaining > 0 {
             let term = try reader.readVarint()

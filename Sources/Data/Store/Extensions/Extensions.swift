@@ -1,4 +1,4 @@
-internal import Bytes
+public import Bytes
 
 /// What a keyspace can hold besides strings and collections: value types, and parts of the state that commands change.
 ///
@@ -60,6 +60,37 @@ extension Keyspace {
             defer { replace(part) }
             yield &part
         }
+    }
+
+    /// The parts' share of `memoryBytes`.
+    public var partsBytes: Int { extensions.parts.reduce(0) { $0 + $1.byteCount } }
+
+    /// The earliest `StatePart.deadline`.
+    public var partsDeadline: Int64? {
+        var earliest: Int64?
+        for part in core.state.extensions.parts {
+            if let deadline = part.deadline { earliest = min(earliest ?? .max, deadline) }
+        }
+        return earliest
+    }
+
+    /// Only log entries may call this.
+    public mutating func notifyParts(_ event: PartEvent) {
+        for at in core.state.extensions.parts.indices {
+            core.state.extensions.parts[at].handle(event)
+        }
+    }
+
+    /// Continues the bodies of the parts that are loading, in place, so that their memory is counted and can be spilled.
+    /// Returns how many bytes belong to them.
+    public mutating func loadBodiesOfParts(_ bytes: Span<UInt8>) throws(DecodeError) -> Int {
+        var used = 0
+        for at in core.state.extensions.parts.indices
+        where used < bytes.count && core.state.extensions.parts[at].isLoading {
+            used += try core.state.extensions.parts[at].loadBody(
+                bytes.extracting(droppingFirst: used))
+        }
+        return used
     }
 
     /// Replaces the registered part of the same type.

@@ -1,5 +1,6 @@
 public import Bytes
 public import Cluster
+public import Tiering
 
 /// A part of a group's replicated state other than its keys. Only logged commands and entries change it.
 ///
@@ -40,9 +41,31 @@ public protocol StatePart {
     /// The bytes that belong to a block of slots, by which groups are split and placed. By default 0.
     func byteCount(inBlock block: Int) -> Int
     func checkInvariants()
+
+    // Only for parts in `Extensions`. By default a part has no background work, and stays in memory.
+
+    /// The log time from which on it needs `PartEvent.timePassed`. O(1).
+    var deadline: Int64? { get }
+    /// Does a few milliseconds of work at most.
+    mutating func handle(_ event: PartEvent)
+    /// Moves values to the cold tier, like `Keyspace.sweep`.
+    func sweep(_ sweep: inout Sweep, into tier: ColdTier) -> Bool
+    /// The bytes that it has there. O(1).
+    var coldByteCount: Int { get }
 }
 
-/// Appends to an image until it has about `end` bytes. Returns true when the body is complete.
+/// What log entries other than commands mean to a part.
+public enum PartEvent {
+    /// A leader has begun its term.
+    case elected
+    /// The group was rebuilt from a backup or from a minority, so acknowledged writes may be lost.
+    case restored(unixMilliseconds: Int64)
+    /// The leader logs this for as long as a deadline is due.
+    case timePassed(logTime: Int64)
+}
+
+/// Appends to an image until it has about `end` bytes. Returns true when the body is complete. It stops short
+/// of both only to wait for a cold value that it has requested.
 public typealias BodyWriter = (_ image: inout ByteBuffer, _ end: Int) -> Bool
 
 /// The slots that one consistency check covers, and whether they begin a pass over the group.
@@ -67,4 +90,9 @@ extension StatePart {
     public var byteCount: Int { 0 }
     public func byteCount(inBlock block: Int) -> Int { 0 }
     public func checkInvariants() {}
+
+    public var deadline: Int64? { nil }
+    public func handle(_ event: PartEvent) {}
+    public func sweep(_ sweep: inout Sweep, into tier: ColdTier) -> Bool { true }
+    public var coldByteCount: Int { 0 }
 }

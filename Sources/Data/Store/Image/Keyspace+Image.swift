@@ -52,8 +52,11 @@ extension Keyspace {
         return false
     }
 
-    /// Whether the last `continueImage` stopped at a cold value. Continue when the tier has loaded some.
-    public var isImageAwaitingValue: Bool { core.state.image.awaitsValue }
+    /// Whether the image has stopped at a cold value, of a key or a part. Continue when the tier has loaded some.
+    public var isImageAwaitingValue: Bool {
+        get { core.state.image.awaitsValue }
+        set { core.state.image.awaitsValue = newValue }
+    }
 
     /// Abandons the image in progress, if any. `reclaim` frees what it has kept.
     public mutating func abandonImage() {

@@ -4,7 +4,7 @@ public import Tiering
 /// A keyspace's share in tiering.
 struct TieringState: ~Copyable {
     var tier: ColdTier?
-    /// The clock hand: the first key that the next sweep visits.
+    /// The clock hand: the first key that the next sweep visits. The parts follow the last database.
     var hand = Keyspace.Site(database: 0, slot: 0, hash: 0)
     /// Keys that were loaded although memory was short. They leave memory again after their command.
     var transient: [(key: [UInt8], site: Keyspace.Site)] = []
@@ -25,9 +25,10 @@ extension Keyspace {
     @inline(__always)
     public var mayHaveColdValues: Bool { core.state.tiering.tier?.valueCount ?? 0 > 0 }
 
-    /// Bytes that the keys' values take in the cold tier.
+    /// Bytes that the values of keys and parts take in the cold tier.
     public var coldBytes: Int {
         (0..<Self.databaseCount).reduce(0) { $0 + core.state.databases[$1].coldBytes }
+            + core.state.extensions.parts.reduce(0) { $0 + $1.coldByteCount }
     }
 
     /// Starts to load a key's value if using it would block. Returns the bytes that are awaited then, and otherwise 0.

@@ -28,6 +28,9 @@ public struct Sweep {
         return hasMetCandidate
     }
 
+    /// For a `StatePart` that has met such a value.
+    public mutating func noteCandidate() { hasMetCandidate = true }
+
     /// Returns whether the value leaves memory.
     fileprivate mutating func visit(_ item: Item, _ valueBytes: ClosedRange<Int>) -> Bool {
         visits -= 1
@@ -83,6 +86,10 @@ extension Keyspace {
             }
             victims.removeAll(keepingCapacity: true)
             hand = next
+        }
+        for part in extensions.parts.dropFirst(hand.database - Self.databaseCount) {
+            guard part.sweep(&sweep, into: tier) else { return false }
+            hand.database += 1
         }
         hand = Site(database: 0, slot: 0, hash: 0)
         return true

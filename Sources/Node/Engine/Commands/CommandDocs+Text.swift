@@ -293,6 +293,23 @@ extension CommandDocs {
         skein.consistency [LINEARIZABLE | BOUNDED milliseconds | EVENTUAL] [CATCHUP]: Chooses how stale the connection's reads may be.
         skein.once session sequence command [argument]...: Executes a command exactly once, however often it is sent.
         skein.proxy secret subcommand [argument]...: Lets the node's HTTP gateway act for its callers.
+        skein.etcd: Serves the etcd front end and its tools.
+        skein.etcd|read tenant argument...: Executes an etcd transaction of reads.
+        skein.etcd|write tenant argument...: Executes an etcd transaction.
+        skein.etcd|delete tenant argument...: Executes an etcd transaction without puts.
+        skein.etcd|events tenant argument...: Returns a slice of a tenant's history.
+        skein.etcd|grant tenant id seconds: Creates a lease.
+        skein.etcd|renew tenant argument...: Keeps leases alive.
+        skein.etcd|revoke tenant argument...: Deletes a lease and its keys.
+        skein.etcd|ttl tenant argument...: Returns the remaining time and the keys of a lease.
+        skein.etcd|leases tenant [AFTER id]: Returns a slice of a tenant's leases.
+        skein.etcd|compact tenant revision: Discards the history before a revision.
+        skein.etcd|alarm tenant state: Raises or disarms the NOSPACE alarm.
+        skein.etcd|hash tenant revision: Returns a digest of a tenant's history.
+        skein.etcd|status tenant: Returns a tenant's state, size and settings.
+        skein.etcd|configure tenant [QUOTA bytes] [RETENTION seconds]: Creates a tenant, or changes its settings.
+        skein.etcd|drop tenant revision: Deletes a tenant.
+        skein.etcd|import tenant id argument...: Executes a step of an import into a tenant.
         skein.session: Manages the sessions of SKEIN.ONCE.
         skein.session|open [WINDOW count]: Opens a session for SKEIN.ONCE.
         skein.strict: Ties the connection's login to its credentials, for gateways.

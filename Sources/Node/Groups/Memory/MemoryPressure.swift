@@ -116,7 +116,10 @@ struct MemoryPressure {
     ) {
         guard context.access.isCurrent, let time = context.clusterTime else { return }
         let groups = groups.filter { !replicas[$0].state.context.keyspace.isEmpty }
-        let sizes = groups.map { replicas[$0].state.liveKeyBytes }
+        // Without what cannot be evicted, or the few keys beside a large etcd tenant would all go first.
+        let sizes = groups.map {
+            replicas[$0].state.liveKeyBytes - replicas[$0].state.context.keyspace.partsBytes
+        }
         let total = sizes.reduce(0, +)
         guard total > 0 else { return }
         let waited = context.now.boot - progressAt

@@ -1,0 +1,82 @@
+public import Bytes
+
+// A `scope` is the ascending, disjoint ranges that the caller may use. It may not touch a lease with keys outside them.
+extension Tenant {
+    /// - Parameter id: 0 draws one.
+    public mutating func grant(
+        id: Int64, seconds: Int64, now: Int64, random: inout SeededGenerator
+    ) throws(TenantError) -> Lease {
+        try checkServing()
+        guard seconds <= TenantLimits.leaseSeconds.upperBound else { throw .leaseTooLong }
+        guard leases[id] == nil else { throw .leaseExists }
+        try checkSpace(for: TenantLimits.leaseBytes)
+        var id = id
+        while id == 0 || leases[id] != nil { id = Int64(random.next() >> 1) }
+        let lease = Lease(id: id, seconds: seconds, renewedAt: now)
+        leases.set(lease)
+        phase = .serving
+        return lease
+    }
+
+    /// Returns each lease's TTL: 0 if it is unknown, and -1 if it is out of scope. A lease lives until an entry revokes
+    /// it, so one that is just overdue is still renewed.
+    public mutating func renew(_ ids: [Int64], within scope: [KeyRange], now: Int64)
+        throws(TenantError) -> [Int64]
+    {
+        try checkServing()
+        return ids.map { id in
+            guard let lease = leases[id] else { return 0 }
+            guard (try? keyRanks(ofLease: id, within: scope)) != nil else { return -1 }
+            leases.set(Lease(id: id, seconds: lease.seconds, renewedAt: now))
+            return lease.seconds
+        }
+    }
+
+    /// Deletes a lease, and its keys in one revision.
+    public mutating func revoke(_ id: Int64, within scope: [KeyRange]) throws(TenantError) {
+        try checkServing()
+        revoke(id, try keyRanks(ofLease: id, within: scope))
+    }
+
+    private mutating func revoke(_ id: Int64, _ keyRanks: Range<Int>) {
+        delete(history.leased.elements(keyRanks), at: revision + 1)
+        leases.remove(id)
+    }
+
+    mutating func expireLeases(now: Int64, steps: inout Int) {
+        while phase == .serving, let id = leases.nextExpired(now: now, steps: &steps) {
+            let ranks = history.ranks(inLease: id)
+            steps -= ranks.count
+            revoke(id, ranks)
+        }
+    }
+
+    /// The ranks of a lease's keys in `History.leased`.
+    func keyRanks(ofLease id: Int64, within scope: [KeyRange]) throws(TenantError) -> Range<Int> {
+        guard leases[id] != nil else { throw .leaseNotFound }
+        let ranks = history.ranks(inLease: id)
+        let isCovered =
+            ranks.count <= scope.count
+            ? history.leased.elements(ranks).allSatisfy { scope.cover($0.key) }
+            : scope.reduce(0) { $0 + history.ranks(inLease: id, $1).count } == ranks.count
+        guard isCovered else { throw .denied }
+        return ranks
+    }
+
+    public func keys(ofLease id: Int64, within scope: [KeyRange]) throws(TenantError) -> [[UInt8]] {
+        history.leased.elements(try keyRanks(ofLease: id, within: scope)).map(\.key)
+    }
+
+    /// In whole seconds; nil for an unknown lease.
+    public func timeToLive(of id: Int64, now: Int64) -> (remaining: Int64, granted: Int64)? {
+        guard let lease = leases[id] else { return nil }
+        let remaining = (leases.extended(lease, now: now).deadline - now) / 1000
+        return (min(max(0, remaining), lease.seconds), lease.seconds)
+    }
+
+    /// A slice of the leases, by id.
+    public func leases(after id: Int64?) -> [Lease] {
+        let first = id.map { id in leases.byID.partitionPoint { $0.id > id } } ?? 0
+        return leases.byID.elements(first..<min(leaseCount, first + TenantLimits.itemsMax))
+    }
+}

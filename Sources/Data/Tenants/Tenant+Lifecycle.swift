@@ -1,0 +1,124 @@
+// Deleting, importing and restoring replace a tenant's contents without events. Each ends at a revision that no client
+// has seen here, with all history compacted, so that every watcher fails and reads its keys again.
+extension Tenant {
+    /// What a restore adds to the revision at least.
+    private static let restoreMargin: Int64 = 1_000_000_000
+
+    /// Deletes the contents and the settings, provided that no key has changed since the caller looked.
+    public mutating func drop(at expected: Int64) throws(TenantError) {
+        guard phase == .serving || phase == .importing else { return }
+        guard expected == revision else { throw .changed }
+        phase = .dropping
+        quota = TenantLimits.defaultQuota
+        retention = Retention()
+        beginClearing()
+    }
+
+    private mutating func beginClearing() {
+        if revision > 1 { jump(to: revision + 1) }
+        hasNoSpace = false
+        reclaimFrom = nil
+        var steps = 16
+        clear(&steps)
+    }
+
+    mutating func clear(_ steps: inout Int) {
+        while steps > 0, bytes > 0 {
+            steps -= 1
+            if let version = history.changes.first {
+                history.remove(version)
+            } else if let lease = leases.byID.first {
+                leases.remove(lease.id)
+            }
+        }
+        isClearing = bytes > 0
+        if !isClearing, phase == .dropping { phase = .absent }
+    }
+
+    private mutating func jump(to next: Int64) {
+        revision = next
+        markCompacted(next)
+        oldestEvent = next + 1
+    }
+
+    mutating func noteElection() {
+        term += 1
+        if leaseCount > 0 { leases.electedAt = Leases.pending }
+    }
+
+    /// Clients have seen revisions that the backup lacks. A fixed margin would repeat them if one backup were restored
+    /// twice, so the revision also follows the date, in microseconds, and the term in seconds.
+    mutating func noteRestore(unixMilliseconds: Int64) {
+        let date = min(max(0, unixMilliseconds), TenantLimits.revisionMax / 1000)
+        jump(to: max(revision + Self.restoreMargin, date * 1000))
+        term = max(term + 1, date / 1000)
+        leases.restartedAt = Leases.pending
+        // An importer that still runs would not know which of its steps are lost.
+        importID = 0
+    }
+
+    // MARK: Importing
+
+    /// Shuts out clients and any earlier import.
+    public mutating func beginImport(_ id: Int64) throws(TenantError) {
+        if id == importID {
+            guard phase == .importing else { throw .noImport }
+            return
+        }
+        guard phase != .serving || keyCount + leaseCount == 0 else { throw .notEmpty }
+        phase = .importing
+        importID = id
+        beginClearing()
+    }
+
+    /// Throws unless that import may use the tenant now.
+    public func checkImport(_ id: Int64) throws(TenantError) {
+        guard phase == .importing, id == importID else { throw .noImport }
+        if isClearing { throw .clearing }
+    }
+
+    /// Replaces or deletes keys, and keeps only their last versions. Tombstones stay until the end, so that a delayed
+    /// repetition of an earlier step cannot revive a key.
+    public mutating func load(_ pairs: [Pair], import id: Int64) throws(TenantError) {
+        try checkImport(id)
+        let growth = pairs.reduce(0) {
+            let added = $1.key.count + $1.value.count + TenantLimits.versionOverheadBytes
+            return $0 + ($1.number == 0 ? 0 : added) - (history.current($1.key)?.bytes ?? 0)
+        }
+        guard growth <= 0 || bytes + growth <= quota else { throw .noSpace }
+        for pair in pairs {
+            if let old = history.version(of: pair.key) {
+                guard old.modified <= pair.modified else { continue }
+                history.remove(old)
+            }
+            store(pair.number > 0 ? pair : Pair(key: pair.key, modified: pair.modified))
+            if pair.number > 0, pair.lease != 0, leases[pair.lease] == nil {
+                leases.set(Lease(id: pair.lease, seconds: 0, renewedAt: 0))
+            }
+        }
+    }
+
+    /// Sets leases, or forgets them with 0 seconds. One that still has keys gets the minimum TTL instead.
+    public mutating func load(leases loaded: [(id: Int64, seconds: Int64)], import id: Int64)
+        throws(TenantError)
+    {
+        try checkImport(id)
+        for (id, seconds) in loaded where id != 0 {
+            if seconds == 0, history.ranks(inLease: id).isEmpty {
+                leases.remove(id)
+            } else {
+                leases.set(Lease(id: id, seconds: seconds, renewedAt: 0))
+            }
+        }
+    }
+
+    /// Serves clients from the source's last revision on, unless this tenant has had a later one.
+    public mutating func endImport(_ id: Int64, at last: Int64, now: Int64) throws(TenantError) {
+        if phase == .serving, id == importID { return }
+        try checkImport(id)
+        jump(to: max(revision, last, history.changes[versionCount - 1]?.modified ?? 0))
+        reclaimFrom = Position(revision: 0)
+        leases.restartedAt = now
+        phase = .serving
+    }
+}

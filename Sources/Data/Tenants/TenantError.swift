@@ -1,0 +1,26 @@
+/// Why a tenant refuses a request. The raw value is the error reply; clients match etcd's codes and texts.
+public enum TenantError: String, Error {
+    case syntax = "ERR syntax error"
+    case invalidName = "ERR A tenant's name has 1 to 64 characters of a-z 0-9 . _ -"
+    case emptyKey = "ETCD 3 etcdserver: key is not provided"
+    case keyNotFound = "ETCD 3 etcdserver: key not found"
+    case tooManyOperations = "ETCD 3 etcdserver: too many operations in txn request"
+    case tooLarge = "ETCD 3 etcdserver: request is too large"
+    case tooMuchWork =
+        "ETCD 8 skein: a transaction may cover 262144 keys and 256 MB, use smaller ranges"
+    case leaseFull = "ETCD 8 skein: a lease may hold 262144 keys"
+    case tooManyTenants = "ETCD 8 skein: a group may hold 1024 tenants"
+    case leaseNotFound = "ETCD 5 etcdserver: requested lease not found"
+    case denied = "ETCD 7 etcdserver: permission denied"
+    case noSpace = "ETCD 8 etcdserver: mvcc: database space exceeded"
+    case leaseExists = "ETCD 9 etcdserver: lease already exists"
+    case compacted = "ETCD 11 etcdserver: mvcc: required revision has been compacted"
+    case futureRevision = "ETCD 11 etcdserver: mvcc: required revision is a future revision"
+    case leaseTooLong = "ETCD 11 etcdserver: too large lease TTL"
+    case importing = "ETCD 14 skein: the tenant is being imported"
+    case dropping = "ETCD 14 skein: the tenant is being deleted"
+    case changed = "ERR The tenant is at another revision, it was not deleted"
+    case notEmpty = "ERR The tenant has keys or leases, delete it first"
+    case noImport = "NOIMPORT This import has ended, or another one has taken its place"
+    case clearing = "TRYAGAIN The tenant's earlier contents are being discarded"
+}
