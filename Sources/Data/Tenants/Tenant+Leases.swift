@@ -24,12 +24,15 @@ extension Tenant {
         throws(TenantError) -> [Int64]
     {
         try checkServing()
-        return ids.map { id in
-            guard let lease = leases[id] else { return 0 }
-            guard (try? keyRanks(ofLease: id, within: scope)) != nil else { return -1 }
-            leases.set(Lease(id: id, seconds: lease.seconds, renewedAt: now))
-            return lease.seconds
+        // Checking the scope may take a step per key, so a repeated id must not repeat it.
+        var seconds: [Int64: Int64] = [:]
+        for id in ids where seconds[id] == nil {
+            guard let lease = leases[id] else { continue }
+            let isInScope = (try? keyRanks(ofLease: id, within: scope)) != nil
+            if isInScope { leases.set(Lease(id: id, seconds: lease.seconds, renewedAt: now)) }
+            seconds[id] = isInScope ? lease.seconds : -1
         }
+        return ids.map { seconds[$0] ?? 0 }
     }
 
     /// Deletes a lease, and its keys in one revision.
