@@ -1204,6 +1204,22 @@ components:
         group_count: { type: integer }
         groups_needing_attention: { type: array, items: { $ref: '#/components/schemas/GroupStatus' } }
         groups: { type: array, items: { $ref: '#/components/schemas/GroupStatus' } }
+        tenants: { type: array, items: { $ref: '#/components/schemas/Tenant' }, description: Only if there are etcd tenants }
+    Tenant:
+      type: object
+      description: As its most current replica has it. Numbers are null if no node that replied has its data
+      required: [name, group, endpoints, watchers, nospace, revision, keys, bytes, quota, leases]
+      properties:
+        name: { type: string }
+        group: { type: integer }
+        endpoints: { type: array, items: { type: string }, description: 'host:port of the nodes that replied' }
+        watchers: { type: integer, description: The sum over those nodes }
+        nospace: { type: boolean, description: Whether it refuses puts because it has exceeded its quota }
+        revision: { type: [integer, 'null'] }
+        keys: { type: [integer, 'null'] }
+        bytes: { type: [integer, 'null'], description: With its history }
+        quota: { type: [integer, 'null'], description: Bytes }
+        leases: { type: [integer, 'null'] }
     NodeStatus:
       type: object
       required: [name, number, address, state, host_label, zone, flags, relayed_to, old_settings, file_differs, replicas,

@@ -157,3 +157,20 @@ tests:
           - {labels: '{alertname="etcdHighFsyncDurations",severity="critical"}', value: 1}
           - {labels: '{alertname="etcdMemberCommunicationSlow",severity="warning"}', value: 1}
           - {labels: '{alertname="SkeinFollowerLag",severity="warning"}', value: 1}
+
+  - name: one etcd tenant grows, and another was compacted but not disarmed
+    interval: 1m
+    input_series:
+      - {series: 'skein_etcd_size_bytes{job="skein",instance="n1",tenant="a"}', values: "90x20"}
+      - {series: 'skein_etcd_quota_bytes{job="skein",instance="n1",tenant="a"}', values: "100x20"}
+      - {series: 'skein_etcd_nospace{job="skein",instance="n1",tenant="a"}', values: "0x20"}
+      - {series: 'skein_etcd_size_bytes{job="skein",instance="n1",tenant="b"}', values: "70x20"}
+      - {series: 'skein_etcd_quota_bytes{job="skein",instance="n1",tenant="b"}', values: "100x20"}
+      - {series: 'skein_etcd_nospace{job="skein",instance="n1",tenant="b"}', values: "1x20"}
+      - {series: 'skein_etcd_nospace{job="skein",instance="n2",tenant="b"}', values: "1x20"}
+    promql_expr_test:
+      - expr: 'count by (alertname, tenant) (ALERTS{alertstate="firing"})'
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="SkeinEtcdQuotaNearlyFull",tenant="a"}', value: 1}
+          - {labels: '{alertname="SkeinEtcdNoSpace",tenant="b"}', value: 1}

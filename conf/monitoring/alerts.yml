@@ -167,3 +167,22 @@ groups:
         annotations:
           summary: "{{ $labels.follower }} is {{ $value | humanize }} entries behind in group {{ $labels.group }}"
           description: "It cannot take over, and the cluster has one copy less."
+
+  - name: skein-etcd-tenants
+    rules:
+      - alert: SkeinEtcdQuotaNearlyFull
+        expr: |
+          max by (job, tenant) (skein_etcd_size_bytes{job=~".*skein.*"} / skein_etcd_quota_bytes{job=~".*skein.*"}) > 0.8
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The etcd tenant {{ $labels.tenant }} uses {{ $value | humanizePercentage }} of its quota"
+          description: "History counts until it is compacted. At the quota, the tenant refuses puts."
+
+      - alert: SkeinEtcdNoSpace
+        expr: max by (job, tenant) (skein_etcd_nospace{job=~".*skein.*"}) == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The etcd tenant {{ $labels.tenant }} has exceeded its quota"
+          description: "It refuses puts and new leases until its alarm is disarmed."

@@ -15,7 +15,7 @@ func strictInteger(_ text: some StringProtocol) -> Int? {
 /// Parses a number of bytes with an optional unit: `b`, `k` `m` `g` (powers of 1000), `kb` `mb`
 /// `gb` (powers of 1024), in any case. Nil for anything else and for numbers beyond 63 bits.
 /// Leading zeros are allowed, as in Redis.
-func memoryValue(_ text: String) -> Int? {
+public func memoryValue(_ text: String) -> Int? {
     let digits = text.prefix { $0.isASCII && $0.isNumber }
     guard !digits.isEmpty, let number = Int(digits) else { return nil }
     let factor: Int

@@ -5,9 +5,14 @@ internal import COpenSSL
 public enum Digest {
     public static let byteCount = 32
 
-    public static func sha256(_ message: [UInt8]) -> [UInt8] {
+    public static func sha256(_ message: [UInt8]) -> [UInt8] { sha256(of: message.span) }
+
+    /// The same without a copy, as of a mapped file.
+    public static func sha256(of message: Span<UInt8>) -> [UInt8] {
         var digest = [UInt8](repeating: 0, count: byteCount)
-        let status = unsafe EVP_Digest(message, message.count, &digest, nil, EVP_sha256(), nil)
+        let status = unsafe message.withUnsafeBytes {
+            unsafe EVP_Digest($0.baseAddress, $0.count, &digest, nil, EVP_sha256(), nil)
+        }
         invariant(status == 1, "OpenSSL has no SHA-256")
         return digest
     }

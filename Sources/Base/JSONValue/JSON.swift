@@ -1,4 +1,4 @@
-/// A JSON document for output. Objects keep the order of their fields.
+/// A JSON document. Objects keep the order of their fields.
 ///
 /// The server and `skein` do not link Foundation, so they cannot use its encoder.
 public enum JSON: Sendable {
@@ -104,16 +104,38 @@ extension JSON {
 
     /// RFC 4648, with padding.
     public static func base64(_ bytes: [UInt8]) -> String {
-        let digits = Array("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/".utf8)
         var output: [UInt8] = []
         for start in stride(from: 0, to: bytes.count, by: 3) {
             let part = bytes[start..<min(bytes.count, start + 3)]
             let bits = part.reduce(0) { $0 << 8 | Int($1) } << (8 * (3 - part.count))
             for at in 0..<4 {
                 output.append(
-                    at <= part.count ? digits[bits >> (18 - 6 * at) & 63] : UInt8(ascii: "="))
+                    at <= part.count ? base64Digits[bits >> (18 - 6 * at) & 63] : UInt8(ascii: "="))
             }
         }
         return String(decoding: output, as: UTF8.self)
     }
+
+    /// Decodes RFC 4648 with padding; nil for any other text.
+    public static func bytes(base64 text: String) -> [UInt8]? {
+        guard text.utf8.count.isMultiple(of: 4) else { return nil }
+        let padding = text.utf8.suffix(2).reversed().prefix { $0 == UInt8(ascii: "=") }.count
+        var bytes: [UInt8] = []
+        bytes.reserveCapacity(text.utf8.count / 4 * 3)
+        var bits = 0
+        var bitCount = 0
+        for digit in Array(text.utf8).dropLast(padding) {
+            guard let value = base64Values[Int(digit)] else { return nil }
+            bits = bits << 6 | value
+            bitCount += 6
+            guard bitCount >= 8 else { continue }
+            bitCount -= 8
+            bytes.append(UInt8(truncatingIfNeeded: bits >> bitCount))
+        }
+        return bytes
+    }
+
+    private static let base64Digits = Array(
+        "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/".utf8)
+    private static let base64Values = (0...UInt8.max).map { base64Digits.firstIndex(of: $0) }
 }

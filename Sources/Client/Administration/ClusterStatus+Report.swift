@@ -53,6 +53,9 @@ extension ClusterStatus {
             )
         }
         return lines
+            + tenants.filter(\.isFull).map {
+                "etcd tenant \($0.name) has exceeded its quota, and refuses puts. Compact it or raise the quota (skein etcd set), then run etcdctl alarm disarm"
+            }
     }
 
     private func remedy(for refusal: String) -> String {
@@ -78,7 +81,7 @@ extension ClusterStatus {
 
     /// The schema `ClusterStatus` of docs/openapi.yaml.
     public var json: JSON {
-        [
+        let report: JSON = [
             "verdict": .string(verdict.rawValue), "summary": .string(summary),
             "safe_to_stop_a_node": .bool(isSafeToStopNode), "advice": .string(advice),
             "writes_refused": JSON(refusals), "remedies": JSON(remedies),
@@ -86,6 +89,8 @@ extension ClusterStatus {
             "groups_needing_attention": .array(groupsNeedingAttention.map(\.json)),
             "groups": .array(groups.map(\.json)),
         ]
+        return tenants.isEmpty
+            ? report : .object(report.fields + [("tenants", .array(tenants.map(\.json)))])
     }
 }
 

@@ -92,6 +92,8 @@ public struct ClusterStatus: Sendable {
     /// The replicas that each group can have, if the nodes are too few for `replicationFactor`; otherwise nil.
     let scarceReplicas: Int?
     let hasImporter: Bool
+    /// They do not affect the verdict.
+    let tenants: [TenantSummary]
 
     /// The reports of the nodes that take part in the cluster, by node number.
     private var reports: [Int: NodeStatus] = [:]
@@ -108,6 +110,7 @@ public struct ClusterStatus: Sendable {
         scarceMachines = map.scarceMachines > 0 ? map.scarceMachines : nil
         scarceReplicas = map.replicasPossible < map.replicasWanted ? map.replicasPossible : nil
         hasImporter = replies.contains(where: \.hasImporter)
+        tenants = TenantSummary.all(in: replies.filter(\.reason.isEmpty))
         for reply in replies where reply.reason.isEmpty { reports[reply.number] = reply }
         let heard = Set(reports.values.flatMap { $0.members.filter(\.isHeard).map(\.number) })
         let newestSettings = replies.map(\.settingsVersion).max() ?? 0

@@ -14,7 +14,11 @@ public struct NodeStatus: Sendable {
         public let isHeard: Bool
 
         /// `HOST:PORT`, with an IPv6 address in brackets.
-        public var address: String { host.contains(":") ? "[\(host)]:\(port)" : "\(host):\(port)" }
+        public var address: String { address(port: port) }
+
+        func address(port: Int) -> String {
+            host.contains(":") ? "[\(host)]:\(port)" : "\(host):\(port)"
+        }
     }
 
     /// A node's tiering, since its start.
@@ -82,6 +86,8 @@ public struct NodeStatus: Sendable {
     private(set) var replicas: [Int: Replica] = [:]
     /// By group, what its leader says about keys that are used together.
     private(set) var notices: [Int: String] = [:]
+    /// By name, which is ASCII: the numbers of the etcd tenants that it serves or has a replica of.
+    private(set) var tenants: [String: [String: Int]] = [:]
 
     /// Parses the lines of the reply, with numbers given as text; nil if they are not a SKEIN.STATUS reply.
     public init?(_ lines: [[String: String]]) {
@@ -152,6 +158,7 @@ public struct NodeStatus: Sendable {
                 leader: line.integer("leader"), leads: line.integer("leads") == 1,
                 followers: followers)
         case "notice": notices[number] = line.text("text")
+        case "tenant": tenants[line.text("name")] = line.compactMapValues { Int($0) }
         default: break
         }
     }

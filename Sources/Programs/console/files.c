@@ -68,6 +68,9 @@ static const unsigned char terminal_js[] = {
 static const unsigned char settings_js[] = {
 #embed "web/settings.js"
 };
+static const unsigned char etcd_js[] = {
+#embed "web/etcd.js"
+};
 
 #define FILE(base, extension) {#base "." #extension, base##_##extension, sizeof base##_##extension}
 
@@ -94,6 +97,7 @@ static const ConsoleFile files[] = {
     FILE(values, js),
     FILE(terminal, js),
     FILE(settings, js),
+    FILE(etcd, js),
 };
 
 int skein_console_file_count(void) { return sizeof files / sizeof files[0]; }

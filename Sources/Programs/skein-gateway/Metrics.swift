@@ -58,6 +58,7 @@ struct Metrics {
         addRefusals()
         addGroups()
         addPeers()
+        addTenants()
         addTimes()
     }
 
@@ -223,6 +224,26 @@ struct Metrics {
             output.gauge(
                 "skein_writes_refused", "1 while writes are refused or held for this reason",
                 value == "1" ? 1 : 0, ["reason": String(reason)])
+        }
+    }
+
+    // MARK: Tenants of the etcd API
+
+    private static let tenantGauges = [
+        ("watchers", "skein_etcd_watchers", "The tenant's watchers on this node"),
+        ("revision", "skein_etcd_revision", "The tenant's revision on this replica"),
+        ("keys", "skein_etcd_keys", "The tenant's keys"),
+        ("leases", "skein_etcd_leases", "The tenant's leases"),
+        ("bytes", "skein_etcd_size_bytes", "The tenant's size, with its history"),
+        ("quota", "skein_etcd_quota_bytes", "The size at which the tenant refuses puts"),
+        ("nospace", "skein_etcd_nospace", "1 while the tenant's NOSPACE alarm is raised"),
+    ]
+
+    private mutating func addTenants() {
+        for (tenant, facts) in node.facts("etcd_tenant_") {
+            for (field, name, help) in Self.tenantGauges {
+                output.gauge(name, help, facts.number(field), ["tenant": tenant])
+            }
         }
     }
 

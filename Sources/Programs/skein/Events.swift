@@ -34,11 +34,7 @@ struct Events: ParsableCommand {
     /// How far `--since` is in the past.
     private func seconds() throws -> Int? {
         guard let since else { return nil }
-        if let unit = ["s": 1, "m": 60, "h": 3600, "d": 86400][since.suffix(1)],
-            let count = Int32(since.dropLast()), count > 0
-        {
-            return Int(count) * unit
-        }
+        if let seconds = durationSeconds(since) { return seconds }
         guard since.utf8.count <= 24, let time = UTCTime.milliseconds(since),
             time < now(CLOCK_REALTIME)
         else {

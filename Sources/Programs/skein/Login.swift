@@ -49,12 +49,13 @@ struct Login: ParsableArguments {
         var port, database: Int?
         var user, password: [UInt8]?
 
-        init(_ url: String) throws {
-            usesTLS = url.utf8.starts(with: "rediss://".utf8)
-            guard usesTLS || url.utf8.starts(with: "redis://".utf8) else {
-                throw ConnectionError("a URL begins with redis:// or rediss://")
+        /// - Parameter scheme: without the `s` that selects TLS.
+        init(_ url: String, scheme: String = "redis") throws {
+            usesTLS = url.utf8.starts(with: "\(scheme)s://".utf8)
+            guard usesTLS || url.utf8.starts(with: "\(scheme)://".utf8) else {
+                throw ConnectionError("a URL begins with \(scheme):// or \(scheme)s://")
             }
-            var rest = Array(url.utf8).dropFirst(usesTLS ? 9 : 8)
+            var rest = Array(url.utf8).dropFirst(scheme.utf8.count + (usesTLS ? 4 : 3))
             if let at = rest.lastIndex(of: UInt8(ascii: "@")) {
                 let parts = rest[..<at].split(
                     separator: UInt8(ascii: ":"), maxSplits: 1, omittingEmptySubsequences: false
@@ -91,7 +92,7 @@ struct Login: ParsableArguments {
     }
 
     var location: Location? {
-        get throws { try (url ?? Self.environment("SKEIN_URL")).map(Location.init) }
+        get throws { try (url ?? Self.environment("SKEIN_URL")).map { try Location($0) } }
     }
 
     /// Connects and logs in. Each reply may take `seconds` at most.

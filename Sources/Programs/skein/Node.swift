@@ -81,8 +81,7 @@ struct Node: ParsableCommand {
                 throw Output.failure(
                     "nothing was removed: \(risk). Add a node first, or say --yes")
             }
-            complain("warning: \(risk)\nRemove it anyway? [y/N]")
-            guard ["y", "yes"].contains(readLine()?.lowercased()) else {
+            guard isConfirmed("warning: \(risk)\nRemove it anyway?") else {
                 throw Output.failure("nothing was removed")
             }
         }

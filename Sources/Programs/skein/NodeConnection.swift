@@ -51,6 +51,8 @@ final class NodeConnection {
     private var chunk = [UInt8](repeating: 0, count: 65536)
 
     private let tls: TLSSession?
+    /// What to say if the server closes a connection without TLS before any reply.
+    var tlsAdvice = "if this is its tls-port, add --tls"
 
     /// Each reply may take `seconds` at most.
     init(host: String, port: Int, _ tls: TLSSession?, seconds: Int) throws {
@@ -137,6 +139,13 @@ final class NodeConnection {
         try send(tls.output.take().copyBytes())
     }
 
+    /// Sends bytes of another protocol than RESP.
+    func write(_ bytes: [UInt8]) throws {
+        guard let tls else { return try send(bytes) }
+        do { try tls.write(bytes.span) } catch { throw ConnectionError("\(error)") }
+        try send(tls.output.take().copyBytes())
+    }
+
     private func send(_ bytes: [UInt8]) throws {
         var sent = 0
         while sent < bytes.count {
@@ -200,7 +209,7 @@ final class NodeConnection {
             throw ConnectionError(
                 count == 0 || errno == ECONNRESET
                     ? "the node closed the connection"
-                        + (tls == nil && !hasReceived ? "; if this is its tls-port, add --tls" : "")
+                        + (tls == nil && !hasReceived ? "; \(tlsAdvice)" : "")
                     : "the node does not answer")
         }
         hasReceived = true

@@ -55,6 +55,12 @@ func say(_ line: String) {
 /// Prints a line to standard error.
 func complain(_ text: String) { writeError(text + "\n") }
 
+/// Asks the operator at the terminal.
+func isConfirmed(_ question: String) -> Bool {
+    complain("\(question) [y/N]")
+    return ["y", "yes"].contains(readLine()?.lowercased())
+}
+
 private func writeError(_ text: String) {
     let bytes = Array(text.utf8)
     _ = write(STDERR_FILENO, bytes, bytes.count)

@@ -66,3 +66,11 @@ func checkFileOrRedisURL(_ text: String) throws {
             "The file must be a local path, and a URL must begin with redis:// or rediss://.")
     }
 }
+
+/// Parses a positive duration such as `90s`, `15m`, `2h` or `1d`.
+func durationSeconds(_ text: String) -> Int? {
+    guard let unit = ["s": 1, "m": 60, "h": 3600, "d": 86400][text.suffix(1)],
+        let count = Int32(text.dropLast()), count > 0
+    else { return nil }
+    return Int(count) * unit
+}

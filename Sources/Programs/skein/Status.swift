@@ -25,6 +25,7 @@ struct Status: ParsableCommand {
 
     /// So many groups are listed as text, the worst first, so that the verdict stays on the screen.
     private static let groupRowsMax = 20
+    private static let tenantRowsMax = 10
 
     func validate() throws {
         guard (0...1_000_000).contains(timeout) else {
@@ -99,6 +100,14 @@ struct Status: ParsableCommand {
         ]
     }
 
+    private static func tenantLines(_ status: ClusterStatus) -> [String] {
+        let tenants = status.json["tenants"].elements
+        guard !tenants.isEmpty else { return [] }
+        let rest = tenants.count - tenantRowsMax
+        return [""] + table(Etcd.columns, tenants.prefix(tenantRowsMax).map(Etcd.cells))
+            + (rest > 0 ? ["and \(rest) more: skein etcd list has them all"] : [])
+    }
+
     private static func lines(_ status: ClusterStatus) -> [String] {
         var lines = [headline(status), status.advice, ""]
         let hasLabels = status.nodes.contains {
@@ -129,6 +138,7 @@ struct Status: ParsableCommand {
                 "\(node.member.name): its file differs from the cluster in \(node.fileDiffers.joined(separator: ", ")) (skein config diff)"
             )
         }
+        lines += tenantLines(status)
         let groups = status.groupsNeedingAttention
         guard !groups.isEmpty else { return lines }
         lines.append("")

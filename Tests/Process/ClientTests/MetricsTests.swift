@@ -86,13 +86,14 @@ extension HTTPTests {
                 try shell("curl -s http://127.0.0.1:\(port)/api/v1/rules").output
             }
 
-            /// Commands of the kinds that the dashboard shows, through all nodes.
+            /// Commands of the kinds that the dashboard and the alerts need, through all nodes.
             func work() throws {
                 for node in cluster.nodes {
                     try mustRun(
                         """
                         printf 'SET a 1\\nSET b 1 PX 1\\nSET c 1 EX 1000\\nGET a\\nGET none\\nLPUSH a 1\\n' |
                             redis-cli -p \(node.split(separator: ":")[1])
+                        redis-cli -p \(node.split(separator: ":")[1]) SKEIN.ETCD GRANT default 0 600
                         """)
                 }
             }

@@ -6,6 +6,7 @@ import {changed, events, request, status, token, tone} from "./api.js";
 import {measure} from "./chart.js";
 import {data} from "./data.js";
 import {badge, button, h, icon, update} from "./dom.js";
+import {etcdPage} from "./etcd.js";
 import {eventPage} from "./events.js";
 import {load} from "./load.js";
 import {overview} from "./overview.js";
@@ -22,7 +23,10 @@ const PAGES = [
   ["Backups", backupPage, "M3 4h18v5H3zM5 9v11h14V9M10 13h4"],
   ["Settings", settings, "M4 7h9M17 7h3M4 17h3M11 17h9M13 4h4v6h-4zM7 14h4v6H7z"],
   ["Events", eventPage, "M12 3a9 9 0 1 0 0 18 9 9 0 0 0 0-18zM12 7v5l3 3"],
+  ["etcd", etcdPage, "M12 3l9 5-9 5-9-5zM3 12l9 5 9-5M3 16l9 5 9-5"],
 ];
+// A cluster without tenants has no use for the last one.
+const offeredPages = () => status.value?.tenants || location.hash.startsWith("#etcd") ? PAGES : PAGES.slice(0, -1);
 const app = document.getElementById("app");
 // Undefined until the gateway has said who we are; null if it wants a login.
 let user, problem = "", usesToken = false, isDrawingDue = false;
@@ -87,7 +91,7 @@ function frame() {
   followOperations();
   document.title = `${title} · ${report && report.verdict !== "healthy" ? `${report.verdict} · ` : ""}Skein`;
   return [
-    h("nav", {"aria-label": "Pages"}, brand(), PAGES.map(([each, , path], at) =>
+    h("nav", {"aria-label": "Pages"}, brand(), offeredPages().map(([each, , path], at) =>
       h("a", {href: `#${each.toLowerCase()}`, "aria-current": each === title && "page", "aria-keyshortcuts": at + 1}, icon(path), h("span", each), h("kbd", at + 1)))),
     h("div.page",
       h("header.top", h("h1", title),
@@ -122,7 +126,7 @@ events.addEventListener("login", () => {
 for (const name of ["hashchange", "resize", "visibilitychange"]) addEventListener(name, changed);
 addEventListener("keydown", event => {
   if (event.ctrlKey || event.metaKey || event.altKey || event.target.closest("input, textarea, select, dialog")) return;
-  if (PAGES[event.key - 1]) location.hash = PAGES[event.key - 1][0].toLowerCase();
+  if (offeredPages()[event.key - 1]) location.hash = PAGES[event.key - 1][0].toLowerCase();
   if (event.key === "/" && document.getElementById("search")) {
     event.preventDefault();
     document.getElementById("search").focus();

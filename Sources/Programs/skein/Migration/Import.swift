@@ -2,11 +2,11 @@ import ArgumentParser
 import Glibc
 import JSONValue
 
-/// `skein import dump.rdb`, `skein import redis://HOST`
+/// `skein import dump.rdb`, `skein import redis://HOST`, `skein import etcd://HOST`
 struct Import: ParsableCommand {
     static let configuration = CommandConfiguration(
         abstract:
-            "Copies the data of a Redis or Valkey into the cluster, from an RDB file or live.",
+            "Copies the data of a Redis or Valkey into the cluster, from an RDB file or live, or that of a running etcd.",
         discussion: """
             A file is read completely before anything is written, so that damage, module types and too \
             little memory are found first.
@@ -16,16 +16,22 @@ struct Import: ParsableCommand {
             press Enter or run it again with --cut-over: it compares all keys, stops the source's writes \
             for good, and opens Skein for them. docs/migrating.md has the details.
 
+            An etcd is copied into an empty tenant, which serves no clients until the cut-over. Stop etcd's \
+            clients yourself before that: the cut-over refuses while the source changes.
+
             An import that was interrupted can be run again. Exits with 0 when it is complete, else with 1.
             """)
 
     @Argument(
         help:
-            "An RDB file, or redis://[[USER:]PASSWORD@]HOST[:PORT]; rediss:// for TLS. The password may also be in $SKEIN_SOURCE_PASSWORD."
+            "An RDB file, or redis://[[USER:]PASSWORD@]HOST[:PORT]; rediss:// for TLS. Or etcd://[USER[:PASSWORD]@]HOST[:PORT]; etcds:// for TLS. The password may also be in $SKEIN_SOURCE_PASSWORD."
     )
     var source: String
 
     @OptionGroup var member: Member
+
+    @Option(help: "For an etcd: the tenant to fill, if not the one named default.")
+    var tenant: String?
 
     @Flag(help: "Delete the keys that the cluster has already.")
     var flush = false
@@ -54,7 +60,10 @@ struct Import: ParsableCommand {
         )
         var writersStopped = false
 
-        @Flag(help: "Give up an import: end import-mode, and keep the keys copied so far.")
+        @Flag(
+            help:
+                "Give up an import: end import-mode, and keep the keys copied so far. Those of an etcd are discarded."
+        )
         var abort = false
 
         @Option(help: "Where the source's RDB file and its stream wait, in files without names.")
@@ -71,8 +80,28 @@ struct Import: ParsableCommand {
     }
 
     private var isLive: Bool { source.contains("://") }
+    private var isEtcd: Bool {
+        ["etcd://", "etcds://"].contains { source.utf8.starts(with: $0.utf8) }
+    }
+
+    private func validateForEtcd() throws {
+        if flush || merge || skipUnsupported || skipMemoryCheck || live.writersStopped {
+            throw ValidationError(
+                "--flush, --merge, --writers-stopped and the --skip options are not for an etcd.")
+        }
+        // The password would travel in the clear.
+        if source.utf8.starts(with: "etcd://".utf8),
+            !live.sourceCacert.isEmpty || !live.sourceCert.isEmpty
+        {
+            throw ValidationError("With certificates, the URL must begin with etcds://.")
+        }
+    }
 
     func validate() throws {
+        guard !isEtcd else { return try validateForEtcd() }
+        guard tenant == nil else {
+            throw ValidationError("--tenant needs a URL that begins with etcd:// or etcds://.")
+        }
         try checkFileOrRedisURL(source)
         if merge, flush || isLive {
             throw ValidationError("--merge is for a file, and excludes --flush.")
@@ -85,7 +114,9 @@ struct Import: ParsableCommand {
     func run() throws {
         do {
             let target = try ImportTarget(member)
-            if isLive {
+            if isEtcd {
+                try EtcdImport(self, into: target).run()
+            } else if isLive {
                 try LiveImport(self, into: target).run()
                 Output.result(["cut_over": .bool(!live.abort)])
             } else {

@@ -174,20 +174,25 @@ final class Source {
 
     /// Connects and logs in. The cluster's own credentials are never sent here.
     func connect(_ host: String, _ port: Int) throws -> NodeConnection {
-        var files = TLSContext.Certificates()
-        files.clientCheck = .none
-        (files.authorities, files.chain, files.key) = (
-            options.sourceCacert, options.sourceCert, options.sourceKey ?? options.sourceCert
-        )
-        let connection: NodeConnection
-        do {
-            let session =
-                location.usesTLS ? TLSSession(try TLSContext(files), as: .client(host: host)) : nil
-            connection = try NodeConnection(host: host, port: port, session, seconds: 60)
-        } catch let error as UVError { throw ConnectionError("\(host):\(port): \(error)") }
+        let connection = try options.connect(host, port, usesTLS: location.usesTLS)
         if let password = location.password ?? Login.bytes(of: "SKEIN_SOURCE_PASSWORD") {
             try connection.call(words("AUTH") + (location.user.map { [$0] } ?? []) + [password])
         }
         return connection
+    }
+}
+
+extension Import.LiveOptions {
+    /// Connects to a source, with the certificates for it.
+    func connect(_ host: String, _ port: Int, usesTLS: Bool) throws -> NodeConnection {
+        var files = TLSContext.Certificates()
+        files.clientCheck = .none
+        files.authorities = sourceCacert
+        files.chain = sourceCert
+        files.key = sourceKey ?? sourceCert
+        do {
+            let session = usesTLS ? TLSSession(try TLSContext(files), as: .client(host: host)) : nil
+            return try NodeConnection(host: host, port: port, session, seconds: 60)
+        } catch let error as UVError { throw ConnectionError("\(host):\(port): \(error)") }
     }
 }

@@ -1,9 +1,7 @@
-import JSONValue
-
-/// Reads JSON from callers who are not logged in: in linear time, to a fixed depth, and without a conversion that could trap.
+/// Reads JSON that is not trusted: in linear time, to a fixed depth, and without a conversion that could trap.
 ///
 /// Unlike Foundation's decoders, it keeps members apart whose names differ only in their bytes, and refuses duplicates.
-struct JSONReader {
+public struct JSONReader {
     private struct Malformed: Error {}
 
     private static let depthMax = 32
@@ -12,7 +10,7 @@ struct JSONReader {
     private var at = 0
 
     /// Nil unless `bytes` is exactly one object. All numbers in it are `.number`.
-    static func object(in bytes: [UInt8]) -> JSON? {
+    public static func object(in bytes: [UInt8]) -> JSON? {
         var reader = JSONReader(bytes: bytes)
         guard let value = try? reader.value(depth: 0), case .object = value else { return nil }
         reader.skipSpace()
