@@ -11,6 +11,7 @@ SUBCOMMANDS = {
     "applications": ("applications.main:main", "Celery, RQ, Django and other applications on a cluster"),
     "bench": ("bench.throughput:main", "throughput and latency, compared with redis-server"),
     "bench --console": ("console.cost:main", "what an open console costs a node"),
+    "bench --etcd": ("bench.etcd:main", "three nodes against three members of etcd: throughput, failover and memory"),
     "bench --eviction": ("bench.eviction:main", "the hit rate under a Zipf load, compared with redis-server"),
     "bench --export": ("bench.exporting:main", "what a Redis replica and the export of large values cost"),
     "bench --failover": ("bench.failover:main", "how long a client waits when the leader is lost"),

@@ -25,7 +25,7 @@ def compile_sources():
             with open(os.path.join(UNPACKED, "usr/share/gocode/src/go.etcd.io/etcd", source)) as file:
                 text = re.sub("//.*", "", file.read())
             paths.update(re.findall(r'rpc (\w+)[^"]*post: "(.*)"', text))
-            text = re.sub(r'import "(gogoproto|google)/.*|option \([^;]*;', "", text)
+            text = re.sub(r'import ".*(gogo|annotations).proto";|option \([^;]*;', "", text)
             with open(os.path.join(folder, os.path.basename(source)), "w") as file:
                 file.write(re.sub(r'import ".*/', 'import "', text))
         output = os.path.join(folder, "descriptors")

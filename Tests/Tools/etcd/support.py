@@ -1,5 +1,6 @@
 """What the trials share: nodes that serve the etcd API, etcd itself, and etcdctl."""
 
+import binascii
 import concurrent.futures
 import contextlib
 import os
@@ -18,7 +19,7 @@ DENIED = 7, "etcdserver: permission denied"
 COMPACTED = 11, "etcdserver: mvcc: required revision has been compacted"
 
 # The short forms share the processors with compilers. The long ones have the default timeouts.
-PATIENT = "election-timeout 1000", "heartbeat-interval 250", "request-timeout 30000", "queue-wait-limit 30000"
+PATIENT = "election-timeout 1000", "heartbeat-interval 250", "request-timeout 30000", "queue-wait-limit 0"
 
 
 class Endpoint:
@@ -154,6 +155,13 @@ def fail_over(members):
     old.restart()
 
 
+def split(node, *login):
+    """Splits the only group, so that the tenant `default` moves to the new one."""
+    client = node.client(*login)
+    reply = client("SKEIN.SPLIT", 1, binascii.crc_hqx(b"default", 0) % 16384)
+    wait(lambda: len(client("SKEIN.GROUPS")[1]) == 2, "the group is split after %r" % reply, 60)
+
+
 def background(function, *arguments, **fields):
     """Returns a future. Unlike an executor's thread, this one cannot keep a failed trial from ending."""
     future = concurrent.futures.Future()
@@ -185,4 +193,4 @@ def repeating(function, pause=0.01):
         yield
     finally:
         done.set()
-    future.result(2 * TIMEOUT)
+        future.result(2 * TIMEOUT)
