@@ -12,7 +12,7 @@ extension Configuration {
     var conflicts: [Conflict] {
         [
             heartbeatConflict, busyConflict, portConflict, redirectConflict, httpConflict,
-            joinConflict, nameConflict, addressConflict, witnessConflict,
+            joinConflict, nameConflict, addressConflict, witnessConflict, etcdConflict,
         ]
         .compactMap(\.self) + securityConflicts
     }

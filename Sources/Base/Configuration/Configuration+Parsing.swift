@@ -173,7 +173,8 @@ private struct ConfigurationParser {
             throw place.error("wrong number of arguments")
         }
         // An empty word stands for an empty list.
-        let values = directive.takesWords ? words.filter { !$0.isEmpty } : words
+        var values = directive.takesWords ? words.filter { !$0.isEmpty } : words
+if directive.accumulates, !values.isEmpty { values.insert(directive.read(configuration), at: 0) }
         do {
             try directive.write(&configuration, values)
         } catch {

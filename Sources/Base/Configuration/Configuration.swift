@@ -82,6 +82,7 @@ public struct Configuration: Sendable, Equatable {
     public var tls = TLSDirectives()
     public var access = AccessDirectives()
     public var gateway = GatewayDirectives()
+    public var etcd = EtcdDirectives()
     /// `encryption-key-file`.
     public var encryptionKeyFile = ""
 

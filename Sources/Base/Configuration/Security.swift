@@ -196,7 +196,10 @@ extension Configuration {
             risks.append(
                 "http-port without http-tls: passwords and values travel unencrypted there")
         }
-        return risks
+        if tls.isOn, !etcd.listeners.isEmpty, !etcd.usesTLS {
+risks.append("an etcd port without etcd-tls: passwords and values travel unencrypted there")
+}
+return risks
     }
 }
 

@@ -54,9 +54,7 @@ public final class NodeHost {
     private let bind: BindAddresses
     private let reserve: DiskReserve
     private let manager = ServiceManager()
-    private var gateway: GatewayKeeper?
-    /// The options for TLS with which it was started.
-    private var gatewayTLS: [String] = []
+    private var frontEnds: FrontEnds?
     private var joining: JoinRequest?
     private var mustRecordJoin = false
 
@@ -95,9 +93,7 @@ public final class NodeHost {
         credentials = places.credentials
         triedSources = credentials.sources
         secrets.seed = secureRandomBytes(32)
-        if !configuration.httpPorts.isEmpty {
-            secrets.gatewayToken = secureRandomBytes(32).hexadecimal
-        }
+        secrets.gatewayToken = secureRandomBytes(32).hexadecimal
         auditLog =
             configuration.access.auditFile.isEmpty
             ? nil : try AuditLog(path: configuration.access.auditFile, Logger(sink))
@@ -140,30 +136,13 @@ public final class NodeHost {
             + clients.addresses(secure: true).map { "tls://\($0)" }
     }
 
-    /// Starts the HTTP gateway if `http-port` asks for it.
-    public func startGateway() throws(UVError) {
-        let configuration = engine.configuration
-        guard !configuration.httpPorts.isEmpty else { return }
-        let addresses = clients.addresses(secure: configuration.port == 0)
-        gateway = try GatewayKeeper(
+    /// Starts the HTTP gateway and the etcd front end, if the configuration asks for them.
+    public func startFrontEnds() throws(UVError) {
+        frontEnds = FrontEnds(
             program: facts.programBeside("skein-gateway"),
-            arguments: GatewayKeeper.arguments(addresses, configuration.httpPorts)
-                + GatewayKeeper.arguments(configuration),
-            secrets: [
-                "SKEIN_GATEWAY_TOKEN=\(secrets.gatewayToken)",
-                "SKEIN_OTLP_ENDPOINT=\(configuration.gateway.traceEndpoint)",
-            ], log)
-        gatewayTLS = GatewayKeeper.tlsArguments(configuration)
-    }
-
-    /// Restarts the gateway if CONFIG SET has changed a TLS directive that it follows.
-    private func updateGateway() {
-        guard let old = gateway, GatewayKeeper.tlsArguments(engine.configuration) != gatewayTLS
-        else { return }
-        do {
-            try startGateway()
-            old.stop()
-        } catch { say(.warning, "gateway-not-started error=\"\(error)\"") }
+            addresses: clients.addresses(secure: engine.configuration.port == 0),
+            token: secrets.gatewayToken, log)
+        try frontEnds?.follow(engine.configuration)
     }
 
     /// Asks to be taken into a cluster if `join` names members.
@@ -246,7 +225,7 @@ public final class NodeHost {
         guard shutdownTimer == nil else { return }
         log.notice("shutdown reason=\(reason)")
         manager.tell(.stopping)
-        gateway.take()?.stop()
+        frontEnds.take()?.stop()
         engine.shutdown(now: SystemClock.reading())
         shutdownTimer = Timer(loop) { [unowned self] in stop(.shutdown) }
         shutdownTimer?.start(after: ServerLimits.shutdownTime)
@@ -327,7 +306,9 @@ public final class NodeHost {
                 )
             }
         }
-        updateGateway()
+        do { try frontEnds?.follow(engine.configuration) } catch {
+say(.warning, "gateway-not-started error=\"\(error)\"")
+}
         links.probeDirectPaths()
         var facts = facts.reading()
         facts.clientsMax = DescriptorLimit.clientsMax(
@@ -369,7 +350,7 @@ public final class NodeHost {
     private func letGo() {
         for watcher in signals { watcher.close() }
         shutdownTimer?.close()
-        gateway.take()?.stop()
+        frontEnds.take()?.stop()
         joining?.stop()
         turn.close()
         clients.closeAll()

@@ -179,7 +179,7 @@ public enum ServerCommand {
         }
         let host = try NodeHost.start(configuration, file: file, sink: sink)
         try host.watchSignals()
-        try host.startGateway()
+        try host.startFrontEnds()
         // With `join` only on the command line, the file alone would found another cluster.
         let fileFoundsAlone =
             !file.isEmpty && (try? unchecked(file))?.foundsAlone == true

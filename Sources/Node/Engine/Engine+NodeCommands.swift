@@ -75,6 +75,9 @@ extension Engine {
         case .proxy:
             switch clients.proxy(index, request, &context) {
             case .done(let step): return step
+case .etcdHeartbeat: return etcdHeartbeat(index, request)
+case .etcdMembers: return etcdMembers(index, of: request.text(3))
+case .needsTokenKey: return issueFirstToken(index, request)
             case .askAll(let grant):
                 let words = NodeRequest(words: ["SKEIN.ASK", "ALL"]).arguments + grant.arguments
                 return ask(index, NodeRequest(arguments: words), isGrant: true)

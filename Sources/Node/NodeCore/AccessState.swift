@@ -6,6 +6,8 @@ public import Configuration
 public struct AccessState {
     public var users = UserTable.initial
     public var secrets = HostSecrets()
+/// The cluster's random key for `LoginToken`; empty until the first token is issued.
+public var tokenKey: [UInt8] = []
     /// The import whose importer may write: see `ImportFence`.
     public var importID: UInt32 = 0
     /// The last import that was completed or given up, and not just taken over.
@@ -26,7 +28,7 @@ public struct HostSecrets: Sendable {
     public var seed: [UInt8] = []
     /// The passwords of `joinUser`.
     public var joinTokens: [String] = []
-    /// With this secret the HTTP gateway acts for its callers (`SKEIN.PROXY`); empty if there is no gateway.
+    /// With this secret the node's front ends act for their callers (`SKEIN.PROXY`). If it is empty, none can.
     public var gatewayToken = ""
 
     public init() {}

@@ -4,7 +4,7 @@ internal import Glibc
 internal import Logging
 internal import UV
 
-/// Runs the HTTP gateway, `skein-gateway`, and starts it again whenever it ends.
+/// Runs `skein-gateway`, as the HTTP gateway or as the etcd front end, and starts it again whenever it ends.
 ///
 /// A thread of its own starts the process and waits for its end, so that the node's loop never waits
 /// for either.
@@ -16,8 +16,10 @@ final class GatewayKeeper {
 
     /// Throws if the thread cannot be started.
     ///
-    /// - Parameter secrets: `NAME=value` each. They are passed in the environment, which other users cannot read.
-    init(program: String, arguments: [String], secrets: [String] = [], _ log: Logger)
+    /// - Parameters:
+///   - role: begins the topics of its log lines.
+///   - secrets: `NAME=value` each. They are passed in the environment, which other users cannot read.
+init(role: String = "gateway", program: String, arguments: [String], secrets: [String] = [], _ log: Logger)
         throws(UVError)
     {
         var ends: [Int32] = [-1, -1]
@@ -26,7 +28,7 @@ final class GatewayKeeper {
         for end in ends { _ = fcntl(end, F_SETFD, FD_CLOEXEC) }
         lifeline = ends[1]
         let run = GatewayRun(
-            program: program, arguments: arguments, secrets: secrets, input: ends[0], log: log)
+            role: role, program: program, arguments: arguments, secrets: secrets, input: ends[0], log: log)
         do throws(UVError) {
             try Thread(name: "skein-gateway") { run.keep() }.detach()
         } catch {
@@ -49,10 +51,6 @@ final class GatewayKeeper {
     /// The gateway's options for the directives that concern it.
     static func arguments(_ configuration: Configuration) -> [String] {
         let gateway = configuration.gateway
-        let flags = [
-            ("--https", gateway.usesTLS), ("--node-tls", configuration.port == 0),
-            ("--unprotected", !configuration.protectedMode),
-        ]
         var options =
             gateway.hosts.map { ("--allowed-host", $0) }
             + gateway.proxies.map { ("--trusted-proxy", $0) }
@@ -60,11 +58,7 @@ final class GatewayKeeper {
             ("--backup-dir", gateway.backupDirectory),
             ("--encryption-key-file", configuration.encryptionKeyFile),
             ("--otlp-sample-percent", "\(gateway.tracePercent)"),
-            ("--node-name", configuration.nodeName),
-            ("--logfile", configuration.logfile),
-            ("--log-format", configuration.logFormat.rawValue),
-            ("--loglevel", configuration.loglevel.rawValue),
-        ]
+            ]
         if gateway.algorithm != .none {
             options += [
                 ("--jwt-algorithm", gateway.algorithm.rawValue),
@@ -74,13 +68,29 @@ final class GatewayKeeper {
                 ("--jwt-user-claim", gateway.userClaim),
             ]
         }
-        return flags.filter(\.1).map(\.0) + words(options) + tlsArguments(configuration)
-    }
+        return flags(configuration, usesTLS: gateway.usesTLS) + words(options) + logArguments(configuration) + tlsArguments(configuration, usesTLS: gateway.usesTLS)
+}
+
+/// The options that say how callers and the node are reached.
+static func flags(_ configuration: Configuration, usesTLS: Bool) -> [String] {
+[
+("--https", usesTLS), ("--node-tls", configuration.port == 0),
+("--unprotected", !configuration.protectedMode),
+].filter(\.1).map(\.0)
+}
+
+static func logArguments(_ configuration: Configuration) -> [String] {
+words([
+("--node-name", configuration.nodeName), ("--logfile", configuration.logfile),
+("--log-format", configuration.logFormat.rawValue),
+("--loglevel", configuration.loglevel.rawValue),
+])
+}
 
     /// The options for the directives that can change at run time.
-    static func tlsArguments(_ configuration: Configuration) -> [String] {
+    static func tlsArguments(_ configuration: Configuration, usesTLS: Bool) -> [String] {
         let tls = configuration.tls
-        guard configuration.gateway.usesTLS || configuration.port == 0 else { return [] }
+        guard usesTLS || configuration.port == 0 else { return [] }
         // Without a TLS port, the default `yes` has no effect on other clients either.
         let check: TLSDirectives.ClientCheck =
             !tls.isOn && tls.clientCheck == .yes ? .optional : tls.clientCheck
@@ -101,7 +111,8 @@ final class GatewayKeeper {
 
 /// What the thread does.
 private struct GatewayRun: Sendable {
-    let program: String
+    let role: String
+let program: String
     let arguments: [String]
     let secrets: [String]
     /// The reading end of the pipe; the gateway's standard input.
@@ -116,17 +127,17 @@ private struct GatewayRun: Sendable {
             let begun = bootInstant()
             switch start() {
             case .success(let process):
-                log.notice("gateway-started pid=\(process)")
+                log.notice("\(role)-started pid=\(process)")
                 isMissing = false
                 let status = waitForEnd(of: process)
                 if isOver(within: .milliseconds(0)) { break }
-                log.warning("gateway-ended \(status)")
+                log.warning("\(role)-ended \(status)")
                 let hasServed = bootInstant() - begun > ServerLimits.gatewayProbationTime
                 pause = hasServed ? .milliseconds(0) : ServerLimits.longerGatewayPause(after: pause)
             case .failure(let error):
                 // Say it once, because the gateway may be built later.
                 if !isMissing {
-                    log.warning("gateway-not-started program=\(program) error=\"\(error)\"")
+                    log.warning("\(role)-not-started program=\(program) error=\"\(error)\"")
                 }
                 isMissing = true
                 pause = .seconds(1)

@@ -42,8 +42,10 @@ public struct Login {
     static let joinUser = User(
         builtIn: HostSecrets.joinUser, commands: ["skein.meet", "skein.nodes", "info"])
 
-    /// Whether the client is a node that asks to join. Its user is not one of the cluster's.
-    public var isJoining: Bool { user === Self.joinUser }
+    static let frontEndUser = User(builtIn: "skein front end", commands: ["ping"])
+
+/// Whether the client is a node that asks to join, or a front end. Its user is not one of the cluster's.
+public var isBuiltIn: Bool { user === Self.joinUser || user === Self.frontEndUser }
 
     /// Confirms a provisional login once the node is in touch with the cluster. Call about once a second. Returns false if
     /// the client has had no user for `auth-timeout`.

@@ -16,7 +16,7 @@ extension Clients {
         dispatcher.gate.userChanges += 1
         let targets = dispatcher.consumers.tracker.redirectTargets
         for index in sessions.openIndices
-        where !sessions[index].isClosing && !sessions[index].login.isJoining {
+        where !sessions[index].isClosing && !sessions[index].login.isBuiltIn {
             let former = sessions[index].login.user
             let isBlocked = sessions[index].pipeline.isBlocked
             guard dispatcher.gate.renew(&sessions[index].login, isBlocked: isBlocked, context)

@@ -90,7 +90,7 @@ extension Engine {
         }
         let own = context.configuration
         if changed.tls != own.tls || changed.peerSecurity != own.peerSecurity,
-            own.tls.isOn || own.peerSecurity.usesCertificates
+            own.tls.isOn || own.peerSecurity.usesCertificates || own.etcd.usesTLS
         {
             guard let result = clients.askHost(index, .loadCredentials(changed)) else {
                 return clients.retryLater(index, context)

@@ -57,7 +57,7 @@ public enum Redaction {
         case .found, .wrongArity: break
         }
         guard request.count > 1 else { return [] }
-        if request.matches(0, "auth") { return Array(arguments) }
+        if request.matches(0, "auth") || request.matches(0, "skein.proxy") { return Array(arguments) }
         if request.matches(0, "hello") { return secrets(inHello: request) }
         if request.matches(0, "migrate") { return secrets(inMigrate: request) }
         if request.matches(0, "config"), request.matches(1, "set") {

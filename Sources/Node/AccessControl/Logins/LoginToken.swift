@@ -1,0 +1,84 @@
+internal import Access
+internal import Bytes
+internal import Cluster
+internal import Cryptography
+public import NodeCore
+
+/// Proves to any node that its bearer has logged in with a password: the result of etcd's Authenticate.
+///
+///     text = user in hexadecimal "." expiry "." HMAC-SHA-256 in hexadecimal
+///
+/// The key is the cluster's `AccessState.tokenKey`. Besides the user and the expiry, the signature covers:
+/// - the password's digest, so that a token ends with its password;
+/// - the cluster's id, so that a restored copy issues no tokens for the original;
+/// - the cluster secret, if there is one, because backups contain the key.
+public struct LoginToken {
+    private static let lifetime = Interval.seconds(3600)
+
+    public let user: [UInt8]
+    /// On the cluster clock, in milliseconds.
+    private let expiry: Int64
+    private var signature: [UInt8] = []
+
+    /// A value for `AccessState.tokenKey`; nil if the host has supplied no randomness.
+    public static func makeKey(_ secrets: HostSecrets) -> [UInt8]? {
+        secrets.seed.isEmpty ? nil : Digest.derive("token key", from: secrets.seed)
+    }
+
+    /// Issues a token. Nil unless the cluster has a key, and the client has given a password that is still valid.
+    public init?(for login: Login, _ context: borrowing NodeContext) {
+        guard let user = login.user, case .password(let digest) = login.proof,
+            user.accepts(digest: digest), !context.access.tokenKey.isEmpty
+        else { return nil }
+        self.user = user.name
+        expiry = Self.now(context) + Self.lifetime.milliseconds
+        signature = sign(
+            password: user.rules.needsNoPassword ? [] : digest,
+            secret: context.access.secrets.joinTokens.first ?? "", context)
+    }
+
+    /// Parses a token without verifying it.
+    public init?(_ text: String) {
+        let parts = text.split(separator: ".", maxSplits: 2, omittingEmptySubsequences: false)
+        guard parts.count == 3, let user = [UInt8](hexadecimal: parts[0]),
+            let expiry = Int64(parts[1]), 0..<1 << 62 ~= expiry,
+            let signature = [UInt8](hexadecimal: parts[2])
+        else { return nil }
+        self.user = user
+        self.expiry = expiry
+        self.signature = signature
+    }
+
+    public var text: String { "\(user.hexadecimal).\(expiry).\(signature.hexadecimal)" }
+
+    /// Zero or less once it has expired.
+    public func remainingMilliseconds(_ context: borrowing NodeContext) -> Int64 {
+        expiry - Self.now(context)
+    }
+
+    /// The user, and the digest of the password for which the token was issued; nil if it is not valid now.
+    func verify(_ context: borrowing NodeContext) -> (user: User, password: [UInt8])? {
+        guard !context.access.tokenKey.isEmpty, remainingMilliseconds(context) > 0,
+            let user = context.access.users[user], user.rules.isEnabled
+        else { return nil }
+        let secrets = context.access.secrets.joinTokens
+        for password in user.rules.needsNoPassword ? [[]] : user.rules.passwords {
+            for secret in secrets.isEmpty ? [""] : secrets
+            where Digest.areEqual(signature, sign(password: password, secret: secret, context)) {
+                return (user, password)
+            }
+        }
+        return nil
+    }
+
+    private func sign(password: [UInt8], secret: String, _ context: borrowing NodeContext) -> [UInt8] {
+        let cluster = context.map?.clusterID.low ?? 0
+        return Digest.derive(
+            "token \(cluster) \(secret) \(expiry) \(password.hexadecimal)",
+            from: context.access.tokenKey, salt: user)
+    }
+
+    private static func now(_ context: borrowing NodeContext) -> Int64 {
+        context.clusterTime ?? context.now.wall
+    }
+}
