@@ -42,6 +42,8 @@ public enum EntryKind: UInt8, Sendable {
     case affinity = 20
     /// Removes keys that the leader has chosen to free memory.
     case evict = 21
+    /// The group continues from a backup or a recovery, and may have lost writes. The payload is a u64: the date in milliseconds.
+    case restored = 22
 }
 
 /// The encoding of an entry, which is the same on disk, on the wire, in memory and when it is

@@ -54,6 +54,9 @@ extension TenantTable {
 
     public var isLoading: Bool { local?.loader != nil }
 
+    /// Makes the rest of the body cost no memory for values. It is still verified, but the table is good for nothing else then.
+    public func discardFurtherValues() { local?.loader?.keepsValues = false }
+
     public mutating func loadBody(_ bytes: Span<UInt8>) throws(DecodeError) -> Int {
         guard let loader = local?.loader else { return 0 }
         var used = 0
@@ -123,6 +126,7 @@ final class TenantLoader {
     }
 
     fileprivate var bodies: [Body] = []
+    fileprivate var keepsValues = true
     /// The next record as far as it has arrived, or while `length` is nil, its length.
     private var partial = ByteBuffer()
     private var length: Int?
@@ -162,7 +166,7 @@ final class TenantLoader {
             try tenant.loadLease(&reader)
             bodies[0].leases -= 1
         } else {
-            try tenant.loadVersion(&reader)
+            try tenant.loadVersion(&reader, keepsValue: keepsValues)
             bodies[0].versions -= 1
         }
     }
@@ -226,7 +230,9 @@ extension Tenant {
         leases.set(lease)
     }
 
-    fileprivate mutating func loadVersion(_ reader: inout ByteReader) throws(DecodeError) {
+    fileprivate mutating func loadVersion(_ reader: inout ByteReader, keepsValue: Bool)
+        throws(DecodeError)
+    {
         let key = try reader.readLengthPrefixed().copied
         var pair = Pair(key: key, modified: try reader.readSigned())
         let sequence = try reader.readSigned()
@@ -234,7 +240,9 @@ extension Tenant {
         pair.number = try reader.readSigned()
         pair.lease = try reader.readSigned()
         pair.value = try reader.readLengthPrefixed().copied
-        history.add(Version(pair, sequence: sequence, in: residency))
+        let version = Version(pair, sequence: sequence, in: residency)
+        if !keepsValue { version.discardValue() }
+        history.add(version)
     }
 }
 

@@ -35,6 +35,9 @@ public struct TenantTable: StatePart {
         return (rank, rank < all.count && all[rank].name == name)
     }
 
+    /// Those of the tenants that exist, ascending.
+    public var names: [[UInt8]] { all.filter { $0.phase != .absent }.map(\.name) }
+
     /// Nil if it was never written.
     public subscript(name: [UInt8]) -> Tenant? {
         let (rank, isFound) = rank(of: name)

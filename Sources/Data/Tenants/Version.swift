@@ -101,6 +101,9 @@ public final class Version {
         return valueBytes
     }
 
+    /// See `TenantTable.discardFurtherValues`.
+    func discardValue() { storage = .resident([]) }
+
     /// Lets the clock hand pass, which takes the value unless it was used.
     func visit(_ sweep: inout Sweep, _ tier: ColdTier) {
         sweep.visits -= 1

@@ -43,13 +43,14 @@ public enum ClusterRecoveryError: Error, Equatable, CustomStringConvertible, Sen
 /// - Terms: one higher, without a vote, because votes name nodes by their old ids.
 /// - System group: an entry with the new map, which replaces genesis.
 /// - Groups whose members had changed: an entry that makes the new node the only member.
+/// - Data groups: a `restored` entry, at which etcd tenants raise their revisions.
 public struct ClusterRecovery: ~Copyable {
     /// A report for the operator, line by line: what is kept and what may be lost.
     public var account: [String] { plan.account }
     /// The new cluster's only member.
     public var name: String { plan.map.members[0].name }
 
-    let plan: Plan
+    private(set) var plan: Plan
     var wal: WALWriter
 
     /// Bits of the start number that count starts; the bits above them count recoveries.
@@ -73,59 +74,79 @@ public struct ClusterRecovery: ~Copyable {
         wal = log.takeWriter()
     }
 
+    /// Adds the groups that an entry of the log splits off, but that the node had not created yet. Their parent's `restored` entry
+    /// comes too late for them.
+    ///
+    /// - Parameter read: reads the same directory again; called only if there may be such a group.
+    public mutating func findSplitChildren(_ read: () throws -> RemainingDirectory) throws {
+        guard plan.groups.contains(where: { $0.end == 0 }) else { return }
+        let directory = try read()
+        for replica in plan.groups.dropFirst().compactMap({ directory.replica(of: $0.id) }) {
+            for (child, _, birth) in try directory.splits(of: replica) {
+                guard let at = plan.groups.firstIndex(where: { $0.id == child && $0.end == 0 })
+                else { continue }
+                // The split gives it a state, as a snapshot would.
+                plan.groups[at] = RecoveryGroup(
+                    child, nil,
+                    newest: SnapshotID(group: child, index: birth.index, term: birth.term))
+            }
+        }
+    }
+
     /// The batch with all changes. The caller writes it to the position that it names, and syncs
     /// it. Call this once.
-    public mutating func batch() -> WALBatch {
+    public mutating func batch(unixMilliseconds: Int64) -> WALBatch {
+        invariant(
+            plan.groups[0].id == .system, "a recovery of a directory without the system group")
         for record in plan.records { record.write(to: &wal) }
         for group in plan.groups where group.isKnown || group.snapshotIndex > 0 {
             wal.hardState(group: group.id, term: group.newTerm, vote: nil)
         }
-        let system = plan.groups[0]
-        invariant(system.id == .system, "a recovery of a directory without the system group")
-        if system.end > system.logEnd {
-            // The log ends before the snapshot: restart the log after the snapshot.
-            wal.start(
-                group: system.id, after: system.end, term: system.endTerm, keepingRest: false)
-        }
-        var payload = ByteBuffer()
-        plan.map.encode(into: &payload)
-        var records = ByteBuffer()
-        records.appendRecord(
-            index: system.end + 1, term: system.newTerm, kind: .refoundation,
-            payload: payload.readable)
-        wal.entries(
-            group: system.id, records: records.readable, first: system.end + 1,
-            last: system.end + 1)
-        for group in plan.groups where plan.changed.contains(group.id) {
-            beginAlone(group)
-        }
+        for group in plan.groups { appendEntries(to: group, unixMilliseconds: unixMilliseconds) }
         guard let batch = wal.seal() else { invariantFailed("a recovery without records") }
         return batch
     }
 }
 
 extension ClusterRecovery {
-    /// Makes the new node the only member of a group, by the group's next entry.
-    private mutating func beginAlone(_ group: RecoveryGroup) {
-        let isSystem = group.id == plan.groups[0].id
-        if !isSystem, group.end > group.logEnd {
-            wal.start(
-                group: group.id, after: group.end, term: group.endTerm, keepingRest: false)
-        }
-        // In the system group the new map comes first.
-        let index = group.end + (isSystem ? 2 : 1)
+    /// Writes a group's first entries in the new cluster.
+    private mutating func appendEntries(to group: RecoveryGroup, unixMilliseconds: Int64) {
         var records = ByteBuffer()
-        records.appendRecord(
-            index: index, term: group.newTerm, kind: .membership,
-            payload: GroupMembers.alone(NodeID(plan.map.members[0].id), since: index).encoded.span)
-        wal.entries(group: group.id, records: records.readable, first: index, last: index)
+        var index = group.end
+        func append(_ kind: EntryKind, _ payload: [UInt8]) {
+            index += 1
+            records.appendRecord(
+                index: index, term: group.newTerm, kind: kind, payload: payload.span)
+        }
+        if group.id == .system {
+            var map = ByteBuffer()
+            plan.map.encode(into: &map)
+            append(.refoundation, map.copyBytes())
+        }
+        if plan.changed.contains(group.id) {
+            append(
+                .membership,
+                GroupMembers.alone(NodeID(plan.map.members[0].id), since: index + 1).encoded)
+        }
+        // A group without entries is empty, or will be split off after its parent's `restored` entry.
+        if group.id != .system, group.end > 0 {
+            var date = ByteBuffer()
+            date.append(littleEndian: UInt64(clamping: unixMilliseconds))
+            append(.restored, date.copyBytes())
+        }
+        guard index > group.end else { return }
+        if group.end > group.logEnd {
+            // The log ends before the snapshot: restart the log after the snapshot.
+            wal.start(group: group.id, after: group.end, term: group.endTerm, keepingRest: false)
+        }
+        wal.entries(group: group.id, records: records.readable, first: group.end + 1, last: index)
     }
 
     /// The contents of the batch.
     struct Plan {
         /// Groups whose members differ, or may differ, from the cluster's founders.
         let changed: [GroupID]
-        let groups: [RecoveryGroup]
+        var groups: [RecoveryGroup]
         let map: ClusterMap
         let records: [NodeRecord]
         let account: [String]

@@ -97,7 +97,8 @@ public struct DirectoryMerge {
     ///   - empty: what was recovered from the new directory.
     ///   - append: writes a batch, and syncs it.
     public func write(
-        to empty: inout RecoveredLog, _ append: (consuming WALBatch) throws -> Void
+        to empty: inout RecoveredLog, unixMilliseconds: Int64,
+        _ append: (consuming WALBatch) throws -> Void
     ) throws {
         var recovery = ClusterRecovery(plan, in: &empty)
         for choice in choices {
@@ -121,7 +122,7 @@ public struct DirectoryMerge {
                 }
             }
         }
-        try append(recovery.batch())
+        try append(recovery.batch(unixMilliseconds: unixMilliseconds))
     }
 
     // MARK: Choosing

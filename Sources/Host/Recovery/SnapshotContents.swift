@@ -4,11 +4,12 @@ internal import Commands
 public import Raft
 internal import Replication
 internal import Store
+internal import Tenants
 
 /// Checks that a snapshot's stream can be loaded, and reports what it contains. It reads the stream
 /// as a node would, but keeps no data.
 ///
-/// Memory is bounded by `keptBytesMax` and the largest value, whatever the size of the state.
+/// Memory is bounded by `keptBytesMax`, the largest value, and the indexes of the etcd tenants.
 public struct SnapshotContents: ~Copyable {
     /// Why the contents make no sense, even if all checksums are right.
     public struct Failure: Error, CustomStringConvertible {
@@ -46,6 +47,7 @@ public struct SnapshotContents: ~Copyable {
             try loader.load(bytes, into: &state)
         } catch { throw Failure(description: error.reason) }
         guard state.context.keyspace.memoryBytes > Self.keptBytesMax else { return }
+        state.context.keyspace[TenantTable.self].discardFurtherValues()
         // The loader checks the order of the keys without the keyspace.
         if let export { state.drainKeys(into: export.converter) } else { state.dropKeys() }
     }

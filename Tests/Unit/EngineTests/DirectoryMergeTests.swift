@@ -69,7 +69,9 @@ import WAL
         var parameters = WALParameters(saltSeed: 77)
         parameters.segmentBytes = 1 << 20
         var empty = try WALRecovery.recover(from: disk, parameters)
-        try merge.write(to: &empty) { disk.store(LogBatch($0)) }
+        try merge.write(to: &empty, unixMilliseconds: 1_800_000_000_000) {
+            disk.store(LogBatch($0))
+        }
         let node = cluster.nodes[left[0]]
         (node.disk, node.snapshots) = (disk, snapshots)
         (node.configuration.initialCluster, node.configuration.join) = ([], true)
@@ -115,6 +117,46 @@ import WAL
         try cluster.start(left[0])
         cluster.run(milliseconds: 1500)
         try expectKeys(3, others: 1, cluster, on: left[0])
+    }
+
+    @Test(arguments: 0..<24, [false, true])
+    func `etcd revisions are raised at any moment of a split`(steps: Int, merges: Bool) throws {
+        let cluster = try formed(nodes: 3, groups: 1, factor: 3)
+        // One on each side of the split.
+        let tenants = ["b", "a"]
+        for tenant in tenants {
+            _ = cluster.ask(
+                "SKEIN.ETCD WRITE \(tenant) 0 1 0 PUT k v 0 \"\"\r\n", try cluster.open(0))
+        }
+        try #require(cluster.run(until: cluster.isConverged))
+        let node = cluster.nodes[try #require(cluster.leader())]
+        cluster.send("SKEIN.SPLIT 1\r\n", try cluster.open(node.index))
+        for _ in 0..<steps { cluster.step() }
+        if merges {
+            try recover(cluster, from: [node.index])
+        } else {
+            try recoverInPlace(node, of: cluster)
+        }
+        let revisions = try tenants.map {
+            let reply = cluster.ask("SKEIN.ETCD STATUS \($0)\r\n", try cluster.open(node.index))
+            return Int(reply.drop { $0 != ":" }.dropFirst().prefix { $0.isNumber }) ?? 0
+        }
+        #expect(revisions[0] > 1_000_000_000 && revisions[0] == revisions[1])
+    }
+
+    private func recoverInPlace(_ node: ClusterNode, of cluster: EngineCluster) throws {
+        for node in cluster.nodes.indices { cluster.stop(node) }
+        var parameters = WALParameters(saltSeed: 77)
+        parameters.segmentBytes = 1 << 20
+        var log = try WALRecovery.recover(from: node.disk, parameters)
+        var executor = node.snapshots.newExecutor()
+        var recovery = try ClusterRecovery(
+            &log, snapshots: try executor.list().snapshots, nodeName: nil, random: 5)
+        try recovery.findSplitChildren { try remains(of: node) }
+        node.disk.store(LogBatch(recovery.batch(unixMilliseconds: 1_800_000_000_000)))
+        (node.configuration.initialCluster, node.configuration.join) = ([], true)
+        try cluster.start(node.index)
+        cluster.run(milliseconds: 1500)
     }
 
     @Test func `each group comes from its newest replica, and the account names those in doubt`()

@@ -497,7 +497,7 @@ import WAL
         var executor = last.snapshots.newExecutor()
         var recovery = try ClusterRecovery(
             &recovered, snapshots: try executor.list().snapshots, nodeName: nil, random: 5)
-        let batch = recovery.batch()
+        let batch = recovery.batch(unixMilliseconds: 0)
         last.disk.store(LogBatch(batch))
         try cluster.start(3)
         #expect(

@@ -62,6 +62,10 @@ extension ReplicatedState {
                 try applySplit(payload, &delivery)
             case .closing: try applyClosing(payload)
             case .affinity: try applyAffinity(payload)
+            case .restored:
+                var reader = ByteReader(payload)
+                let date = Int64(clamping: try reader.read(UInt64.self))
+                context.keyspace.notifyParts(.restored(unixMilliseconds: date))
             case .guardedEffects, .session, .commit, .abort:
                 failure =
                     "entry \(index) of \(group) has kind \(kind), which this program does not know"

@@ -145,7 +145,7 @@ public struct DirectoryRestoration {
                 snapshot, from: backup,
                 as: recovery.header(of: snapshot), to: directory)
         }
-        try directory.appendToLog(recovery.batch())
+        try directory.appendToLog(recovery.batch(unixMilliseconds: SystemClock.reading().wall))
     }
 
     /// Copies a snapshot under a new header, and verifies again what it reads.

@@ -1,3 +1,4 @@
+internal import Bytes
 internal import Recovery
 internal import Snapshot
 internal import WAL
@@ -55,7 +56,9 @@ extension DirectoryRecovery {
                 to: target)
         }
         let appender = try LogAppender(target)
-        try merge.write(to: &log) { try appender.append($0) }
+        try merge.write(to: &log, unixMilliseconds: SystemClock.reading().wall) {
+            try appender.append($0)
+        }
         try appender.finish()
     }
 }

@@ -63,10 +63,15 @@ public final class DirectoryRecovery {
             let held = Held(
                 try ClusterRecovery(
                     &log, snapshots: snapshots, nodeName: nodeName, random: random.next()))
+            try held.recovery.findSplitChildren {
+                var repeated: [String] = []
+                return try Self.read(directory, mayRepair: true, &repeated)
+            }
             self.init(lines + held.recovery.account, .ready(held.recovery.name)) {
                 [repair = log.repair] in
                 if let repair { try directory.carryOut(repair) }
-                try directory.appendToLog(held.recovery.batch())
+                try directory.appendToLog(
+                    held.recovery.batch(unixMilliseconds: SystemClock.reading().wall))
             }
         } catch let error as ClusterRecoveryError {
             if case .alone = error {
