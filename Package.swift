@@ -155,7 +155,7 @@ let targets: [Target] = [
     pure("Sources/Data/Store", ["Tiering", "Cluster", "Bytes", "CSkein", deque]),
     pure("Sources/Data/Tenants", ["Store", "Tiering", "Cluster", "Bytes"]),
     pure("Sources/Data/Commands", ["Tenants", "Store", "Cluster", "RESP", "Bytes"]),
-    pure("Sources/Data/Access", ["Commands", "RESP", "Cryptography", "Bytes"]),
+    pure("Sources/Data/Access", ["Commands", "Tenants", "RESP", "Cryptography", "Bytes"]),
     pure("Sources/Data/Scripting", data + ["Access", "CScripting"]),
 
     pure("Sources/Consensus/Raft", ["Bytes", deque]),

@@ -76,6 +76,14 @@ public struct Glob: Sendable {
         ignoresCase ? [] : pieces.prefix { $0 < 256 }.map { UInt8($0) }
     }
 
+    /// Whether only `prefix` itself matches.
+    public var isLiteral: Bool { !isGivenUp && prefix.count == pieces.count }
+
+    /// Whether all texts that begin with `prefix` match.
+    public var isPrefixPattern: Bool {
+        !isGivenUp && pieces.last == Self.star && prefix.count == pieces.count - 1
+    }
+
     public static func matches(
         _ pattern: Span<UInt8>, _ text: Span<UInt8>, ignoringCase: Bool = false
     ) -> Bool {

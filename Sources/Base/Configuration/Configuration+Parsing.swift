@@ -174,7 +174,9 @@ private struct ConfigurationParser {
         }
         // An empty word stands for an empty list.
         var values = directive.takesWords ? words.filter { !$0.isEmpty } : words
-if directive.accumulates, !values.isEmpty { values.insert(directive.read(configuration), at: 0) }
+        if directive.accumulates, !values.isEmpty {
+            values.insert(directive.read(configuration), at: 0)
+        }
         do {
             try directive.write(&configuration, values)
         } catch {

@@ -36,10 +36,10 @@ extension Configuration {
             let value = directive.read(self)
             let words = directive.takesWords ? Self.words(of: value) : [value]
             // The line must not add to those of an included file.
-let resets = directive.accumulates && lines.contains { name(of: $0) == "include" }
-replace(
-directive.name,
-with: (resets ? [directive.name + " \"\""] : []) + [
+            let resets = directive.accumulates && lines.contains { name(of: $0) == "include" }
+            replace(
+                directive.name,
+                with: (resets ? [directive.name + " \"\""] : []) + [
                     ([directive.name] + words.map { Self.quoted(Array($0.utf8)) }).joined(
                         separator: " ")
                 ])

@@ -6,7 +6,7 @@ extension Directive {
         Array(
             [
                 node, network, redirects, peerSecurity, tls, access, gateway, etcd, clientLimits,
- log, eviction,
+                log, eviction,
                 consensus, encodings, diagnostics, fixed,
             ].joined())
 

@@ -197,9 +197,10 @@ extension Configuration {
                 "http-port without http-tls: passwords and values travel unencrypted there")
         }
         if tls.isOn, !etcd.listeners.isEmpty, !etcd.usesTLS {
-risks.append("an etcd port without etcd-tls: passwords and values travel unencrypted there")
-}
-return risks
+            risks.append(
+                "an etcd port without etcd-tls: passwords and values travel unencrypted there")
+        }
+        return risks
     }
 }
 

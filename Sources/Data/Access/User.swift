@@ -122,7 +122,8 @@ public final class User: Sendable {
     public func denial(of request: Request, _ spec: CommandSpec) -> Denial? {
         guard !isUnrestricted, !spec.flags.contains(.noAuth) else { return nil }
         switch spec.scope {
-        case .node(.sessionHelp): return nil
+        case .node(.sessionHelp), .node(.tenantRights): return nil
+        case .keyed where spec.isEtcd: return tenantDenial(of: request, spec)
         // They touch no data themselves, and client libraries and the gateway use them without being asked to. So they need
         // no rule that permits them.
         case .node(.openSession), .node(.once), .node(.ask):

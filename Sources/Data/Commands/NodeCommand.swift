@@ -23,6 +23,8 @@ public enum NodeCommand: Sendable {
     case status, scopes, metrics, events, hotKeys, largestKeys
     /// SKEIN.ASK, SKEIN.TAG and SKEIN.CHANGES.
     case ask, tag, changes
+    /// SKEIN.ETCD RIGHTS and LIST.
+    case tenantRights, tenants
     case snapshot(SnapshotRequest)
     case snapshotHelp
     case subscribe(TopicKind), unsubscribe(TopicKind)
@@ -80,7 +82,7 @@ public enum NodeCommand: Sendable {
     public var needsCurrentUsers: Bool {
         switch self {
         case .snapshot, .meet, .forget, .transfer, .split, .drain, .config(.set), .config(.rewrite),
-            .sync, .migrate, .failover, .changes, .largestKeys, .hotKeys:
+            .sync, .migrate, .failover, .changes, .largestKeys, .hotKeys, .tenantRights, .tenants:
             true
         default: false
         }

@@ -307,8 +307,8 @@ public final class NodeHost {
             }
         }
         do { try frontEnds?.follow(engine.configuration) } catch {
-say(.warning, "gateway-not-started error=\"\(error)\"")
-}
+            say(.warning, "gateway-not-started error=\"\(error)\"")
+        }
         links.probeDirectPaths()
         var facts = facts.reading()
         facts.clientsMax = DescriptorLimit.clientsMax(

@@ -9,6 +9,8 @@ public import Routing
 public struct ChangeConsumers {
     public var tracker: Tracker
     public var watchers = BlockedWatchers()
+    /// They need no `ChangeFollower`, because tenants have a history.
+    public var tenantWaits = TenantWaits()
     public private(set) var exports: [Export] = []
     private var follower = ChangeFollower()
 
@@ -22,7 +24,9 @@ public struct ChangeConsumers {
 
     /// When the next turn is due.
     public var deadline: Instant {
-        exports.reduce(min(follower.deadline, tracker.deadline)) { min($0, $1.deadline) }
+        exports.reduce(min(follower.deadline, tracker.deadline, tenantWaits.deadline)) {
+            min($0, $1.deadline)
+        }
     }
 
     /// Starts reading for a consumer that is about to begin. Returns whether it would begin without a gap.

@@ -157,10 +157,14 @@ public struct Clients: ~Copyable {
         dispatcher.bus.pubsub.hasEventListeners && context.configuration.notifiedEvents.notesMisses
     }
 
-    /// Publishes the keyspace events of the entries that the group has just applied.
+    /// Publishes the keyspace events of the entries that the group has just applied, and wakes those who wait for their revisions.
     public mutating func afterApplying(
         _ group: GroupID, _ replicas: borrowing LocalReplicas, _ context: inout NodeContext
-    ) { dispatcher.bus.publishEvents(of: group, replicas, &context) }
+    ) {
+        dispatcher.bus.publishEvents(of: group, replicas, &context)
+        guard !dispatcher.consumers.tenantWaits.isEmpty else { return }
+        wakeTenantWaits(of: dispatcher.consumers.tenantWaits.ready(in: group, replicas))
+    }
 
     // MARK: Tracking, exports and the slow log
 
@@ -252,6 +256,10 @@ public struct Clients: ~Copyable {
     ) {
         expireWaiting(&router, &intake, &context)
         continueReplicaWaits(&router, context)
+        if context.now.boot >= dispatcher.consumers.tenantWaits.deadline {
+            let due = dispatcher.consumers.tenantWaits.takeDue(now: context.now.boot)
+            wakeTenantWaits(of: due)
+        }
         if context.now.boot >= dispatcher.pause.deadline { endPause() }
         dispatcher.waiting.releaseHeld(&sessions, now: context.now.boot)
         dispatcher.bus.tick(&peers, &context)

@@ -75,9 +75,9 @@ extension Engine {
         case .proxy:
             switch clients.proxy(index, request, &context) {
             case .done(let step): return step
-case .etcdHeartbeat: return etcdHeartbeat(index, request)
-case .etcdMembers: return etcdMembers(index, of: request.text(3))
-case .needsTokenKey: return issueFirstToken(index, request)
+            case .etcdHeartbeat: return etcdHeartbeat(index, request)
+            case .etcdMembers: return etcdMembers(index, of: request.text(3))
+            case .needsTokenKey: return issueFirstToken(index, request)
             case .askAll(let grant):
                 let words = NodeRequest(words: ["SKEIN.ASK", "ALL"]).arguments + grant.arguments
                 return ask(index, NodeRequest(arguments: words), isGrant: true)
@@ -141,6 +141,8 @@ case .needsTokenKey: return issueFirstToken(index, request)
         case .ask: return ask(index, request)
         case .tag: invariantFailed("SKEIN.TAG is executed in place")
         case .changes: return clients.listChanges(index, request, &router, &context)
+        case .tenantRights: return clients.tenantRights(index, in: request.arguments[2], &context)
+        case .tenants: return clients.listTenants(index, spec, &router, &context)
         case .largestKeys: return clients.listLargestKeys(index, request, &router, &context)
         case .health:
             let health = HealthReport(self)

@@ -37,7 +37,7 @@ public struct Engine: ~Copyable {
     var router = Router()
     var clients: Clients
     var inquiries = Inquiries()
-var etcdWatchers = WatcherCounts()
+    var etcdWatchers = WatcherCounts()
     /// Filled by `endTurn`.
     public var outbox = Outbox()
     /// The latest time at which the host must call `tick`.

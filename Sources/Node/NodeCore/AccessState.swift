@@ -6,8 +6,8 @@ public import Configuration
 public struct AccessState {
     public var users = UserTable.initial
     public var secrets = HostSecrets()
-/// The cluster's random key for `LoginToken`; empty until the first token is issued.
-public var tokenKey: [UInt8] = []
+    /// The cluster's random key for `LoginToken`; empty until the first token is issued.
+    public var tokenKey: [UInt8] = []
     /// The import whose importer may write: see `ImportFence`.
     public var importID: UInt32 = 0
     /// The last import that was completed or given up, and not just taken over.

@@ -55,7 +55,8 @@ struct FrontEnds {
         return Launch(
             arguments: GatewayKeeper.arguments(addresses, configuration.httpPorts)
                 + GatewayKeeper.arguments(configuration),
-            essentials: GatewayKeeper.tlsArguments(configuration, usesTLS: configuration.gateway.usesTLS))
+            essentials: GatewayKeeper.tlsArguments(
+                configuration, usesTLS: configuration.gateway.usesTLS))
     }
 
     /// It learns its ports from the node, so that tenants come and go without a restart.

@@ -17,9 +17,12 @@ final class GatewayKeeper {
     /// Throws if the thread cannot be started.
     ///
     /// - Parameters:
-///   - role: begins the topics of its log lines.
-///   - secrets: `NAME=value` each. They are passed in the environment, which other users cannot read.
-init(role: String = "gateway", program: String, arguments: [String], secrets: [String] = [], _ log: Logger)
+    ///   - role: begins the topics of its log lines.
+    ///   - secrets: `NAME=value` each. They are passed in the environment, which other users cannot read.
+    init(
+        role: String = "gateway", program: String, arguments: [String], secrets: [String] = [],
+        _ log: Logger
+    )
         throws(UVError)
     {
         var ends: [Int32] = [-1, -1]
@@ -28,7 +31,8 @@ init(role: String = "gateway", program: String, arguments: [String], secrets: [S
         for end in ends { _ = fcntl(end, F_SETFD, FD_CLOEXEC) }
         lifeline = ends[1]
         let run = GatewayRun(
-            role: role, program: program, arguments: arguments, secrets: secrets, input: ends[0], log: log)
+            role: role, program: program, arguments: arguments, secrets: secrets, input: ends[0],
+            log: log)
         do throws(UVError) {
             try Thread(name: "skein-gateway") { run.keep() }.detach()
         } catch {
@@ -58,7 +62,7 @@ init(role: String = "gateway", program: String, arguments: [String], secrets: [S
             ("--backup-dir", gateway.backupDirectory),
             ("--encryption-key-file", configuration.encryptionKeyFile),
             ("--otlp-sample-percent", "\(gateway.tracePercent)"),
-            ]
+        ]
         if gateway.algorithm != .none {
             options += [
                 ("--jwt-algorithm", gateway.algorithm.rawValue),
@@ -68,24 +72,25 @@ init(role: String = "gateway", program: String, arguments: [String], secrets: [S
                 ("--jwt-user-claim", gateway.userClaim),
             ]
         }
-        return flags(configuration, usesTLS: gateway.usesTLS) + words(options) + logArguments(configuration) + tlsArguments(configuration, usesTLS: gateway.usesTLS)
-}
+        return flags(configuration, usesTLS: gateway.usesTLS) + words(options)
+            + logArguments(configuration) + tlsArguments(configuration, usesTLS: gateway.usesTLS)
+    }
 
-/// The options that say how callers and the node are reached.
-static func flags(_ configuration: Configuration, usesTLS: Bool) -> [String] {
-[
-("--https", usesTLS), ("--node-tls", configuration.port == 0),
-("--unprotected", !configuration.protectedMode),
-].filter(\.1).map(\.0)
-}
+    /// The options that say how callers and the node are reached.
+    static func flags(_ configuration: Configuration, usesTLS: Bool) -> [String] {
+        [
+            ("--https", usesTLS), ("--node-tls", configuration.port == 0),
+            ("--unprotected", !configuration.protectedMode),
+        ].filter(\.1).map(\.0)
+    }
 
-static func logArguments(_ configuration: Configuration) -> [String] {
-words([
-("--node-name", configuration.nodeName), ("--logfile", configuration.logfile),
-("--log-format", configuration.logFormat.rawValue),
-("--loglevel", configuration.loglevel.rawValue),
-])
-}
+    static func logArguments(_ configuration: Configuration) -> [String] {
+        words([
+            ("--node-name", configuration.nodeName), ("--logfile", configuration.logfile),
+            ("--log-format", configuration.logFormat.rawValue),
+            ("--loglevel", configuration.loglevel.rawValue),
+        ])
+    }
 
     /// The options for the directives that can change at run time.
     static func tlsArguments(_ configuration: Configuration, usesTLS: Bool) -> [String] {
@@ -112,7 +117,7 @@ words([
 /// What the thread does.
 private struct GatewayRun: Sendable {
     let role: String
-let program: String
+    let program: String
     let arguments: [String]
     let secrets: [String]
     /// The reading end of the pipe; the gateway's standard input.

@@ -64,7 +64,8 @@ struct Credentials: Sendable {
             }
             let tls = configuration.tls
             clients =
-                tls.isOn || tls.isForJoining || configuration.gateway.usesTLS || configuration.etcd.usesTLS
+                tls.isOn || tls.isForJoining || configuration.gateway.usesTLS
+                    || configuration.etcd.usesTLS
                 ? try TLSContext(TLSContext.Certificates(tls)) : nil
         } catch { throw NodeStartError(error) }
     }

@@ -4,6 +4,7 @@ public import Commands
 internal import Configuration
 public import NodeCore
 public import RESP
+internal import Tenants
 
 /// Composes the lines of the audit log: docs/security.md describes them.
 public struct AuditTrail {
@@ -129,6 +130,8 @@ public struct AuditTrail {
             else { return }
             return record(inner, carried, result: result, of: client, context)
         }
+        // The etcd front end sends several heartbeats a second.
+        if case .node(.proxy) = spec.scope, request.matches(2, "etcd") { return }
         let isAdministrative = Self.isAdministrative(spec)
         guard isAdministrative || !categories.isDisjoint(with: spec.categories) else { return }
         var words: [String] = []
@@ -147,6 +150,8 @@ public struct AuditTrail {
                 words.append(isSecret ? "\"(redacted)\"" : Self.json(word, limit: limit))
                 bytesLeft -= word.count + 1
             }
+        } else if spec.isEtcd, case .keyed = spec.scope {
+            words = Self.tenantKeys(of: request, spec)
         } else {
             spec.keys.forEachKey(of: request) {
                 if words.count < Self.wordsMax {
@@ -162,6 +167,21 @@ public struct AuditTrail {
                 ("argc", "\(request.count)"),
                 (isAdministrative ? "args" : "keys", "[" + words.joined(separator: ",") + "]"),
             ], of: client, context)
+    }
+
+    /// The etcd keys that a request may use, in JSON, written ones first. A range is `first..end`.
+    private static func tenantKeys(of request: Request, _ spec: CommandSpec) -> [String] {
+        let tenant = request[2].extracting(first: wordBytesMax).copied
+        let accesses = Etcd.accesses(of: request, spec) ?? []
+        var words: [String] = []
+        for access in accesses.filter(\.writes) + accesses where words.count < wordsMax {
+            guard let range = access.range else { continue }
+            var name = TenantRights.name(of: range.start, in: tenant)
+            if range.end != range.start + [0] { name += Word("..".utf8) + (range.end ?? []) }
+            let word = json(name)
+            if !words.contains(word) { words.append(word) }
+        }
+        return words.isEmpty ? [json(TenantRights.name(of: [], in: tenant))] : words
     }
 
     /// Whether a script's calls of the command with this id must be passed to `record`.

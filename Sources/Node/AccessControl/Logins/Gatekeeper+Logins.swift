@@ -44,27 +44,27 @@ extension Gatekeeper {
     }
 
     /// Logs a client in as if with the password for which the token was issued. Signatures cannot be guessed, so failures
-/// are not throttled.
-///
-/// - Parameter token: nil if it is malformed.
-public mutating func logIn(
-_ client: AuditTrail.Client, bearing token: LoginToken?, _ login: inout Login,
-_ context: borrowing NodeContext
-) -> Bool {
-let found = token?.verify(context)
-audit.record(
-"login", result: found == nil ? "refused" : "ok", user: token?.user ?? [],
-[("method", "\"etcd token\"")], of: client, context)
-if let found { setUser(found.user, .password(found.password), of: &login, context) }
-return found != nil
-}
+    /// are not throttled.
+    ///
+    /// - Parameter token: nil if it is malformed.
+    public mutating func logIn(
+        _ client: AuditTrail.Client, bearing token: LoginToken?, _ login: inout Login,
+        _ context: borrowing NodeContext
+    ) -> Bool {
+        let found = token?.verify(context)
+        audit.record(
+            "login", result: found == nil ? "refused" : "ok", user: token?.user ?? [],
+            [("method", "\"etcd token\"")], of: client, context)
+        if let found { setUser(found.user, .password(found.password), of: &login, context) }
+        return found != nil
+    }
 
-/// Exempts a front end's own connection from the limits of unauthenticated clients. It gains no permission.
-public mutating func admitFrontEnd(_ login: inout Login, _ context: borrowing NodeContext) {
-if login.user == nil { setUser(Login.frontEndUser, .host, of: &login, context) }
-}
+    /// Exempts a front end's own connection from the limits of unauthenticated clients. It gains no permission.
+    public mutating func admitFrontEnd(_ login: inout Login, _ context: borrowing NodeContext) {
+        if login.user == nil { setUser(Login.frontEndUser, .host, of: &login, context) }
+    }
 
-/// Logs a client in with a password. If the attempt `waits`, the caller repeats it.
+    /// Logs a client in with a password. If the attempt `waits`, the caller repeats it.
     public mutating func logIn(
         _ client: AuditTrail.Client, as name: Word, password: Word, _ login: inout Login,
         _ context: inout NodeContext

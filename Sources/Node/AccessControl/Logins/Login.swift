@@ -44,8 +44,8 @@ public struct Login {
 
     static let frontEndUser = User(builtIn: "skein front end", commands: ["ping"])
 
-/// Whether the client is a node that asks to join, or a front end. Its user is not one of the cluster's.
-public var isBuiltIn: Bool { user === Self.joinUser || user === Self.frontEndUser }
+    /// Whether the client is a node that asks to join, or a front end. Its user is not one of the cluster's.
+    public var isBuiltIn: Bool { user === Self.joinUser || user === Self.frontEndUser }
 
     /// Confirms a provisional login once the node is in touch with the cluster. Call about once a second. Returns false if
     /// the client has had no user for `auth-timeout`.
@@ -85,7 +85,7 @@ public var isBuiltIn: Bool { user === Self.joinUser || user === Self.frontEndUse
         case .node(.subscribe), .node(.monitor), .node(.sync), .node(.changes), .node(.snapshot):
             true
         case .node(.client(.tracking)): request.matches(2, "on")
-        default: mayBlock && spec.mayWait(request)
+        default: spec.id == Etcd.waitID || mayBlock && spec.mayWait(request)
         }
     }
 

@@ -31,7 +31,8 @@ public struct LoginToken {
             user.accepts(digest: digest), !context.access.tokenKey.isEmpty
         else { return nil }
         self.user = user.name
-        expiry = Self.now(context) + Self.lifetime.milliseconds
+        // Go clients authenticate for each stream. Equal tokens let the front end share their connections.
+        expiry = Self.now(context) / 60_000 * 60_000 + Self.lifetime.milliseconds
         signature = sign(
             password: user.rules.needsNoPassword ? [] : digest,
             secret: context.access.secrets.joinTokens.first ?? "", context)
@@ -71,7 +72,9 @@ public struct LoginToken {
         return nil
     }
 
-    private func sign(password: [UInt8], secret: String, _ context: borrowing NodeContext) -> [UInt8] {
+    private func sign(password: [UInt8], secret: String, _ context: borrowing NodeContext)
+        -> [UInt8]
+    {
         let cluster = context.map?.clusterID.low ?? 0
         return Digest.derive(
             "token \(cluster) \(secret) \(expiry) \(password.hexadecimal)",

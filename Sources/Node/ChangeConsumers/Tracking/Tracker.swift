@@ -110,6 +110,8 @@ public struct Tracker {
             else { return }
             return note(command, carried, of: client, nextTicket: nextTicket)
         }
+        // A tenant's name is no key.
+        guard !spec.isEtcd else { return }
         let isRead = spec.flags.contains(.readonly)
         if spec.isWrite, !isRead, !spec.runsScript, !readers.isEmpty {
             let writer = client?.writer ?? 0

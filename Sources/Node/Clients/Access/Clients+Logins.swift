@@ -87,8 +87,8 @@ extension Clients {
         case done(NodeCommandStep?)
         /// Every node must execute this request with `grantLogin`.
         case askAll(NodeRequest)
-/// The subcommands that the engine executes: ETCD, MEMBERS, and TOKEN while the cluster has no key for it.
-case etcdHeartbeat, etcdMembers, needsTokenKey
+        /// The subcommands that the engine executes: ETCD, MEMBERS, and TOKEN while the cluster has no key for it.
+        case etcdHeartbeat, etcdMembers, needsTokenKey
     }
 
     /// Executes `SKEIN.PROXY secret ...`, with which the node's front ends act for their callers. Only they have the secret.
@@ -99,9 +99,9 @@ case etcdHeartbeat, etcdMembers, needsTokenKey
     ///     USERS                          A value that changes whenever a permission may have been revoked; -1 beyond
     ///                                    `acl-max-staleness`.
     ///     TOKEN                          A `LoginToken` for a connection that has logged in with a password.
-///     BEARER token                   Logs in with it: [user, remaining milliseconds].
-///     ETCD, MEMBERS                  See `Engine+Etcd.swift`.
-public mutating func proxy(_ index: Int, _ request: NodeRequest, _ context: inout NodeContext)
+    ///     BEARER token                   Logs in with it: [user, remaining milliseconds].
+    ///     ETCD, MEMBERS                  See `Engine+Etcd.swift`.
+    public mutating func proxy(_ index: Int, _ request: NodeRequest, _ context: inout NodeContext)
         -> ProxyStep
     {
         let secret = Array(context.access.secrets.gatewayToken.utf8)
@@ -126,36 +126,42 @@ public mutating func proxy(_ index: Int, _ request: NodeRequest, _ context: inou
             let version = dispatcher.gate.isStale ? -1 : dispatcher.gate.userChanges
             return .done(reply(index, &context) { $0.integer(version) })
         case ("token", 3):
-let lacksKey = context.access.tokenKey.isEmpty && sessions[index].login.user != nil
-return lacksKey || hasProposedSettings(index) ? .needsTokenKey : .done(issueToken(index, &context))
-case ("bearer", 4): return .done(logIn(index, bearing: LoginToken(request.text(3)), &context))
-case ("etcd", _), ("members", 4):
-dispatcher.gate.admitFrontEnd(&sessions[index].login, context)
-return request.word(2) == "etcd" ? .etcdHeartbeat : .etcdMembers
-default: return .done(reply(index, "ERR syntax error", &context))
+            let lacksKey = context.access.tokenKey.isEmpty && sessions[index].login.user != nil
+            return lacksKey || hasProposedSettings(index)
+                ? .needsTokenKey : .done(issueToken(index, &context))
+        case ("bearer", 4):
+            return .done(logIn(index, bearing: LoginToken(request.text(3)), &context))
+        case ("etcd", _), ("members", 4):
+            dispatcher.gate.admitFrontEnd(&sessions[index].login, context)
+            return request.word(2) == "etcd" ? .etcdHeartbeat : .etcdMembers
+        default: return .done(reply(index, "ERR syntax error", &context))
         }
     }
 
-/// Replies to SKEIN.PROXY TOKEN.
-public mutating func issueToken(_ index: Int, _ context: inout NodeContext) -> NodeCommandStep? {
-_ = takeRefusal(index)
-guard let token = LoginToken(for: sessions[index].login, context) else {
-return reply(index, Login.required.description, &context)
-}
-return reply(index, &context) { $0.bulk(token.text) }
-}
+    /// Replies to SKEIN.PROXY TOKEN.
+    public mutating func issueToken(_ index: Int, _ context: inout NodeContext) -> NodeCommandStep?
+    {
+        _ = takeRefusal(index)
+        guard let token = LoginToken(for: sessions[index].login, context) else {
+            return reply(index, Login.required.description, &context)
+        }
+        return reply(index, &context) { $0.bulk(token.text) }
+    }
 
-private mutating func logIn(_ index: Int, bearing token: LoginToken?, _ context: inout NodeContext) -> NodeCommandStep? {
-let isValid = dispatcher.gate.logIn(sessions[index].audited, bearing: token, &sessions[index].login, context)
-guard isValid, let token else { return reply(index, Login.refused, &context) }
-let user = token.user
-let remaining = token.remainingMilliseconds(context)
-return reply(index, &context) {
-$0.array(2)
-$0.bulk(user.span)
-$0.integer(remaining)
-}
-}
+    private mutating func logIn(
+        _ index: Int, bearing token: LoginToken?, _ context: inout NodeContext
+    ) -> NodeCommandStep? {
+        let isValid = dispatcher.gate.logIn(
+            sessions[index].audited, bearing: token, &sessions[index].login, context)
+        guard isValid, let token else { return reply(index, Login.refused, &context) }
+        let user = token.user
+        let remaining = token.remainingMilliseconds(context)
+        return reply(index, &context) {
+            $0.array(2)
+            $0.bulk(user.span)
+            $0.integer(remaining)
+        }
+    }
 
     /// Returns the error, if any.
     private mutating func adoptCaller(

@@ -8,7 +8,7 @@ public import Routing
 
 /// Ends the streams that a user may no longer have.
 ///
-/// There are two kinds of stream. SKEIN.CHANGES and SKEIN.SNAPSHOT stay in their client's input while they wait, and pass the
+/// There are two kinds of stream. SKEIN.CHANGES, SKEIN.ETCD WAIT and SKEIN.SNAPSHOT stay in their client's input while they wait, and pass the
 /// permission check again whenever they are woken. All others outlive their command, and `streamCommands` must list them.
 extension Clients {
     /// Applies the current users to all connections.

@@ -2,6 +2,7 @@ internal import Bytes
 internal import ChangeConsumers
 internal import ClientTasks
 public import ClusterMode
+public import Commands
 public import NodeCore
 public import Routing
 
@@ -49,6 +50,14 @@ extension Clients {
         let database = sessions[index].database
         let now = context.now.boot
         return run(index, ChangeListing(request, database: database, now: now), &router, &context)
+    }
+
+    /// SKEIN.ETCD LIST
+    public mutating func listTenants(
+        _ index: Int, _ spec: CommandSpec, _ router: inout Router, _ context: inout NodeContext
+    ) -> NodeCommandStep? {
+        let task = TenantListing(spec, user: userName(index))
+        return run(index, task, &router, &context)
     }
 
     /// SKEIN.LARGEST

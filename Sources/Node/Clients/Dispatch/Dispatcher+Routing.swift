@@ -163,6 +163,11 @@ extension Dispatcher {
                 &session, request, spec, runsScript: carried.script != nil, group: group, &router,
                 &context)
         }
+        // The flag spares other reads the lookup of the id.
+        if spec.flags.contains(.noMulti), spec.id == Etcd.waitID {
+            return awaitRevision(
+                &session, request, spec, group: group, mayRead: mayRead, &router, &reads, &context)
+        }
         return read(
             &session, request, spec, group: group, mayRead: mayRead, &router, &reads, &context)
     }

@@ -71,7 +71,9 @@ struct HotKeys {
         let isOnce =
             request.matches(0, "skein.once") && request.count > CommandTable.onceCommandStart
         let command = request.dropFirst(isOnce ? CommandTable.onceCommandStart : 0)
-        guard case .found(let spec) = CommandTable.resolve(command), case .keyed = spec.scope else {
+        guard case .found(let spec) = CommandTable.resolve(command), case .keyed = spec.scope,
+            !spec.isEtcd
+        else {
             return
         }
         var left = 16

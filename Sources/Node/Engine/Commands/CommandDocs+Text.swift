@@ -292,7 +292,7 @@ extension CommandDocs {
         select database: Chooses the database.
         skein.consistency [LINEARIZABLE | BOUNDED milliseconds | EVENTUAL] [CATCHUP]: Chooses how stale the connection's reads may be.
         skein.once session sequence command [argument]...: Executes a command exactly once, however often it is sent.
-        skein.proxy secret subcommand [argument]...: Lets the node's HTTP gateway act for its callers.
+        skein.proxy secret subcommand [argument]...: Lets the node's HTTP gateway and etcd front end act for their callers.
         skein.etcd: Serves the etcd front end and its tools.
         skein.etcd|read tenant argument...: Executes an etcd transaction of reads.
         skein.etcd|write tenant argument...: Executes an etcd transaction.
@@ -310,6 +310,9 @@ extension CommandDocs {
         skein.etcd|configure tenant [QUOTA bytes] [RETENTION seconds]: Creates a tenant, or changes its settings.
         skein.etcd|drop tenant revision: Deletes a tenant.
         skein.etcd|import tenant id argument...: Executes a step of an import into a tenant.
+        skein.etcd|wait tenant argument...: Waits for a revision, and returns a slice of the history.
+        skein.etcd|rights tenant: Returns the ranges that the user may read and write.
+        skein.etcd|list: Lists the tenants that the user may use.
         skein.session: Manages the sessions of SKEIN.ONCE.
         skein.session|open [WINDOW count]: Opens a session for SKEIN.ONCE.
         skein.strict: Ties the connection's login to its credentials, for gateways.

@@ -17,8 +17,8 @@ extension Membership {
     public static let importKey = "import"
     /// The same for `AccessState.endedImportID`.
     public static let endedImportKey = "import-ended"
-/// The same for `AccessState.tokenKey`.
-public static let tokenKey = "token-key"
+    /// The same for `AccessState.tokenKey`.
+    public static let tokenKey = "token-key"
 
     // MARK: Adopting
 
@@ -31,8 +31,8 @@ public static let tokenKey = "token-key"
                 if name == Self.usersKey {
                     context.access.users = try UserTable(decoding: value)
                 } else if name == Self.tokenKey {
-context.access.tokenKey = value
-} else if name == Self.importKey {
+                    context.access.tokenKey = value
+                } else if name == Self.importKey {
                     context.access.importID = UInt32(value.span.text) ?? 0
                 } else if name == Self.endedImportKey {
                     context.access.endedImportID = UInt32(value.span.text) ?? 0

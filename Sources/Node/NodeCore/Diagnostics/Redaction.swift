@@ -14,7 +14,7 @@ public enum Redaction {
         "allcommands", "nocommands",
     ]
 
-    /// The positions of the arguments that may be passwords.
+    /// The positions of the arguments that may be passwords, tokens, or values of etcd keys, among which Kubernetes keeps its secrets.
     public static func secrets(in request: Request) -> Set<Int> {
         var start = 0
         while let offset = carriedCommandOffset(in: request, at: start),
@@ -57,7 +57,10 @@ public enum Redaction {
         case .found, .wrongArity: break
         }
         guard request.count > 1 else { return [] }
-        if request.matches(0, "auth") || request.matches(0, "skein.proxy") { return Array(arguments) }
+        if request.matches(0, "auth") || request.matches(0, "skein.proxy") {
+            return Array(arguments)
+        }
+        if request.matches(0, "skein.etcd") { return Etcd.valuePositions(in: request) }
         if request.matches(0, "hello") { return secrets(inHello: request) }
         if request.matches(0, "migrate") { return secrets(inMigrate: request) }
         if request.matches(0, "config"), request.matches(1, "set") {

@@ -9,6 +9,8 @@ public enum Etcd {
         row("skein.etcd|write", arity: -6, [.write, .denyoom]),
         row("skein.etcd|delete", arity: -6, .write),
         row("skein.etcd|events", arity: -6, .readonly),
+        // The client's node holds it back, and then it is executed like EVENTS.
+        row("skein.etcd|wait", arity: -7, [.readonly, .skipSlowlog]),
         row("skein.etcd|grant", arity: 5, [.write, .denyoom]),
         row("skein.etcd|renew", arity: -4, .write),
         row("skein.etcd|revoke", arity: -4, .write),
@@ -21,6 +23,10 @@ public enum Etcd {
         row("skein.etcd|configure", arity: -3, [.write, .admin]),
         row("skein.etcd|drop", arity: 4, [.write, .admin]),
         row("skein.etcd|import", arity: -5, [.write, .denyoom, .admin]),
+        CommandSpec(
+            "skein.etcd|rights", arity: 3, [.noscript, .noMulti], scope: .node(.tenantRights)),
+        CommandSpec(
+            "skein.etcd|list", arity: 2, [.readonly, .noscript, .noMulti], scope: .node(.tenants)),
     ]
 
     /// Transactions and scripts lock keys, and a tenant is none: its name only chooses the group.
@@ -31,7 +37,13 @@ public enum Etcd {
             execute)
     }
 
-    fileprivate static let ids = CommandTable.lookup(CommandName.bytes("skein.etcd"))!.subcommands
+    private static let container = CommandTable.lookup(CommandName.bytes("skein.etcd"))!
+    fileprivate static let ids = container.subcommands
+
+    /// The row of a subcommand, which must exist.
+    public static func subcommand(_ name: StaticString) -> CommandSpec {
+        CommandTable.lookup(CommandName.bytes(name), in: container)!
+    }
 }
 
 extension CommandSpec {

@@ -85,7 +85,7 @@ private struct Parser {
             let cursor = try EventCursor(
                 revision: number(request), skip: Int(number(request, in: 0...Int64.max)))
             let withPrevious = try flags(request, of: "p").has("p")
-            if request.matches(1, "wait") { _ = try number(request) }
+            if request.matches(1, "wait") { _ = try number(request, in: Etcd.waitMilliseconds) }
             return .events(cursor, withPrevious: withPrevious)
         }
         if request.matches(1, "ttl") {

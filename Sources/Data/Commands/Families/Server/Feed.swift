@@ -2,6 +2,7 @@ internal import Bytes
 internal import Cluster
 internal import RESP
 internal import Store
+internal import Tenants
 
 /// SKEIN.FEED: what a node reads from a group on behalf of tracking clients, watchers, replicas of Redis, MIGRATE and DEBUG. Clients
 /// cannot send it. As an ordinary read it is linearizable, and follows the group's leader. It uses no key.
@@ -22,6 +23,7 @@ internal import Store
 ///                               -> null if `RetainedChanges` are incomplete, or [[revision, event, key, value] ...],
 ///                                  the position reached, the latest revision, milliseconds until a renewal is overdue]
 ///     LARGEST cursor            -> [next cursor, keys examined, [key, type, bytes] ...] for the largest keys of one page
+///     TENANTS                   -> the names of the etcd tenants
 ///
 /// POSITION and CHANGES make the replica keep a journal. Cursors are those of SCAN. With the dialect `untimed`, payloads and
 /// records lack the expiries of fields. SCAN names such hashes, and the large values that it leaves out. A position is an
@@ -29,7 +31,7 @@ internal import Store
 public enum Feed {
     public enum Verb: String, Sendable {
         case position, changes, scan, record, update, values
-        case libraries, digest, describe, slots, history, largest
+        case libraries, digest, describe, slots, history, largest, tenants
     }
 
     static let commands: [CommandSpec] = [
@@ -107,6 +109,7 @@ public enum Feed {
         case (.digest, 3): digest(&context, from: number ?? 0)
         case (.describe, 3): describe(&context, request[2])
         case (.slots, 2): slots(&context)
+        case (.tenants, 2): tenants(&context)
         case (.history, 7): history(&context, request)
         case (.largest, 3): largest(&context, from: number ?? 0)
         default: context.reply.error(ErrorText.syntax)
@@ -266,6 +269,12 @@ public enum Feed {
         context.reply.bulk(
             "Value at:0x0 refcount:1 encoding:\(context.keyspace.encodingName(handle)) serializedlength:\(length) "
                 + "lru:\((context.now / 1000 - idle) & 0xff_ffff) lru_seconds_idle:\(idle)")
+    }
+
+    private static func tenants(_ context: inout CommandContext) {
+        let names = context.keyspace[TenantTable.self].names
+        context.reply.array(names.count)
+        for name in names { context.reply.bulk(name.span) }
     }
 
     private static func slots(_ context: inout CommandContext) {

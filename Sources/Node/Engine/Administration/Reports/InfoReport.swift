@@ -24,8 +24,7 @@ enum InfoReport {
     private static let all = [
         "server", "clients", "memory", "persistence", "stats", "replication", "cpu", "modules",
         "commandstats", "errorstats", "latencystats", "cluster", "keyspace", "storage", "once",
-        "raft",
-        "histograms",
+        "etcd", "raft", "histograms",
     ]
     /// Sections that INFO without arguments omits.
     private static let onRequest = ["commandstats", "latencystats", "histograms"]
@@ -62,6 +61,7 @@ enum InfoReport {
                 case "keyspace": keyspace(engine)
                 case "storage": storage(engine)
                 case "once": once(engine)
+                case "etcd": etcd(engine)
                 case "histograms": histograms(engine)
                 default: raft(engine)
                 }

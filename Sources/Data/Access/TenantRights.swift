@@ -1,0 +1,106 @@
+internal import Bytes
+public import Commands
+internal import RESP
+public import Tenants
+
+/// The keys of an etcd tenant that a user may read and write with one command.
+///
+/// The key K of the tenant T counts as `etcd:T:K`. etcd's requests name ranges, so only literal patterns and `prefix*` grant
+/// anything. As with etcd's roles, rights add up: over patterns, and over all selectors that permit the command.
+public struct TenantRights {
+    /// Ascending; they neither overlap nor touch.
+    public let readable, writable: [KeyRange]
+
+    public init(of user: User, in tenant: Word, for spec: CommandSpec) {
+        let namespace = Self.name(of: [], in: tenant)
+        var readable: [KeyRange] = []
+        var writable: [KeyRange] = []
+        for selector in user.rules.selectors where selector.commands[spec.id] {
+            if selector.hasAllKeys {
+                readable.append(.all)
+                writable.append(.all)
+            }
+            for pattern in selector.keys {
+                guard let range = Self.range(of: pattern.glob, under: namespace) else { continue }
+                if pattern.reads { readable.append(range) }
+                if pattern.writes { writable.append(range) }
+            }
+        }
+        self.readable = Self.union(of: readable)
+        self.writable = Self.union(of: writable)
+    }
+
+    /// Whether the user may use no key at all.
+    public var isEmpty: Bool { readable.isEmpty && writable.isEmpty }
+
+    /// An etcd key as patterns and logs name it.
+    public static func name(of key: Word, in tenant: Word) -> Word {
+        Word("etcd:".utf8) + tenant + [UInt8(ascii: ":")] + key
+    }
+
+    /// The first key of a range that the request may not use; empty if it is denied as a whole, and nil if it is permitted.
+    fileprivate func deniedKey(of request: Request, _ spec: CommandSpec) -> Word? {
+        // Even a request that names no key shows the revision, or changes leases.
+        if spec.isWrite ? writable.isEmpty : isEmpty { return [] }
+        if Self.covers(.all, readable), Self.covers(.all, writable) {
+            return nil
+        }
+        guard let accesses = Etcd.accesses(of: request, spec) else { return [] }
+        let denied = accesses.first {
+            $0.reads && !Self.covers($0.range, readable)
+                || $0.writes && !Self.covers($0.range, writable)
+        }
+        return denied.map { $0.range?.start ?? [] }
+    }
+
+    /// - Parameter range: nil for any key.
+    private static func covers(_ range: KeyRange?, _ granted: [KeyRange]) -> Bool {
+        guard let range else { return !granted.isEmpty }
+        let after = granted.partitionPoint { range.start.lexicographicallyPrecedes($0.start) }
+        return after > 0 && !precedes(granted[after - 1].end, range.end)
+    }
+
+    /// Compares two bounds, where nil is beyond all keys.
+    private static func precedes(_ left: Word?, _ right: Word?) -> Bool {
+        guard let left else { return false }
+        return right.map { left.lexicographicallyPrecedes($0) } ?? true
+    }
+
+    private static func range(of pattern: Glob, under namespace: Word) -> KeyRange? {
+        let prefix = pattern.prefix
+        if namespace.starts(with: prefix) { return pattern.isPrefixPattern ? .all : nil }
+        guard prefix.starts(with: namespace) else { return nil }
+        let key = Word(prefix[namespace.count...])
+        if pattern.isLiteral { return KeyRange(start: key, end: key + [0]) }
+        guard pattern.isPrefixPattern else { return nil }
+        let end = key.lastIndex { $0 < 0xFF }.map { Word(key[..<$0]) + [key[$0] + 1] }
+        return KeyRange(start: key, end: end)
+    }
+
+    private static func union(of ranges: [KeyRange]) -> [KeyRange] {
+        var union: [KeyRange] = []
+        for range in ranges.sorted(by: { precedes($0.start, $1.start) }) {
+            guard let last = union.last, !precedes(last.end, range.start) else {
+                union.append(range)
+                continue
+            }
+            if precedes(last.end, range.end) {
+                union[union.count - 1] = KeyRange(start: last.start, end: range.end)
+            }
+        }
+        return union
+    }
+}
+
+extension User {
+    /// Like `denial(of:_:)`, for a command of a tenant's group.
+    func tenantDenial(of request: Request, _ spec: CommandSpec) -> Denial? {
+        guard permits(command: spec) else {
+            return Denial(.command, Array(spec.name.description.utf8))
+        }
+        let tenant = request[2].copied
+        return TenantRights(of: self, in: tenant, for: spec).deniedKey(of: request, spec).map {
+            Denial(.key, TenantRights.name(of: $0, in: tenant))
+        }
+    }
+}
