@@ -13,5 +13,5 @@ extension Scenario {
         + transactionScenarios + quiescenceScenarios + splitOutageScenarios + affinityScenarios
         + importScenarios + applyScenarios
         + unloggedReadScenarios + trackingScenarios + changeScenarios + evictionScenarios
-        + tieringScenarios + pairScenarios
+        + tieringScenarios + pairScenarios + etcdScenarios
 }

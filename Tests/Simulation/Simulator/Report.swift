@@ -16,6 +16,8 @@ public struct Report: Sendable {
     public var unknown = 0
     /// Objects whose history exceeded the step limit of the linearizability check.
     public var undecided = 0
+    /// How often the histories contained each case that a workload counts.
+    public var occurrences: [String: Int] = [:]
     public var faults = FaultCounts()
     public var events = 0
     public var simulated = Interval(nanoseconds: 0)
@@ -61,6 +63,7 @@ public struct Report: Sendable {
         rejected += verdict.rejected
         unknown += verdict.unknown
         undecided += verdict.undecided
+        occurrences.merge(verdict.occurrences, uniquingKeysWith: +)
     }
 
     /// `times what` for every precondition.

@@ -21,7 +21,7 @@ public enum Runner {
         return compare(first, scenario.run(seed: seed))
     }
 
-    private static func compare(_ first: Report, _ second: Report) -> Report {
+    static func compare(_ first: Report, _ second: Report) -> Report {
         guard first.traceHash != second.traceHash || first.events != second.events else {
             return first
         }

@@ -53,6 +53,9 @@ struct SkeinSim: ParsableCommand {
     @Flag(help: "Play the seeds with 10 to 50 nodes and hundreds of groups, which split and move.")
     var large = false
 
+    @Flag(help: "Play the seeds as short runs of the etcd workload, with many kinds of faults.")
+    var etcd = false
+
     @Option(help: "Groups at the beginning, for --large.")
     var groups: Int?
 
@@ -85,6 +88,9 @@ struct SkeinSim: ParsableCommand {
     var untilFailure = false
 
     func validate() throws {
+        guard !etcd || !large && appendfsync == nil else {
+            throw ValidationError("--etcd takes neither --large nor --appendfsync")
+        }
         guard large || groups == nil && (nodes == nil || damage != nil) else {
             throw ValidationError("--nodes and --groups need --large")
         }
@@ -126,6 +132,8 @@ struct SkeinSim: ParsableCommand {
                 depth: depth.map { .exactly($0) } ?? .standard, statesMax: states)
         } else if let scenario {
             try session.play(scenarios: scenario)
+        } else if etcd {
+            session.playEtcd(until: limit)
         } else {
             // A long run also includes the scenarios.
             if minutes != nil, appendfsync == nil, !large {
@@ -212,6 +220,21 @@ struct Session {
             let report = Runner.run(seed: seed, options: options, twice: !once, trace: sink)
             take(report, replay: replay)
         }
+        printTotals()
+    }
+
+    mutating func playEtcd(until limit: Limit) {
+        var suite = EtcdSuite()
+        while !isOver(limit), !isEnough {
+            seed = firstSeed &+ UInt64(runs)
+            let replay = "skein-sim \(seed) --etcd"
+            CrashNotice.prepare(
+                "skein-sim: crashed; replay with: \(replay)\nskein-sim: seed=\(seed) commit=\(commit)\n"
+            )
+            take(suite.run(seed: seed, twice: !once, trace: sink), replay: replay)
+        }
+        for line in suite.lines { print(line) }
+        if runs >= 10 { demand(suite.missing) }
         printTotals()
     }
 

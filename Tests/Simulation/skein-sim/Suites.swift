@@ -87,7 +87,7 @@ extension Session {
         if situations.count > 1 { demand(table.missing) }
     }
 
-    private mutating func demand(_ missing: [String]) {
+    mutating func demand(_ missing: [String]) {
         guard !missing.isEmpty else { return }
         print("FAILED: asked for and never happened: \(missing.joined(separator: ", "))")
         noteFailures(1)

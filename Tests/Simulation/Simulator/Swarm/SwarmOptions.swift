@@ -192,6 +192,7 @@ public struct SwarmOptions: Sendable {
             eviction = later.pick(MaxMemoryPolicy.allCases.filter { $0 != .noEviction })
         }
         if later.happens(0.5) { workloads.append(.changes) }
+        if later.happens(0.3) { workloads.append(.etcd) }
         tiering = TieringOptions(seed: seed, hasFaults: !faults.disasters.isEmpty)
     }
 
@@ -380,7 +381,7 @@ public struct SwarmOptions: Sendable {
 /// The workloads that a run may mix.
 public enum WorkloadKind: CaseIterable, Sendable {
     case register, expiry, list, counter, multiKey, churn, once, names, queue, messages, fields,
-        watch, transfers, stale, cached, evictable, changes
+        watch, transfers, stale, cached, evictable, changes, etcd
 
     /// The workloads that a seed draws first; newer ones are drawn later.
     static let drawnFirst: [WorkloadKind] = [
@@ -406,6 +407,7 @@ public enum WorkloadKind: CaseIterable, Sendable {
         case .transfers: TransferWorkload(pairs: 3, usesMulti: !options.workloads.contains(.watch))
         case .stale: StaleReadWorkload(keys: 3, spansGroups: options.spansGroups)
         case .changes: ChangesWorkload()
+        case .etcd: EtcdWorkload(options)
         case .cached: CacheWorkload(keys: 3)
         case .evictable: EvictableWorkload(spansGroups: options.spansGroups)
         case .watch: WatchWorkload(keys: 2, spansGroups: options.spansGroups)

@@ -106,6 +106,8 @@ public struct WorkloadVerdict: Sendable {
     public var unknown = 0
     /// Objects whose history exceeded the search's step limit.
     public var undecided = 0
+    /// How often the history contained each case that the workload counts.
+    public var occurrences: [String: Int] = [:]
 
     public init() {}
 }
