@@ -38,11 +38,17 @@ extension Tenant {
     }
 
     /// Reads until the limit is reached or `work` is exceeded.
-    func page(of read: TenantTransaction.Read, _ work: inout Work) -> TenantTransaction.Page {
+    ///
+    /// - Parameter pending: to measure a read in advance, how many changes its transaction may have made by then. They
+    ///   turn the current revision into a past one, which costs more.
+    func page(of read: TenantTransaction.Read, after pending: Int = 0, _ work: inout Work)
+        -> TenantTransaction.Page
+    {
         var page = TenantTransaction.Page(hasValues: read.wantsValues)
         let ranks = history.live.ranks(in: read.range)
-        let isPast = read.revision > 0 && read.revision < revision
+        let isPast = read.revision > 0 && (read.revision < revision || pending > 0)
         if read.wantsCount {
+            if isPast { work.changes -= pending }
             page.count =
                 ranks.count - (isPast ? growth(in: read.range, since: read.revision, &work) : 0)
         }

@@ -112,19 +112,24 @@ extension Tenant {
 
     /// Measures reads and deletions on the state before the transaction, which differs by `itemsMax` puts at most.
     private func validateRanges(in steps: [Step], _ work: inout Work) throws(TenantError) {
+        var changes = 0
         for step in steps {
             switch step {
             case .read(let read):
                 try check(revision: read.revision)
-                _ = page(of: read, &work)
+                _ = page(of: read, after: changes, &work)
             case .delete(let range, let wantsPrevious):
                 history.live.visit(history.live.ranks(in: range)) {
+                    changes += 1
                     work.charge($0, withValue: wantsPrevious)
                     return !work.isExceeded
                 }
-            case .put(let put) where put.wantsPrevious:
-                if let old = history.current(put.key) { work.charge(old, withValue: true) }
-            case .branch, .put: break
+            case .put(let put):
+                changes += 1
+                if put.wantsPrevious, let old = history.current(put.key) {
+                    work.charge(old, withValue: true)
+                }
+            case .branch: break
             }
             try work.check()
         }

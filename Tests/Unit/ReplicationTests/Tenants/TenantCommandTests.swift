@@ -58,6 +58,14 @@ import Testing
         #expect(group.error("WRITE t 0 3001 0 PUT a 1 0 _" + reads) == .tooMuchWork)
     }
 
+    @Test func `a read that its own transaction makes historical is charged as such`() {
+        for number in 0..<100 { group.put("k\(number)") }
+        group("DELETE t 0 1 0 DEL k l _")
+        let reads = String(repeating: " RANGE k l \(group.tenant.revision) 0 n", count: 3000)
+        #expect(group.error("WRITE t 0 3000 0" + reads) == nil)
+        #expect(group.error("WRITE t 0 3001 0 PUT a 1 0 _" + reads) == .tooMuchWork)
+    }
+
     @Test func `every revision reads the same until it is compacted`() {
         var random = SeededGenerator(seed: 2)
         var seen: [Int64: [ParsedReply]] = [:]
