@@ -110,14 +110,15 @@ extension Tenant {
         return (given + copied, copied)
     }
 
-    /// Measures reads and deletions on the state before the transaction, which differs by `itemsMax` puts at most.
+    /// Measures reads and deletions on the state before the transaction, and adds what its own changes may cost them.
     private func validateRanges(in steps: [Step], _ work: inout Work) throws(TenantError) {
         var changes = 0
-        for step in steps {
+        for (at, step) in steps.enumerated() {
             switch step {
             case .read(let read):
                 try check(revision: read.revision)
                 _ = page(of: read, after: changes, &work)
+                if read.revision == 0, read.limit > 0 { chargePuts(steps[..<at], to: read, &work) }
             case .delete(let range, let wantsPrevious):
                 history.live.visit(history.live.ranks(in: range)) {
                     changes += 1
@@ -132,6 +133,15 @@ extension Tenant {
             case .branch: break
             }
             try work.check()
+        }
+    }
+
+    private func chargePuts(
+        _ earlier: ArraySlice<Step>, to read: TenantTransaction.Read, _ work: inout Work
+    ) {
+        for case .put(let put) in earlier where read.range.contains(put.key) {
+            work.keys -= 1
+            work.bytes -= put.key.count + (read.wantsValues ? put.value?.count ?? 0 : 0)
         }
     }
 

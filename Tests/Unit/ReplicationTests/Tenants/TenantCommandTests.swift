@@ -66,6 +66,14 @@ import Testing
         #expect(group.error("WRITE t 0 3001 0 PUT a 1 0 _" + reads) == .tooMuchWork)
     }
 
+    @Test func `a read is charged for the puts before it`() {
+        let rest =
+            String(repeating: "v", count: 100_000) + " 0 _"
+            + String(repeating: " RANGE a _ 0 0 _", count: 3000)
+        #expect(group.error("WRITE t 0 3001 0 PUT b " + rest) == nil)
+        #expect(group.error("WRITE t 0 3001 0 PUT a " + rest) == .tooMuchWork)
+    }
+
     @Test func `every revision reads the same until it is compacted`() {
         var random = SeededGenerator(seed: 2)
         var seen: [Int64: [ParsedReply]] = [:]
