@@ -11,8 +11,8 @@ internal import Replication
 internal import Tiering
 
 /// The reply to SKEIN.STATUS, which `NodeStatus` parses. It works even when no group is available, and separates what
-/// the node knows first-hand (`self`, `replica` and `notice` lines) from its possibly stale map (`member` and `group`
-/// lines).
+/// the node knows first-hand (`self`, `replica`, `notice` and `tenant` lines) from its possibly stale map (`member` and
+/// `group` lines).
 enum StatusReport {
     typealias Line = ClusterReport.Line
 
@@ -66,6 +66,9 @@ enum StatusReport {
                 Line(
                     texts: [("kind", "notice"), ("text", text)],
                     numbers: [("number", Int(group.raw))]))
+        }
+        for (name, fields) in InfoReport.tenantMetrics(engine) {
+            lines.append(Line(texts: [("kind", "tenant"), ("name", name)], numbers: fields))
         }
         return lines
     }
