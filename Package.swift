@@ -88,11 +88,22 @@ let packages: [(url: String, from: Version)] = [
     ("https://github.com/apple/swift-argument-parser", "1.8.0"),
     ("https://github.com/apple/swift-nio", "2.80.0"),
     ("https://github.com/apple/swift-nio-ssl", "2.37.0"),
+    ("https://github.com/apple/swift-nio-http2", "1.46.0"),
+    ("https://github.com/apple/swift-protobuf", "1.39.0"),
     ("https://github.com/apple/swift-metrics", "2.7.0"),
     ("https://github.com/apple/swift-distributed-tracing", "1.3.0"),
     ("https://github.com/swift-server/swift-service-lifecycle", "2.8.0"),
     ("https://github.com/hummingbird-project/hummingbird", "2.28.0"),
 ]
+
+/// In place of the default ones. Hummingbird's add swift-configuration, whose module has the name of one of ours.
+let traits: [String: Set<Package.Dependency.Trait>] = [
+    "hummingbird": ["FullFoundation"], "swift-protobuf": [],
+]
+
+func products(_ names: String..., of package: String) -> Dependencies {
+    names.map { .product(name: $0, package: package) }
+}
 
 let deque = Target.Dependency.product(name: "DequeModule", package: "swift-collections")
 let heap = Target.Dependency.product(name: "HeapModule", package: "swift-collections")
@@ -100,6 +111,8 @@ let logging = Target.Dependency.product(name: "Logging", package: "swift-log")
 let tracing = Target.Dependency.product(name: "Tracing", package: "swift-distributed-tracing")
 let arguments = Target.Dependency.product(name: "ArgumentParser", package: "swift-argument-parser")
 let hummingbird = Target.Dependency.product(name: "Hummingbird", package: "hummingbird")
+let protobuf = Target.Dependency.product(name: "SwiftProtobuf", package: "swift-protobuf")
+let nioSSL = Target.Dependency.product(name: "NIOSSL", package: "swift-nio-ssl")
 
 // MARK: Targets
 
@@ -216,13 +229,32 @@ let targets: [Target] = [
             .product(name: "NIOCore", package: "swift-nio"),
             .product(name: "NIOPosix", package: "swift-nio"),
             .product(name: "NIOConcurrencyHelpers", package: "swift-nio"),
-            .product(name: "NIOSSL", package: "swift-nio-ssl"),
+            nioSSL,
             .product(name: "Metrics", package: "swift-metrics"),
             .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
             tracing, logging,
         ],
         // A library with unsafe flags cannot be depended on.
         settings: environment["SKEIN_ONLY"] == "NIO" ? testable : []),
+
+    library(
+        "Sources/Gateway/GatewayCore",
+        ["Skein", "JSONValue", "COpenSSL", nioSSL, logging, arguments]
+            + products("NIOConcurrencyHelpers", of: "swift-nio")),
+    // `scripts/protos` generates its code.
+    .target(
+        name: "Protos", dependencies: [protobuf], path: "Sources/Gateway/Protos",
+        exclude: ["Definitions"]),
+    library(
+        "Sources/Gateway/RPC",
+        ["GatewayCore", "JSONValue", nioSSL, protobuf]
+            + products("NIOCore", "NIOPosix", "NIOHTTP1", of: "swift-nio")
+            + products("NIOHTTP2", "NIOHPACK", of: "swift-nio-http2")),
+    library(
+        "Sources/Gateway/EtcdAPI",
+        ["RPC", "Protos", "GatewayCore", "Skein", "COpenSSL", nioSSL, protobuf, logging, arguments]
+            + products("NIOCore", "NIOPosix", of: "swift-nio")
+            + products("UnixSignals", of: "swift-service-lifecycle")),
 
     program("skein-server", at: "Sources/Programs/skein-server", ["Server"]),
     // Its product is `skein`, a name that some file systems do not tell from the module `Skein`.
@@ -236,9 +268,10 @@ let targets: [Target] = [
     program(
         "skein-gateway", at: "Sources/Programs/skein-gateway",
         [
+            "EtcdAPI", "GatewayCore", "Protos", protobuf,
             "Skein", "Administration", "JSONValue", "CConsole", tracing,
             .product(name: "NIOHTTP1", package: "swift-nio"), hummingbird,
-            .product(name: "NIOSSL", package: "swift-nio-ssl"),
+            nioSSL,
             "COpenSSL", arguments,
         ],
         settings: [
@@ -270,6 +303,7 @@ let targets: [Target] = [
     tests("Unit/EngineTests", ["Engine", "Simulator", "Administration"]),
     tests("Unit/UVTests", ["UV"]),
     tests("Unit/ServerTests", ["Server"]),
+    tests("Unit/EtcdAPITests", ["EtcdAPI"]),
 
     pure(
         "Tests/Simulation/Simulator",
@@ -281,7 +315,7 @@ let targets: [Target] = [
     tests("Simulation/SimulatorTests", ["Scenarios"]),
 
     tests("Process/ProcessTests", ["WAL", "RESP"]),
-    tests("Process/ClientTests", ["Skein", .product(name: "NIOSSL", package: "swift-nio-ssl")]),
+    tests("Process/ClientTests", ["Skein", nioSSL]),
     program(
         "skein-torture", at: "Tests/Process/Torture",
         ["Simulator", "TestSupport", "RESP", "Bytes", arguments]),
@@ -298,7 +332,10 @@ let isDependency =
 // Other packages get the client library alone, or the names of all our targets would have to differ from theirs.
 // SKEIN_ONLY keeps the targets that it lists, and fetches only their packages. `NIO` stands for those that need SwiftNIO,
 // and `Store` for all others.
-let nio: Set = ["Skein", "skein-gateway", "CConsole", "ClientTests"]
+let nio: Set = [
+    "Skein", "skein-gateway", "CConsole", "ClientTests", "GatewayCore", "Protos", "RPC", "EtcdAPI",
+    "EtcdAPITests",
+]
 var kept = Set(targets.map(\.name))
 switch isDependency ? "Skein" : environment["SKEIN_ONLY"] ?? "" {
 case "": break
@@ -325,10 +362,7 @@ let package = Package(
         + (kept.contains("skein-admin")
             ? [.executable(name: "skein", targets: ["skein-admin"])] : []),
     dependencies: packages.filter { usedPackages.contains(name(of: $0.url)) }.map {
-        // Hummingbird's default traits add swift-configuration, whose module has the name of one of ours.
-        .package(
-            url: $0.url, from: $0.from,
-            traits: name(of: $0.url) == "hummingbird" ? ["FullFoundation"] : [.defaults])
+        .package(url: $0.url, from: $0.from, traits: traits[name(of: $0.url)] ?? [.defaults])
     },
     targets: targets.filter { kept.contains($0.name) },
     swiftLanguageModes: [.v6]

@@ -37,9 +37,10 @@ PROSE_EXCEPTIONS = {("docs/testing.md", "trial")}
 
 CODE_DOCUMENTS = ["docs/architecture.md", "docs/consistency.md", "docs/decisions.md", "docs/CONTRIBUTING.md"]
 # Names from other projects that comments mention.
-FOREIGN_NAMES = {"BorrowToDestructure", "ExportTraceServiceRequest", "UniqueArray", "WatchdogSec"}
+FOREIGN_NAMES = {"BorrowToDestructure", "UniqueArray", "WatchdogSec"}
 
 TOP_LEVEL = {"Package.swift", "Sources", "Tests", "conf", "scripts", "docs", "README.md", "LICENSE"}
+GENERATED = ".pb.swift"  # by scripts/protos
 SWIFT_LINES_MAX = 800  # a file holds one idea; most need 250 lines
 
 # What every target that is not pure may import, beside its dependencies.
@@ -80,6 +81,8 @@ def check_source(path, text, target):
     permitted = target.dependencies | IMPORT_EXCEPTIONS.get(os.path.basename(path), set())
     if not is_pure(target):
         permitted |= SYSTEM_MODULES
+    if target.folder.startswith("Sources/Gateway/"):
+        permitted |= {"Foundation"}
     for module in IMPORT.findall(text):
         if module not in permitted:
             problem("%s: may not import %s" % (path, module))
@@ -122,7 +125,7 @@ def check_docstrings(paths):
     sources = {path: read(path) for path in paths if path.endswith((".swift", ".c", ".h")) and os.path.exists(path)}
     known = set(re.findall(r"\w+", " ".join(paths))).union(FOREIGN_NAMES, *map(docstrings.words_of_code, sources.values()))
     for path, text in sources.items():
-        if not path.endswith(".swift"):
+        if not path.endswith(".swift") or path.endswith(GENERATED):
             continue
         for offset, name in docstrings.unknown_parameters(text):
             problem("%s:%d: there is no parameter '%s'" % (path, line_at(text, offset), name))
@@ -155,6 +158,8 @@ def main():
     checked = [target for target in targets.values() if has_import_rules(target)]
     listing = subprocess.run(["git", "ls-files", "-co", "--exclude-standard"], capture_output=True, text=True, check=True)
     for path in listing.stdout.splitlines():
+        if path.endswith(GENERATED):
+            continue
         top = path.split("/")[0]
         if top not in TOP_LEVEL and not top.startswith("."):
             problem("%s: does not belong at the top level" % path)

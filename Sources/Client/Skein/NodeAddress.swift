@@ -1,7 +1,7 @@
 /// Where a node serves clients.
-struct NodeAddress: Sendable, Hashable, CustomStringConvertible {
-    var host: String
-    var port: Int
+package struct NodeAddress: Sendable, Hashable, CustomStringConvertible {
+    package var host: String
+    package var port: Int
 
     init(host: String, port: Int) {
         self.host = host
@@ -9,7 +9,7 @@ struct NodeAddress: Sendable, Hashable, CustomStringConvertible {
     }
 
     /// Reads `host:port`, `[IPv6 address]:port`, or a host with the default port 6379.
-    init(_ text: String) throws(SkeinError) {
+    package init(_ text: String) throws(SkeinError) {
         var host = text[...]
         var port = 6379
         if let colon = text.lastIndex(of: ":"), !text.hasSuffix("]") {
@@ -23,5 +23,5 @@ struct NodeAddress: Sendable, Hashable, CustomStringConvertible {
         self.init(host: String(host), port: port)
     }
 
-    var description: String { host.contains(":") ? "[\(host)]:\(port)" : "\(host):\(port)" }
+    package var description: String { host.contains(":") ? "[\(host)]:\(port)" : "\(host):\(port)" }
 }

@@ -1,8 +1,8 @@
-internal import NIOCore
+package import NIOCore
 
 /// Reads replies in RESP2 and RESP3 from a stream. Each byte is examined about once, however large the reply is and in
 /// however many parts it arrives.
-struct ReplyParser {
+package struct ReplyParser {
     /// An array, set or map that is not complete.
     private struct Open {
         var isMap: Bool
@@ -11,15 +11,17 @@ struct ReplyParser {
     }
 
     /// What the client's peer sent is not RESP.
-    struct Malformed: Error { var what: String }
+    package struct Malformed: Error { var what: String }
 
     private var open: [Open] = []
     private static let depthMax = 128
     /// Whether the reply that `next` has returned last is a push, which belongs to no command.
     private(set) var isPush = false
 
+    package init() {}
+
     /// Returns the next reply; nil if its rest has not arrived.
-    mutating func next(_ input: inout ByteBuffer) throws(Malformed) -> Reply? {
+    package mutating func next(_ input: inout ByteBuffer) throws(Malformed) -> Reply? {
         while var value = try element(&input) {
             while true {
                 guard let last = open.indices.last else { return value }
@@ -43,11 +45,11 @@ struct ReplyParser {
     /// Reads a value without elements, or begins one with elements. Nil if the rest has not arrived.
     private mutating func element(_ input: inout ByteBuffer) throws(Malformed) -> Reply? {
         while true {
-            guard let line = Self.line(input) else { return nil }
-            guard let kind = line.first else { throw Malformed(what: "an empty line") }
+            guard let length = Self.lineLength(input) else { return nil }
+            guard length > 2, let kind: UInt8 = input.getInteger(at: input.readerIndex),
+                let rest = input.viewBytes(at: input.readerIndex + 1, length: length - 3)
+            else { throw Malformed(what: "an empty line") }
             if open.isEmpty { isPush = kind == UInt8(ascii: ">") }
-            let rest = line.dropFirst()
-            let length = line.count + 2
             switch kind {
             case UInt8(ascii: "+"), UInt8(ascii: "("):
                 input.moveReaderIndex(forwardBy: length)
@@ -96,24 +98,25 @@ struct ReplyParser {
                     throw Malformed(what: "a reply nested too deeply")
                 }
                 open.append(Open(isMap: isMap, missing: Int(count) * (isMap ? 2 : 1)))
+                open[open.count - 1].elements.reserveCapacity(min(Int(count), 16))
             default:
                 throw Malformed(what: "a reply that begins with byte \(kind)")
             }
         }
     }
 
-    /// The next line without its end; nil if that has not arrived.
-    private static func line(_ input: ByteBuffer) -> ArraySlice<UInt8>? {
+    /// The length of the next line with its end; nil if that has not arrived.
+    private static func lineLength(_ input: ByteBuffer) -> Int? {
         input.withUnsafeReadableBytes { bytes in
             guard let end = bytes.firstIndex(of: UInt8(ascii: "\r")), end + 1 < bytes.count else {
                 return nil
             }
-            return Array(bytes[..<end])[...]
+            return end + 2
         }
     }
 
-    private static func number(_ digits: ArraySlice<UInt8>) throws(Malformed) -> Int64 {
-        let text = String(decoding: digits, as: UTF8.self)
+    private static func number(_ digits: ByteBufferView) throws(Malformed) -> Int64 {
+        let text = digits.withUnsafeBytes { String(decoding: $0, as: UTF8.self) }
         guard let number = Int64(text) else { throw Malformed(what: "the number \(text)") }
         return number
     }

@@ -1,5 +1,6 @@
 import ArgumentParser
 import Foundation
+import GatewayCore
 import Hummingbird
 import HummingbirdCore
 import Logging
@@ -9,11 +10,12 @@ import Skein
 import Tracing
 
 /// Serves HTTP for a node, as its client. Nothing that happens here can stop the node.
-@main struct Gateway: AsyncParsableCommand {
+struct Gateway: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "skein-gateway",
         abstract: "Serves the keys, the admin API and the console of a Skein cluster over HTTP.",
-        discussion: "Runs until SIGTERM. docs/http.md describes the requests.",
+        discussion:
+            "Runs until SIGTERM. docs/http.md describes the requests. For the etcd API, see `skein-gateway etcd --help`.",
         // Otherwise `-h HOST` would print the help, and exit with 0.
         helpNames: .long)
 
@@ -87,16 +89,8 @@ import Tracing
 
     @OptionGroup(title: "JSON Web Tokens") var tokens: TokenOptions
 
-    /// See `Clients.secret`.
-    private static let secret = environment("SKEIN_GATEWAY_TOKEN")
-
-    /// The node puts its variables before those that it has inherited, and `getenv` finds the first.
-    private static func environment(_ name: String) -> String? {
-        getenv(name).map { String(cString: $0) }.flatMap { $0.isEmpty ? nil : $0 }
-    }
-
     func validate() throws {
-        if Self.secret == nil, tokens.jwtAlgorithm != nil || tls.callers.nameUsers {
+        if Parent.secret == nil, tokens.jwtAlgorithm != nil || tls.callers.nameUsers {
             throw ValidationError(
                 "logins by JWT or by certificate need a gateway that its node has started")
         }
@@ -120,7 +114,7 @@ import Tracing
         // What libraries have to say below that level is about single requests, and `RequestLog` says it better.
         var logger = requestLog
         logger.logLevel = max(logger.logLevel, .notice)
-        let exporter = try (otlpEndpoint ?? Self.environment("SKEIN_OTLP_ENDPOINT")).map {
+        let exporter = try (otlpEndpoint ?? Parent.environment("SKEIN_OTLP_ENDPOINT")).map {
             try SpanExporter(endpoint: $0, node: nodeName, logger)
         }
         if let exporter {
@@ -130,15 +124,16 @@ import Tracing
         var settings = SkeinClient.Configuration()
         settings.tls = tls.nodeTls ? certificate?.client : nil
         // Only its own node knows the secret, and so can be told who is calling.
-        settings.discoversNodes = !ownNodeOnly && !tls.nodeTls && Self.secret == nil
+        settings.discoversNodes = !ownNodeOnly && !tls.nodeTls && Parent.secret == nil
         let clients = try Clients(
-            node: node, secret: Self.secret, settings, Tokens(tokens, logger), tls.callers,
+            node: node, secret: Parent.secret, settings, Tokens(tokens, logger),
+            ClientCertificates(tls),
             logger: logger)
         let door = NodeDoor(node: clients.anonymous.node, isUnprotected: unprotected)
         let router = Router(context: RequestInfo.self, options: .autoGenerateHeadEndpoints)
         router.add(middleware: CallerAddresses(trustedProxies: trustedProxy))
         router.add(middleware: RequestLog(logger: requestLog))
-        router.add(middleware: tls.callers)
+        router.add(middleware: ClientCertificates(tls))
         router.add(
             middleware: BrowserGuard(
                 isLocal: bind.allSatisfy { ["127.0.0.1", "localhost", "::1"].contains($0) },
@@ -149,7 +144,7 @@ import Tracing
         Routes(clients: clients, bodyBytesMax: maxBody).add(to: router)
         WatchRoute(clients: clients, watchersMax: max(1, maxConnections / 2)).add(to: router)
         ConsoleRoutes(clients: clients).add(to: router)
-        let tool = BackupTool(backups, tls, node: node, secret: Self.secret)
+        let tool = BackupTool(backups, tls, node: node, secret: Parent.secret)
         AdminRoutes(clients: clients, backups: tool, operations: Operations(requestLog)).add(
             to: router)
         router.add(middleware: OtherMethods(router))
@@ -172,7 +167,7 @@ import Tracing
             services: services, gracefulShutdownSignals: [.sigterm, .sigint], logger: logger)
         // No command takes longer, but a download can.
         configuration.maximumGracefulShutdownDuration = .seconds(10)
-        if endWithInput { Self.watchInput() }
+        if endWithInput { Parent.watchInput() }
         do { try await ServiceGroup(configuration: configuration).run() } catch let error as IOError
         {
             logger.error(
@@ -181,14 +176,6 @@ import Tracing
                     "port": "\(port.map(String.init).joined(separator: ","))", "error": "\(error)",
                 ])
             throw ExitCode.failure
-        }
-    }
-
-    /// Ends the process like SIGTERM once standard input is closed.
-    private static func watchInput() {
-        Thread.detachNewThread {
-            while !FileHandle.standardInput.availableData.isEmpty {}
-            kill(getpid(), SIGTERM)
         }
     }
 }

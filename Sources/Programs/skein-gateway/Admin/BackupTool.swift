@@ -1,6 +1,7 @@
 import Administration
 import ArgumentParser
 import Foundation
+import GatewayCore
 import Hummingbird
 import NIOCore
 import Skein

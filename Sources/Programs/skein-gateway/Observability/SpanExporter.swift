@@ -6,7 +6,9 @@ import NIOCore
 import NIOHTTP1
 import NIOPosix
 import NIOSSL
+import Protos
 import ServiceLifecycle
+import SwiftProtobuf
 import Tracing
 
 /// Sends spans to a collector in batches: OTLP over HTTP, in the binary encoding.
@@ -63,7 +65,8 @@ final class SpanExporter: Service {
             let spans = queue.withLockedValue { exchange(&$0.spans, with: []) }
             for start in stride(from: 0, to: spans.count, by: Self.batchMax) {
                 do {
-                    try await post(OTLP.request(spans[start...].prefix(Self.batchMax), node: node))
+                    let export = OTLPExport(spans[start...].prefix(Self.batchMax), node: node)
+                    try await post(ByteBuffer(bytes: try export.serializedBytes() as [UInt8]))
                 } catch {
                     queue.withLockedValue { $0.dropped += spans.count - start }
                     reason = "\(error)"
@@ -115,103 +118,6 @@ final class SpanExporter: Service {
         guard let status else { throw Refusal(description: "the collector does not reply") }
         guard (200..<300).contains(status) else {
             throw Refusal(description: "the collector replies \(status)")
-        }
-    }
-}
-
-/// `ExportTraceServiceRequest` in the wire format of Protocol Buffers. The field numbers are those of OpenTelemetry's
-/// trace.proto, common.proto and resource.proto.
-private enum OTLP {
-    /// Spans that the client library makes on behalf of the node name their service in an attribute.
-    static func request(_ spans: ArraySlice<SpanRecord>, node: String?) -> ByteBuffer {
-        let services = Dictionary(grouping: spans) { span -> String in
-            guard case .string(let name)? = span.attributes.get("service.name") else {
-                return "skein-gateway"
-            }
-            return name
-        }
-        var request = ByteBuffer()
-        for (service, spans) in services {
-            request.message(1) { resourceSpans in
-                resourceSpans.message(1) { resource in
-                    resource.attribute(1, "service.name", .string(service))
-                    if let node, service == "skein-gateway" {
-                        resource.attribute(1, "service.instance.id", .string(node))
-                    }
-                }
-                resourceSpans.message(2) { scopeSpans in
-                    scopeSpans.message(1) { $0.string(1, "skein") }
-                    for span in spans { scopeSpans.message(2) { write(span, to: &$0) } }
-                }
-            }
-        }
-        return request
-    }
-
-    private static func write(_ span: SpanRecord, to message: inout ByteBuffer) {
-        message.message(1) {
-            $0.writeMultipleIntegers(span.identity.trace.high, span.identity.trace.low)
-        }
-        message.message(2) { $0.writeInteger(span.identity.span) }
-        if let parent = span.parent { message.message(4) { $0.writeInteger(parent) } }
-        message.string(5, span.name)
-        message.varint(6, span.kind == .server ? 2 : span.kind == .client ? 3 : 1)
-        message.fixed(7, span.start)
-        message.fixed(8, span.end)
-        span.attributes.forEach { name, value in
-            if name != "service.name" { message.attribute(9, name, value) }
-        }
-        guard let status = span.status else { return }
-        message.message(15) {
-            if let text = status.message { $0.string(2, text) }
-            $0.varint(3, status.code == .ok ? 1 : 2)
-        }
-    }
-}
-
-extension ByteBuffer {
-    private mutating func writeVarint(_ number: UInt64) {
-        var rest = number
-        while rest >= 0x80 {
-            writeInteger(UInt8(truncatingIfNeeded: rest) | 0x80)
-            rest >>= 7
-        }
-        writeInteger(UInt8(rest))
-    }
-
-    fileprivate mutating func varint(_ field: UInt64, _ number: UInt64) {
-        writeVarint(field << 3)
-        writeVarint(number)
-    }
-
-    fileprivate mutating func fixed(_ field: UInt64, _ number: UInt64) {
-        writeVarint(field << 3 | 1)
-        writeInteger(number, endianness: .little)
-    }
-
-    /// Any field with a length.
-    fileprivate mutating func message(_ field: UInt64, _ write: (inout ByteBuffer) -> Void) {
-        var contents = ByteBuffer()
-        write(&contents)
-        writeVarint(field << 3 | 2)
-        writeVarint(UInt64(contents.readableBytes))
-        writeBuffer(&contents)
-    }
-
-    fileprivate mutating func string(_ field: UInt64, _ text: String) {
-        message(field) { $0.writeString(text) }
-    }
-
-    fileprivate mutating func attribute(_ field: UInt64, _ name: String, _ value: SpanAttribute) {
-        message(field) { pair in
-            pair.string(1, name)
-            pair.message(2) {
-                switch value {
-                case .string(let text): $0.string(1, text)
-                case .int64(let number): $0.varint(3, UInt64(bitPattern: number))
-                default: $0.string(1, "\(value)")
-                }
-            }
         }
     }
 }

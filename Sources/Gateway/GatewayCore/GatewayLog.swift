@@ -1,32 +1,36 @@
-import ArgumentParser
-import Dispatch
-import Foundation
-import JSONValue
-import Logging
-import NIOConcurrencyHelpers
+public import ArgumentParser
+internal import Dispatch
+internal import Foundation
+internal import JSONValue
+public import Logging
+internal import NIOConcurrencyHelpers
 
 /// The node's directives of the same names.
-struct LogOptions: ParsableArguments {
-    enum Format: String, ExpressibleByArgument, CaseIterable { case legacy, json }
-    enum Level: String, ExpressibleByArgument, CaseIterable { case debug, verbose, notice, warning }
+public struct LogOptions: ParsableArguments, Sendable {
+    public enum Format: String, ExpressibleByArgument, CaseIterable, Sendable { case legacy, json }
+    public enum Level: String, ExpressibleByArgument, CaseIterable, Sendable {
+        case debug, verbose, notice, warning
+    }
 
     @Option(help: "The file to append to, instead of standard output.")
-    var logfile: String?
+    public var logfile: String?
 
     @Option(help: "Lines as Redis writes them, or one JSON object each.")
-    var logFormat = Format.legacy
+    public var logFormat = Format.legacy
 
     @Option(
         help:
             "With verbose, every request is logged. Otherwise only those that fail with a status from 500 on."
     )
-    var loglevel = Level.notice
+    public var loglevel = Level.notice
+
+    public init() {}
 }
 
 /// Writes lines in the node's formats, with the role `G`, or `gateway` in JSON.
 ///
 /// No request waits for the file. Lines beyond a backlog are dropped, and counted in the next one that is written.
-struct GatewayLog: LogHandler {
+public struct GatewayLog: LogHandler {
     private static let backlogMax = 10_000
     /// An outage fails every request.
     private static let warningsPerSecondMax = 20
@@ -43,22 +47,22 @@ struct GatewayLog: LogHandler {
 
     private let path: String?
     private let isJSON: Bool
-    var metadata: Logger.Metadata = [:]
-    var logLevel: Logger.Level
+    public var metadata: Logger.Metadata = [:]
+    public var logLevel: Logger.Level
 
-    init(_ options: LogOptions) {
+    public init(_ options: LogOptions) {
         path = options.logfile
         isJSON = options.logFormat == .json
         logLevel =
             options.loglevel == .warning ? .warning : options.loglevel == .notice ? .notice : .info
     }
 
-    subscript(metadataKey key: String) -> Logger.Metadata.Value? {
+    public subscript(metadataKey key: String) -> Logger.Metadata.Value? {
         get { metadata[key] }
         set { metadata[key] = newValue }
     }
 
-    func log(event: LogEvent) {
+    public func log(event: LogEvent) {
         let now = Date()
         let level = event.level
         let message = "\(event.message)"
@@ -91,7 +95,7 @@ struct GatewayLog: LogHandler {
     }
 
     /// Waits until the backlog is written, but at most a second: nobody may be reading the output.
-    static func flush() {
+    public static func flush() {
         let marker = DispatchWorkItem {}
         queue.async(execute: marker)
         _ = marker.wait(timeout: .now() + 1)

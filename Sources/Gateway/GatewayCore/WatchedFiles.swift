@@ -1,9 +1,9 @@
-import Foundation
-import Logging
-import NIOConcurrencyHelpers
+internal import Foundation
+public import Logging
+internal import NIOConcurrencyHelpers
 
 /// A value made from files, and made again when one of them has changed. If that fails, the old value stays.
-final class WatchedFiles<Value: Sendable>: Sendable {
+public final class WatchedFiles<Value: Sendable>: Sendable {
     private struct State {
         var value: Value
         var versions: [[Int]]
@@ -16,7 +16,9 @@ final class WatchedFiles<Value: Sendable>: Sendable {
     private let state: NIOLockedValueBox<State>
 
     /// Throws what `load` throws.
-    init(_ paths: [String], _ logger: Logger, load: @escaping @Sendable () throws -> Value) throws {
+    public init(_ paths: [String], _ logger: Logger, load: @escaping @Sendable () throws -> Value)
+        throws
+    {
         self.paths = paths
         self.logger = logger
         self.load = load
@@ -25,7 +27,7 @@ final class WatchedFiles<Value: Sendable>: Sendable {
     }
 
     /// Looks at the files at most once a second.
-    var value: Value {
+    public var value: Value {
         state.withLockedValue { state in
             guard state.checkedAt + .seconds(1) <= .now else { return state.value }
             state.checkedAt = .now

@@ -1,65 +1,70 @@
-import ArgumentParser
-import COpenSSL
-import HTTPTypes
-import Hummingbird
-import Logging
-import NIOSSL
-import Skein
+public import ArgumentParser
+internal import COpenSSL
+public import Logging
+public import NIOSSL
+public import Skein
 
 /// The options for TLS, most of them from the node's `tls-` directives.
-struct TLSOptions: ParsableArguments {
-    enum ClientCheck: String, ExpressibleByArgument, CaseIterable { case yes, no, optional }
-    enum UserField: String, ExpressibleByArgument, CaseIterable { case off, cn }
+public struct TLSOptions: ParsableArguments, Sendable {
+    public enum ClientCheck: String, ExpressibleByArgument, CaseIterable, Sendable {
+        case yes, no, optional
+    }
+    public enum UserField: String, ExpressibleByArgument, CaseIterable, Sendable { case off, cn }
 
     @Flag(help: "Serve HTTPS, with --cert and --key.")
-    var https = false
+    public var https = false
 
     @Flag(help: "Reach the node over TLS. The node must be on this machine.")
-    var nodeTls = false
+    public var nodeTls = false
 
     @Option(help: "A certificate chain as PEM; read again when it changes.")
-    var cert: String?
+    public var cert: String?
 
     @Option(help: "Its private key as PEM.")
-    var key: String?
+    public var key: String?
 
     @Option(help: "The CA certificates by which callers are trusted, and by a backup the nodes.")
-    var cacert: String?
+    public var cacert: String?
 
     @Option(
         help: """
             The node's tls-auth-clients. With yes, the gateway presents --cert to the node, and with --cacert it demands a \
             certificate of its callers.
             """)
-    var authClients = ClientCheck.yes
+    public var authClients = ClientCheck.yes
 
     @Option(help: "With cn, the common name in a caller's certificate is its user.")
-    var authClientsUser = UserField.off
+    public var authClientsUser = UserField.off
 
-    func validate() throws {
+    public init() {}
+
+    public func validate() throws {
         if https || nodeTls, cert == nil || key == nil {
             throw ValidationError("--https and --node-tls need --cert and --key")
         }
     }
 
     /// A node that does not demand a certificate may not trust its own as a client's.
-    var presentsCertificate: Bool { nodeTls && authClients == .yes }
+    public var presentsCertificate: Bool { nodeTls && authClients == .yes }
 
     /// What callers' certificates mean. They are asked for one only if it matters, because browsers then prompt their users.
-    var callers: ClientCertificates {
+    public var callers: (areRequired: Bool, nameUsers: Bool) {
         let canVerify = https && cacert != nil && authClients != .no
-        return ClientCertificates(
+        return (
             areRequired: canVerify && authClients == .yes,
-            nameUsers: canVerify && authClientsUser == .cn)
+            nameUsers: canVerify && authClientsUser == .cn
+        )
     }
 }
 
 /// The TLS contexts for the gateway's callers and for its node. They follow changes of the files.
-struct Certificate: Sendable {
+public struct Certificate: Sendable {
     private let files: WatchedFiles<(client: NIOSSLContext, server: NIOSSLContext)>
 
     /// Nil if the gateway does not use TLS.
-    init?(_ options: TLSOptions, _ logger: Logger) throws {
+    ///
+    /// - Parameter protocols: what to offer by ALPN, the preferred one first.
+    public init?(_ options: TLSOptions, protocols: [String] = [], _ logger: Logger) throws {
         guard options.https || options.nodeTls, let chainFile = options.cert,
             let keyFile = options.key
         else { return nil }
@@ -80,8 +85,9 @@ struct Certificate: Sendable {
                 certificateChain: chain, privateKey: key)
             server.minimumTLSVersion = .tlsv12
             server.cipherSuites = "ECDHE+AESGCM:ECDHE+CHACHA20"
+            server.applicationProtocols = protocols
             if let authorities {
-                // Probes have no certificate, so `ClientCertificates` demands it for the other paths.
+                // Probes have no certificate, so it is demanded later, for the other paths.
                 server.certificateVerification = .optionalVerification
                 server.trustRoots = .certificates(try NIOSSLCertificate.fromPEMFile(authorities))
                 server.sendCANameList = true
@@ -94,33 +100,19 @@ struct Certificate: Sendable {
     }
 
     /// For connections to the gateway's own node.
-    var client: SkeinClient.TLS { SkeinClient.TLS { [files] in files.value.client } }
+    public var client: SkeinClient.TLS { SkeinClient.TLS { [files] in files.value.client } }
+
+    /// The same, for the next connection that does not use the client library.
+    public var clientContext: NIOSSLContext { files.value.client }
 
     /// For the next HTTPS connection.
-    var server: NIOSSLContext { files.value.server }
+    public var server: NIOSSLContext { files.value.server }
 }
 
-/// Applies `tls-auth-clients` and `tls-auth-clients-user` to the gateway's callers. The handshake has verified their certificates.
-struct ClientCertificates: RouterMiddleware {
-    let areRequired, nameUsers: Bool
-
-    func handle(
-        _ request: Request, context: RequestInfo,
-        next: (Request, RequestInfo) async throws -> Response
-    ) async throws -> Response {
-        if areRequired, !Routes.probes.contains(request.uri.path),
-            await certificate(of: Caller.current) == nil
-        {
-            throw Failure(.forbidden, "a client certificate is required (tls-auth-clients)")
-        }
-        return try await next(request, context)
-    }
-
-    /// The user that the caller's certificate names, if any. Like the node, it takes the first common name.
-    func user(of caller: Caller?) async -> [UInt8]? {
-        guard nameUsers, let encoded = try? await certificate(of: caller)?.toDERBytes() else {
-            return nil
-        }
+extension NIOSSLCertificate {
+    /// The subject's first common name, which is also the one that the node takes.
+    public var commonName: [UInt8]? {
+        guard let encoded = try? toDERBytes() else { return nil }
         let parsed = encoded.withUnsafeBufferPointer { bytes in
             var start = bytes.baseAddress
             return d2i_X509(nil, &start, bytes.count)
@@ -133,9 +125,5 @@ struct ClientCertificates: RouterMiddleware {
         }
         let count = skein_common_name(parsed, &text)
         return count < 0 ? nil : Array(UnsafeBufferPointer(start: text, count: Int(count)))
-    }
-
-    private func certificate(of caller: Caller?) async -> NIOSSLCertificate? {
-        try? await caller?.channel.nioSSL_peerCertificate().get()
     }
 }

@@ -1,0 +1,113 @@
+internal import GatewayCore
+internal import Logging
+internal import NIOCore
+internal import RPC
+internal import Skein
+
+/// Serves the tenants that the node names in its replies to the heartbeat.
+///
+/// A call passes `Router`, which finds its method and its caller's `Session`. The method translates it into the commands of
+/// `docs/etcd-commands.md`. All of that happens on one event loop.
+final class FrontEnd {
+    private struct Port: Hashable {
+        let tenant, host: String
+        let number: Int
+    }
+
+    private let hosts: [String]
+    private let node: Node
+    private let server: Server
+    private let router: Router
+    private let sessions = Sessions()
+    private let logger: Logger
+    private var heartbeats: NodeConnection?
+    private var tenants: [String: Tenant] = [:]
+    private var listeners: [Port: Listener] = [:]
+    /// So that a busy port is logged once.
+    private var failedPorts: Set<Port> = []
+
+    init(
+        _ options: EtcdCommand, _ node: Node, _ server: Server, _ protectedMode: ProtectedMode,
+        _ logger: Logger
+    ) {
+        hosts = options.bind
+        self.node = node
+        self.server = server
+        self.logger = logger
+        router = Router(
+            Method.all(sessions, progressInterval: .milliseconds(options.progressInterval)),
+            sessions, protectedMode, options.tls)
+    }
+
+    /// Does the periodic work, from now on.
+    func tick() {
+        let now = NIODeadline.now()
+        sendHeartbeat()
+        for tenant in tenants.values { tenant.tick(now: now) }
+        sessions.tick(now: now)
+        server.expire(now: now)
+        node.after(Limits.tick, tick)
+    }
+
+    private func sendHeartbeat() {
+        var command = node.proxy("ETCD")
+        if let open = heartbeats?.ifOpen {
+            guard open.isIdle else { return }
+            for tenant in tenants.values {
+                command.add(tenant.name)
+                command.add(tenant.watchers)
+            }
+        } else {
+            // The node takes long commands only after the first heartbeat.
+            heartbeats = node.connect()
+        }
+        heartbeats?.send(command) { [self] result in
+            do { try adopt(Fields(result.get())) } catch {
+                let failure = Status(error)
+                if failure.code != .unavailable {
+                    logger.warning(
+                        "etcd-heartbeat-failed", metadata: ["error": "\(failure.message)"])
+                }
+            }
+        }
+    }
+
+    private func adopt(_ heartbeat: Fields) throws {
+        var wanted: [Port: Tenant] = [:]
+        for row in try heartbeat.rows(3) {
+            let name = try row.text(0)
+            let tenant = tenants[name] ?? Tenant(name: name, node)
+            tenants[name] = tenant
+            try tenant.update(
+                cluster: heartbeat.unsigned(0), member: heartbeat.unsigned(1),
+                group: row.integer(2), leader: row.unsigned(3))
+            for host in hosts {
+                wanted[Port(tenant: name, host: host, number: Int(try row.integer(1)))] = tenant
+            }
+        }
+        for port in listeners.keys where wanted[port] == nil {
+            listeners.removeValue(forKey: port)?.close()
+        }
+        for (port, tenant) in wanted where listeners[port] == nil { listen(on: port, for: tenant) }
+        failedPorts.formIntersection(wanted.keys)
+        let names = Set(wanted.keys.map(\.tenant))
+        tenants = tenants.filter { names.contains($0.key) || $0.value.hasFeeds }
+    }
+
+    /// After a failure, the next heartbeat tries again.
+    private func listen(on port: Port, for tenant: Tenant) {
+        let listener = Listener(server) { [router] call in
+            call.attempt { try router.serve(call, tenant) }
+        }
+        listeners[port] = listener
+        listener.bind(host: port.host, port: port.number) { [self] error in
+            if listeners[port] === listener { listeners[port] = nil }
+            guard failedPorts.insert(port).inserted else { return }
+            logger.warning(
+                "etcd-not-listening",
+                metadata: [
+                    "tenant": "\(port.tenant)", "port": "\(port.number)", "error": "\(error)",
+                ])
+        }
+    }
+}

@@ -1,0 +1,41 @@
+internal import NIOCore
+
+enum Limits {
+    /// The operations of a transaction's branch, and the size of a write, as in etcd.
+    static let operationsMax = 128
+    static let writeBytesMax = 3 << 19
+    /// What the node takes in one command: the items of a transaction, leases or pairs; and ranges.
+    static let itemsMax = 4096
+    static let rangesMax = 1024
+
+    /// A further login replaces the session that has been idle longest, or else is refused.
+    static let sessionsMax = 2000
+    /// Logins that the node has not yet decided, from one address and from all. Further ones are refused.
+    static let loginsPerAddressMax = 256
+    static let loginsMax = 1024
+    /// Half of the node's default `maxclients`. Beyond it, calls that need another one fail.
+    static let nodeConnectionsMax = 5000
+    static let idleTimeout = TimeAmount.seconds(15)
+    /// The commands without a reply on one connection, and their size on all. Further ones are refused.
+    static let commandsInFlightMax = 32_768
+    static let commandBytesMax = 512 << 20
+    /// How often, and after what pause, a command is repeated that the node has refused for load.
+    static let retriesMax = 200
+    static let retryPause = TimeAmount.milliseconds(20)
+
+    /// Of the heartbeat, the checks of deadlines, and the retries of watches.
+    static let tick = TimeAmount.milliseconds(250)
+    /// After so long without a leader, calls fail that have asked for one.
+    static let leaderlessTimeout = TimeAmount.seconds(3)
+
+    /// Of one user in one tenant: their number, and the size of their keys. Further ones are refused.
+    static let watchersMax = 1 << 20
+    static let watchedBytesMax = 128 << 20
+    /// The keys and values of one revision. The feed leaves a larger one to the watchers, and a watcher that would get more is canceled.
+    static let feedRevisionBytesMax = 8 << 20
+    static let revisionBytesMax = 40 << 20
+    /// Progress requests that wait on one stream. Further ones share the last one's reply.
+    static let progressRequestsMax = 64
+    /// How long a feed waits at its node before that checks with the leader.
+    static let feedWaitMilliseconds = 3000
+}

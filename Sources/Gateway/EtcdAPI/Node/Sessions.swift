@@ -1,0 +1,100 @@
+internal import GatewayCore
+internal import NIOCore
+internal import RPC
+
+/// The sessions of all tenants. A login that fails takes no place from one that has succeeded.
+final class Sessions {
+    typealias Continuation = (Result<Session, Status>) throws -> Void
+
+    private struct Name: Hashable {
+        let tenant: ObjectIdentifier
+        let identity: Identity
+    }
+
+    /// How long a certificate is known to name no user, so that not each of its calls is a failed login.
+    private static let unknownNameTime = TimeAmount.seconds(2)
+    private static let waitersMax = 8192
+
+    private var established: [Name: Session] = [:]
+    private var waiters: [Name: [(Call, Continuation)]] = [:]
+    private var unknownNames: [Identity: NIODeadline] = [:]
+    private var logins: [IPAddress: Int] = [:]
+
+    /// Continues a call with the session of its caller: at once, if there is one.
+    func find(
+        _ identity: Identity, in tenant: Tenant, for call: Call, then next: @escaping Continuation
+    ) throws {
+        guard case .certificate = identity.proof else {
+            return try logIn(identity, tenant, call, next)
+        }
+        // As on the node's TLS port, a certificate that names no user is no login.
+        func goOnAnonymously() throws {
+            try logIn(Identity(address: identity.address, proof: .nothing), tenant, call) {
+                [self] result in
+                if case .failure = result { unknownNames[identity] = nil }
+                try next(result.mapError { $0 == .noUser ? .denied : $0 })
+            }
+        }
+        guard unknownNames[identity] == nil else { return try goOnAnonymously() }
+        try logIn(identity, tenant, call) { [self] result in
+            guard case .failure(.invalidToken) = result else { return try next(result) }
+            if unknownNames.count < Limits.sessionsMax {
+                unknownNames[identity] = .now() + Self.unknownNameTime
+            }
+            try goOnAnonymously()
+        }
+    }
+
+    private func logIn(
+        _ identity: Identity, _ tenant: Tenant, _ call: Call, _ next: @escaping Continuation
+    ) throws {
+        let name = Name(tenant: ObjectIdentifier(tenant), identity: identity)
+        if let session = established[name], session.failure == nil {
+            return try next(session.hasExpired ? .failure(.invalidToken) : .success(session))
+        }
+        if let count = waiters[name]?.count {
+            guard count < Self.waitersMax else { throw Status.overloaded }
+            return waiters[name, default: []].append((call, next))
+        }
+        let release = try reserveLogin(from: identity.address)
+        waiters[name] = [(call, next)]
+        let session = Session(identity, tenant)
+        session.logIn { [self] in
+            release()
+            if session.failure == nil { add(session, as: name) }
+            for (call, next) in waiters.removeValue(forKey: name) ?? [] {
+                call.attempt { try next(session.failure.map { .failure($0) } ?? .success(session)) }
+            }
+        }
+    }
+
+    /// Counts a login until the function that it returns is called.
+    func reserveLogin(from address: IPAddress) throws -> () -> Void {
+        guard logins[address, default: 0] < Limits.loginsPerAddressMax,
+            logins.values.reduce(0, +) < Limits.loginsMax
+        else { throw Status.overloaded }
+        logins[address, default: 0] += 1
+        return { [self] in logins[address] = logins[address].flatMap { $0 > 1 ? $0 - 1 : nil } }
+    }
+
+    private func add(_ session: Session, as name: Name) {
+        if established.count >= Limits.sessionsMax {
+            let idle = established.compactMap { name, other in
+                other.idleSince.map { (name: name, since: $0) }
+            }
+            guard let oldest = idle.min(by: { $0.since < $1.since }) else {
+                return session.end(.overloaded)
+            }
+            established.removeValue(forKey: oldest.name)?.end(.connectionLost)
+        }
+        established[name] = session
+    }
+
+    func tick(now: NIODeadline) {
+        for (name, session) in established {
+            session.tick(now: now)
+            if session.failure != nil { established[name] = nil }
+        }
+        unknownNames = unknownNames.filter { $0.value > now }
+    }
+}

@@ -1,0 +1,76 @@
+internal import GatewayCore
+internal import RPC
+
+/// Takes a call through the checks that precede its method. Nothing of its body is parsed before them.
+final class Router {
+    private static let credentialBytesMax = 4096
+
+    private var byGRPCPath: [String: Method] = [:], byJSONPath: [String: Method] = [:]
+    private let sessions: Sessions
+    private let protectedMode: ProtectedMode
+    private let certificates: (areRequired: Bool, nameUsers: Bool)
+
+    init(
+        _ methods: [Method], _ sessions: Sessions, _ protectedMode: ProtectedMode, _ tls: TLSOptions
+    ) {
+        self.sessions = sessions
+        self.protectedMode = protectedMode
+        certificates = tls.callers
+        for method in methods {
+            byGRPCPath["/" + method.name] = method
+            for path in method.jsonPaths {
+                for version in ["/v3/", "/v3beta/"] { byJSONPath[version + path] = method }
+            }
+        }
+    }
+
+    func serve(_ call: Call, _ tenant: Tenant) throws {
+        // All access to data is by POST, so this also stops a page that has given its host name this machine's address.
+        guard !call.head.hasOrigin else {
+            throw Status(.permissionDenied, "skein: requests of web pages are refused")
+        }
+        guard let method = try method(of: call, tenant) else { return }
+        call.isStreaming = method.isStreaming
+        guard call.peer.hasCertificate || !certificates.areRequired else {
+            throw Status(
+                .permissionDenied, "skein: a client certificate is required (tls-auth-clients)")
+        }
+        if call.head.requiresLeader, tenant.isLeaderless { throw Status.noLeader }
+        try protectedMode.admit(call) { [self] in
+            switch method.handler {
+            case .open(let handle): try handle(call, tenant)
+            case .loggedIn(let handle):
+                try sessions.find(identity(of: call), in: tenant, for: call) { result in
+                    let session = try result.get()
+                    call.trust()
+                    if call.isStreaming { session.keep(for: call) }
+                    handle(Context(call: call, session: session))
+                }
+            }
+        }
+    }
+
+    /// Nil if the call has got its response here.
+    private func method(of call: Call, _ tenant: Tenant) throws -> Method? {
+        let head = call.head
+        let path = head.isGRPC ? head.path : String(head.path.prefix { $0 != "?" })
+        guard let method = (head.isGRPC ? byGRPCPath : byJSONPath)[path] else {
+            if !head.isGRPC, Probes.reply(to: call, path: path, tenant) { return nil }
+            throw Method.refusal(of: path, isGRPC: head.isGRPC)
+        }
+        guard head.method != "POST" else { return method }
+        guard !head.isGRPC else { throw Status(.internal, "grpc: the method must be POST") }
+        call.reply(status: 405, body: "Method Not Allowed\n")
+        return nil
+    }
+
+    private func identity(of call: Call) throws -> Identity {
+        if let token = call.head.token {
+            guard token.count <= Self.credentialBytesMax else { throw Status.invalidToken }
+            return Identity(address: call.address, proof: .token(token))
+        }
+        let name = certificates.nameUsers ? call.peer.commonName : nil
+        return Identity(
+            address: call.address, proof: name.map { .certificate(name: $0) } ?? .nothing)
+    }
+}

@@ -1,0 +1,81 @@
+internal import NIOCore
+internal import Protos
+internal import RPC
+internal import Skein
+
+/// What this process knows of a tenant that it serves.
+final class Tenant {
+    let name: String
+    let node: Node
+    /// From the heartbeat. The leader is 0 while the node has no contact with one.
+    private(set) var cluster: UInt64 = 0, member: UInt64 = 0, leader: UInt64 = 0
+    private(set) var group: Int64 = 0
+    /// Whether the leader has been missing for longer than an election takes.
+    private(set) var isLeaderless = false
+    private var leaderSeenAt = NIODeadline.now()
+    /// The highest that any reply has had.
+    private(set) var revision: Int64 = 1
+    private(set) var term: UInt64 = 1
+    /// By user.
+    private var feeds: [[UInt8]: FeedReader] = [:]
+    let members = MemberList()
+
+    init(name: String, _ node: Node) {
+        self.name = name
+        self.node = node
+    }
+
+    func update(cluster: UInt64, member: UInt64, group: Int64, leader: UInt64) {
+        (self.cluster, self.member, self.group, self.leader) = (cluster, member, group, leader)
+        if leader != 0 { (leaderSeenAt, isLeaderless) = (.now(), false) }
+    }
+
+    func tick(now: NIODeadline) {
+        isLeaderless = now - leaderSeenAt > Limits.leaderlessTimeout
+        feeds = feeds.filter { $0.value.tick() }
+    }
+
+    /// The beginning of a `SKEIN.ETCD` command.
+    func command(_ subcommand: String, _ arguments: any CommandArgument...) -> NodeCommand {
+        var command = NodeCommand()
+        command.add("SKEIN.ETCD")
+        command.add(subcommand)
+        command.add(name)
+        for argument in arguments { command.add(argument.argumentBytes) }
+        return command
+    }
+
+    /// Notes the revision and the term with which each reply of the group begins.
+    func read(_ result: Result<Reply, Status>) throws -> (header: ResponseHeader, fields: Fields) {
+        let fields = try Fields(result.get())
+        let replied = try fields.integer(0)
+        revision = max(revision, replied)
+        term = max(term, try fields.unsigned(1))
+        return (header(revision: replied), fields)
+    }
+
+    func header(revision: Int64) -> ResponseHeader {
+        var header = localHeader
+        header.revision = revision
+        header.raftTerm = term
+        return header
+    }
+
+    /// For responses without the group. An old term would make Patroni reject this node, but a missing one does not.
+    var localHeader: ResponseHeader {
+        var header = ResponseHeader()
+        header.clusterID = cluster
+        header.memberID = member
+        return header
+    }
+
+    var hasFeeds: Bool { !feeds.isEmpty }
+    var watchers: Int { feeds.values.reduce(0) { $0 + $1.feed.watchers } }
+
+    /// - Parameter revision: after which the feed begins if it is new.
+    func feed(of user: [UInt8], revision: Int64) -> FeedReader {
+        let reader = feeds[user] ?? FeedReader(self, revision: revision)
+        feeds[user] = reader
+        return reader
+    }
+}
