@@ -172,7 +172,7 @@ private struct Parser {
         let field = position
         position += 1
         let relation: TenantTransaction.Comparison.Relation =
-            switch try bytes(request).span.text {
+            switch String(decoding: try bytes(request), as: UTF8.self) {
             case "=": .equal
             case "!=": .notEqual
             case "<": .less
