@@ -76,7 +76,7 @@ def logs_show_keys_and_no_values(site):
         assert "shown0" in text and "HIDDEN" not in text, text
     lines = [json.loads(line) for line in texts[-1].splitlines()]
     same(lines[1]["keys"][:2], ["etcd:default:a..b", "etcd:default:shown0"])
-    same((lines[-1]["event"], lines[-1]["args"]), ("admin", ["CONFIGURE", "default", "QUOTA", "1048576"]))
+    same((lines[-2]["event"], lines[-2]["args"]), ("admin", ["CONFIGURE", "default", "QUOTA", "1048576"]))
 
 
 @trial

@@ -100,9 +100,9 @@ def encrypted_and_larger_than_memory(site):
 
     def verify(node):
         tenant = Tenant(node.client())
+        same([pair[1] for pair in tenant.pairs()], [value(number) for number in range(count // 2, count)])
         wait(lambda: int(info(node.port, "memory")["used_memory_dataset"]) <= limit, "the values are spilled")
         assert int(info(node.port, "storage")["cold_bytes"]) > 3 * limit
-        same([pair[1] for pair in tenant.pairs()], [value(number) for number in range(count // 2, count)])
         return tenant
 
     for engine in "rocksdb", "sqlite":
@@ -116,7 +116,10 @@ def encrypted_and_larger_than_memory(site):
         verify(node)
         node.kill()
         same([path for path, content in files(node.dir).items() if MARKER in content], [], "plaintext")
-        tenant = verify(node.start().ready())
+        stale = node.start().ready().client()
+        stale.ok("SKEIN.CONSISTENCY", "EVENTUAL")
+        same(Tenant(stale).revision(), 1 + count, "a stale read while the log is replayed")
+        tenant = verify(node)
         position, values = [2, 0], []
         while len(values) < count:
             _, _, *position, _, events = tenant.ok("WAIT", *position, "", 1000)
