@@ -15,7 +15,7 @@ struct Context {
 
     /// Sends a command of the tenant's group.
     func send(_ command: NodeCommand, on lane: Session.Lane, then next: @escaping Continuation) {
-        session.send(command, on: lane) { resume(next, with: $0) }
+        session.send(command, on: lane) { resume(with: $0, next) }
     }
 
     /// Sends a command that claims the user's rights, to guard the keys of a lease.
@@ -23,10 +23,10 @@ struct Context {
         on lane: Session.Lane, claiming command: @escaping (Rights) -> NodeCommand,
         then next: @escaping Continuation
     ) {
-        session.send(on: lane, claiming: command) { resume(next, with: $0) }
+        session.send(on: lane, claiming: command) { resume(with: $0, next) }
     }
 
-    func resume(_ next: Continuation, with result: Result<Reply, Status>) {
+    func resume(with result: Result<Reply, Status>, _ next: Continuation) {
         call.attempt {
             if case .failure(.invalidToken) = result, call.isStreaming, session.hasExpired {
                 throw Status.tokenExpired

@@ -14,6 +14,7 @@ extension Status {
     static let noUser = etcd(.invalidArgument, "user name is empty")
     static let wrongPassword = etcd(
         .invalidArgument, "authentication failed, invalid user ID or password")
+    static let leaseNotFound = etcd(.notFound, "requested lease not found")
     static let denied = etcd(.permissionDenied, "permission denied")
     static let noSpace = etcd(.resourceExhausted, "mvcc: database space exceeded")
     static let noAuthentication = etcd(.failedPrecondition, "authentication is not enabled")

@@ -8,6 +8,9 @@ enum Limits {
     static let itemsMax = 4096
     static let rangesMax = 1024
 
+    /// How often a long read of the current revision starts over because a compaction has passed it. Then it fails as compacted.
+    static let restartsMax = 3
+
     /// A further login replaces the session that has been idle longest, or else is refused.
     static let sessionsMax = 2000
     /// Logins that the node has not yet decided, from one address and from all. Further ones are refused.

@@ -95,7 +95,7 @@ struct Method {
             return Status(.unimplemented, "skein: " + reason)
         }
         return isGRPC
-            ? Status(.unimplemented, "unknown method \(path)") : Status(.notFound, "Not Found")
+            ? Status(.unimplemented, "unknown service or method") : Status(.notFound, "Not Found")
     }
 
     /// Has one request.

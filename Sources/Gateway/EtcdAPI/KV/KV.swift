@@ -16,10 +16,19 @@ enum KV {
     }
 
     static func put(_ request: PutRequest, _ context: Context) throws {
-        try context.execute(TxnRequest(.requestPut(request))) { result in
-            var response = result.responses[0].responsePut
-            response.header = result.header
-            context.call.reply(response)
+        try context.submit(TxnRequest(.requestPut(request))) { result, _ in
+            if request.lease != 0, case .failure(.keyNotFound) = result {
+                // If the lease is missing too, etcd reports that here, but the key in a transaction.
+                return context.send(context.tenant.command("TTL", request.lease, ""), on: .read) {
+                    _, reply in
+                    throw try reply.integer(3) == 0 ? Status.leaseNotFound : .keyNotFound
+                }
+            }
+            context.resume(with: result) { header, reply in
+                var response = try PutResponse(reply.firstResult())
+                response.header = header
+                context.call.reply(response)
+            }
         }
     }
 
@@ -86,9 +95,9 @@ extension Context {
             }
         }
         try submit(TxnRequest(.requestRange(request))) { result, lane in
-            resume(
-                { try proceed(RangeScan(request, $1.array(2).array(1).array(0)), $0, lane) },
-                with: result)
+            resume(with: result) {
+                try proceed(RangeScan(request, $1.firstResult()), $0, lane)
+            }
         }
     }
 }

@@ -32,7 +32,7 @@ struct RangeScan {
     }
 
     /// - Parameter reply: to `command`.
-    mutating func add(reply: Fields) throws { try add(reply.array(2).array(1).array(0)) }
+    mutating func add(reply: Fields) throws { try add(reply.firstResult()) }
 
     private mutating func add(_ result: Fields) throws {
         for row in try result.array(2).all {

@@ -6,17 +6,26 @@ internal import SwiftProtobuf
 
 extension Context {
     /// Checks and executes a transaction. Every read and write of keys is one.
-    func execute(_ transaction: TxnRequest, then next: @escaping (TxnResponse) throws -> Void)
+    func execute(
+        _ transaction: TxnRequest, restarts: Int = 0,
+        then next: @escaping (TxnResponse) throws -> Void
+    )
         throws
     {
         try submit(transaction) { result, lane in
-            resume(
-                { header, reply in
-                    let builder = ResponseBuilder()
-                    var response = try builder.response(to: transaction, reply.array(2))
-                    response.header = header
-                    try builder.complete(response, self, on: lane, then: next)
-                }, with: result)
+            resume(with: result) { header, reply in
+                let builder = ResponseBuilder()
+                var response = try builder.response(to: transaction, reply.array(2))
+                response.header = header
+                try builder.complete(response, self, on: lane) { whole in
+                    if let whole { return try next(whole) }
+                    // Clients do not expect the current revision to be compacted.
+                    guard restarts < Limits.restartsMax,
+                        try TransactionShape(checking: transaction).isReadOnly
+                    else { throw Status.compacted }
+                    try execute(transaction, restarts: restarts + 1, then: next)
+                }
+            }
         }
     }
 
@@ -105,9 +114,7 @@ private final class ResponseBuilder {
             } else {
                 unfinished.append((path + [index], scan))
             }
-        case .requestPut:
-            outcome.responsePut.header.revision = try result.integer(0)
-            if result[1].array != nil { outcome.responsePut.prevKv = try KeyValue(result.array(1)) }
+        case .requestPut: outcome.responsePut = try PutResponse(result)
         case .requestDeleteRange:
             outcome.responseDeleteRange = try .with {
                 $0.header.revision = try result.integer(0)
@@ -121,21 +128,26 @@ private final class ResponseBuilder {
         return outcome
     }
 
+    /// - Parameter next: gets nil if a compaction has passed the revision of the slices.
     func complete(
         _ response: TxnResponse, _ context: Context, on lane: Session.Lane,
-        then next: @escaping (TxnResponse) throws -> Void
+        then next: @escaping (TxnResponse?) throws -> Void
     ) throws {
         guard let last = unfinished.indices.last else { return try next(response) }
         try context.call.hold(bytes: finishedBytes + unfinished[last].scan.bytes)
-        context.send(unfinished[last].scan.command(context.tenant), on: lane) { [self] _, reply in
-            var response = response
-            try unfinished[last].scan.add(reply: reply)
-            if unfinished[last].scan.isComplete {
-                var (path, scan) = unfinished.removeLast()
-                finishedBytes += scan.bytes
-                response.set(scan.finish(), at: path[...])
+        context.session.send(unfinished[last].scan.command(context.tenant), on: lane) {
+            [self] result in
+            context.call.attempt {
+                if case .failure(.compacted) = result { return try next(nil) }
+                var response = response
+                try unfinished[last].scan.add(reply: context.tenant.read(result).fields)
+                if unfinished[last].scan.isComplete {
+                    var (path, scan) = unfinished.removeLast()
+                    finishedBytes += scan.bytes
+                    response.set(scan.finish(), at: path[...])
+                }
+                try complete(response, context, on: lane, then: next)
             }
-            try complete(response, context, on: lane, then: next)
         }
     }
 }

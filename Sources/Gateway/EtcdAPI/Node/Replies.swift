@@ -20,6 +20,9 @@ struct Fields {
     /// An array of arrays.
     func rows(_ index: Int) throws -> [Fields] { try array(index).all.map(Fields.init) }
 
+    /// In the reply to a transaction, the result of the first operation.
+    func firstResult() throws -> Fields { try array(2).array(1).array(0) }
+
     /// The integer that follows a name.
     func integer(named name: String) throws -> Int64 {
         try integer(Self.expect(all.firstIndex(of: .bytes(Array(name.utf8)))) + 1)
@@ -40,6 +43,14 @@ extension KeyValue {
         modRevision = try pair.integer(3)
         version = try pair.integer(4)
         lease = try pair.integer(5)
+    }
+}
+
+extension PutResponse {
+    init(_ result: Fields) throws {
+        self.init()
+        header.revision = try result.integer(0)
+        if result[1].array != nil { prevKv = try KeyValue(result.array(1)) }
     }
 }
 

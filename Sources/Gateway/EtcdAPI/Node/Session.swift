@@ -22,6 +22,8 @@ final class Session {
     /// Replies are ordered, so work that could delay other work has a connection of its own.
     enum Lane: Int, CaseIterable {
         case read, write
+        /// Keep-alives, so that leases do not expire behind their own client's writes.
+        case renewal
         /// Reads that this node's replica may serve.
         case stale
         /// Scans, and the further slices of long reads.

@@ -18,7 +18,7 @@ final class Sessions {
     private var established: [Name: Session] = [:]
     private var waiters: [Name: [(Call, Continuation)]] = [:]
     private var unknownNames: [Identity: NIODeadline] = [:]
-    private var logins: [IPAddress: Int] = [:]
+    private let logins = PendingLogins()
 
     /// Continues a call with the session of its caller: at once, if there is one.
     func find(
@@ -56,25 +56,16 @@ final class Sessions {
             guard count < Self.waitersMax else { throw Status.overloaded }
             return waiters[name, default: []].append((call, next))
         }
-        let release = try reserveLogin(from: identity.address)
+        try logins.begin(from: identity.address)
         waiters[name] = [(call, next)]
         let session = Session(identity, tenant)
         session.logIn { [self] in
-            release()
+            logins.end(from: identity.address)
             if session.failure == nil { add(session, as: name) }
             for (call, next) in waiters.removeValue(forKey: name) ?? [] {
                 call.attempt { try next(session.failure.map { .failure($0) } ?? .success(session)) }
             }
         }
-    }
-
-    /// Counts a login until the function that it returns is called.
-    func reserveLogin(from address: IPAddress) throws -> () -> Void {
-        guard logins[address, default: 0] < Limits.loginsPerAddressMax,
-            logins.values.reduce(0, +) < Limits.loginsMax
-        else { throw Status.overloaded }
-        logins[address, default: 0] += 1
-        return { [self] in logins[address] = logins[address].flatMap { $0 > 1 ? $0 - 1 : nil } }
     }
 
     private func add(_ session: Session, as name: Name) {

@@ -51,7 +51,11 @@ final class Contender {
                 mayWithdraw = true
                 if context.call.hasEnded { withdraw() }
             }
-            context.resume({ _, _ in try check(value: value) }, with: result)
+            // etcd's Lock and Election services lose this error's code.
+            let outcome = result.mapError {
+                $0 == .leaseNotFound ? Status(.unknown, $0.message) : $0
+            }
+            context.resume(with: outcome) { _, _ in try check(value: value) }
         }
     }
 

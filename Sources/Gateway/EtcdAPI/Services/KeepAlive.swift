@@ -53,17 +53,16 @@ final class Renewals: Flushable {
             return command
         }
         session.send(
-            on: .write, claiming: command,
+            on: .renewal, claiming: command,
             isDenial: { $0.array?.last?.array?.contains(.integer(-1)) == true }
         ) { [self] result in
             for (index, (lease, call)) in batch.enumerated() {
-                call.context.resume(
-                    { header, reply in
-                        let seconds = try reply.array(2).integer(index)
-                        guard seconds >= 0 else { throw Status.denied }
-                        call.context.call.send(LeaseResponse(header, id: lease, seconds: seconds))
-                        call.count(-1)
-                    }, with: result)
+                call.context.resume(with: result) { header, reply in
+                    let seconds = try reply.array(2).integer(index)
+                    guard seconds >= 0 else { throw Status.denied }
+                    call.context.call.send(LeaseResponse(header, id: lease, seconds: seconds))
+                    call.count(-1)
+                }
             }
             flushNow()
         }

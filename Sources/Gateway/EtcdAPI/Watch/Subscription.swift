@@ -56,7 +56,7 @@ final class Subscription: WatchOutput, Flushable {
             case .failure(.denied): stream.denied()
             case .failure(let failure) where failure.code == .unavailable:
                 return context.tenant.node.after(Limits.tick, flushNow)
-            default: context.resume({ try stream.receive($1) }, with: result)
+            default: context.resume(with: result) { try stream.receive($1) }
             }
             context.call.attempt { try context.call.hold(bytes: stream.partialBytes) }
             flushNow()

@@ -65,7 +65,7 @@ final class WatchCall {
                 return context.tenant.node.after(Limits.tick) {
                     self.readRevision(by: command, then: next)
                 }
-            default: context.resume({ header, _ in try next(header.revision) }, with: result)
+            default: context.resume(with: result) { header, _ in try next(header.revision) }
             }
             context.call.isPaused = false
         }
