@@ -1,11 +1,14 @@
 """Three Skein nodes against three members of etcd 3.5.16, both with their defaults, measured with etcd's own `benchmark` tool.
 
   throughput   put, linearizable range and watch delivery with 1 and 100 clients (three minutes). One client uses the leader;
-               a hundred share twelve connections to all members. Processor time is that of all servers, with Skein's front ends
+               a hundred share twelve connections to all members. Processor time is that of all servers, with Skein's front ends.
+               In `watch`, each put waits until all clients have its event, and latency counts from its acknowledgement.
+               In `events`, all clients put and watch at once, and the tool measures no latency
   failover     the pause in a follower's writes when the leader is killed (a minute)
   memory       resident memory per member with 1 GB of objects of 4 KB (some minutes)"""
 
 import contextlib
+import math
 import re
 import shutil
 import statistics
@@ -16,10 +19,11 @@ from ..etcd.support import BENCHMARK, EVERYTHING, Refused, Site, leader, repeati
 from .options import new_parser
 
 CONTENDERS = "Skein", "etcd"
-# The tool's arguments for so many requests, or for so many puts that each client watches.
-LOADS = {"put": "put --total %d --key-size 8 --val-size 256 --key-space-size 100000",
-         "range": "range key --total %d --consistency l",
-         "watch": "watch-latency --total %d --put-rate 1000000 --val-size 256"}
+# The tool's arguments for so many requests, or for so many puts that each client watches; then the number of clients.
+LOADS = {"put": "put --total {0} --key-size 8 --val-size 256 --key-space-size 100000",
+         "range": "range key --total {0} --consistency l",
+         "watch": "watch-latency --total {0} --put-rate 1000000 --val-size 256",
+         "events": "watch --put-total {0} --put-rate 1000000 --streams {1} --watch-per-stream 1"}
 
 
 def arguments():
@@ -55,7 +59,7 @@ def measure(members, load, clients):
     if "Error distribution" in report:
         raise SystemExit("bench: requests have failed\n" + report[-2000:])
     seconds, rate, p99 = (float(re.findall(label + r"\s+(\S+)", report)[-1]) for label in ("Total:", "Requests/sec:", "99% in"))
-    return rate, 1000 * p99, 1e6 * busy / (rate * seconds)
+    return rate, math.nan if load.startswith("watch ") else 1000 * p99, 1e6 * busy / (rate * seconds)
 
 
 def throughput(options):
@@ -65,12 +69,13 @@ def throughput(options):
             members[0].grpc().put("key", "x" * 256)
         for name, clients in [(name, clients) for name in options.loads.split(",") for clients in (1, 100)]:
             # A first run warms up, and tells how many requests fill the time. Both get the same number.
-            fan_out = clients if name == "watch" else 1
-            slower = min(measure(members, LOADS[name] % max(200, 30 * clients // fan_out), clients)[0] for members in (ours, theirs))
-            load = LOADS[name] % max(200, slower * options.seconds / fan_out)
+            fan_out = clients if name in ("watch", "events") else 1
+            slower = min(measure(members, LOADS[name].format(max(200, 30 * clients // fan_out), clients), clients)[0] for members in (ours, theirs))
+            load = LOADS[name].format(max(200, int(slower * options.seconds / fan_out)), clients)
             rounds = [[*measure(ours, load, clients), *measure(theirs, load, clients)] for _ in range(options.rounds)]
             row = [statistics.median(column) for column in zip(*rounds)]
-            print(("%-6s%8d" + "%12.0f%9.2f%9.0f" * 2 + "%8.2f") % (name, clients, *row, row[0] / row[3]), flush=True)
+            line = ("%-6s%8d" + "%12.0f%9.2f%9.1f" * 2 + "%8.2f") % (name, clients, *row, row[0] / row[3])
+            print(line.replace("nan", "  -"), flush=True)
 
 
 def pause(members):

@@ -69,7 +69,9 @@ def switchover_and_failover(site):
     members = manual.secured_cluster("patroni")
     commands, configuration = manual.blocks("Patroni")
     printed = yaml.safe_load(manual.localized(configuration))
-    if not site.is_self_test:
+    if site.is_self_test:
+        printed["etcd3"].update(zip(("cert", "key"), members[0].certificate))
+    else:
         manual.shell(commands)
     first = Database(site, "first", printed)
     first.write(1)
