@@ -2,8 +2,7 @@
 
 import time
 
-from ..security.audit import lines
-from .support import DENIED, EVERYTHING, TIMEOUT, Refused, background, prefix, refusal, same, trial, wait
+from .support import DENIED, EVERYTHING, TIMEOUT, Refused, background, prefix, refusal, run, same, trial, wait
 
 NO_LOGIN = 3, "etcdserver: user name is empty"
 WRONG_PASSWORD = 3, "etcdserver: authentication failed, invalid user ID or password"
@@ -32,13 +31,13 @@ def forbidden(lease):
              {"key": b"own", "range_end": b"own0"}, {"key": b"own/", "range_end": b"read0"}, {"key": b"own*"}]
     unreadable = spans + [{"key": b"write/key"}]
     operations = [("Range", "request_range", span | extra) for span in unreadable for extra in ({}, {"count_only": True, "serializable": True})]
-    operations += [("DeleteRange", "request_delete_range", span) for span in spans + [prefix("read/"), prefix("write/") | {"prev_kv": True}]]
+    operations += [("DeleteRange", "request_delete_range", span) for span in spans + [prefix("read/"), prefix("write/k") | {"prev_kv": True}]]
     operations += [("Put", "request_put", fields) for fields in (
         secret, {"key": b"read/key"}, {"key": b"write/key", "prev_kv": True}, {"key": b"own/key", "lease": lease})]
     operations += [("Txn", "request_txn", {"compare": [span]}) for span in unreadable]
     for name, kind, fields in operations:
         yield name, fields
-        yield "Txn", {"success": [{"request_put": {"key": b"own/trace"}}, {"request_txn": {"success": [{kind: fields}]}}]}
+        yield "Txn", {"success": [{"request_put": {"key": b"write/-trace"}}, {"request_txn": {"success": [{kind: fields}]}}]}
         if "lease" not in fields:
             yield "Txn", {"failure": [{"request_txn": {"failure": [{kind: fields}]}}]}
     yield from [("LeaseRevoke", {"ID": lease}), ("LeaseTimeToLive", {"ID": lease, "keys": True}), ("LeaseLeases", {}), ("Compact", {"revision": 2}),
@@ -75,8 +74,8 @@ def users(site):
     same(client.stream("LeaseKeepAlive", ID=own).next().TTL, 600)
     client.call("LeaseRevoke", ID=own)
     same([(event.kv.key, event.kv.value) for event in stream.events(2)], [(b"own/key", b"classified"), (b"own/key", b"")])
-    wait(lambda: {("login", "app"), ("denied", "app")} <= {(line["event"], line["user"]) for line in lines(audit)}, "the audit log has the user")
-    assert not any(text in str(lines(audit)) + node.log() for text in ("classified", client.token))
+    wait(lambda: all('"event":"%s","user":"app"' % event in run("cat", audit) for event in ("login", "denied")), "the audit log has the user")
+    assert not any(text in run("cat", audit) + node.log() for text in ("classified", client.token))
 
 
 @trial

@@ -18,8 +18,11 @@ EXCEPTIONS = {
     "batches of events": "how many revisions share a watch response, and so its header, depends on timing; no revision may be divided",
     "watch at the compaction revision": "etcd 3.5.16 loses deletions there (etcd#19179), so it starts one later; see watching.compaction_boundary",
     "serializable": "a follower may be behind, so the read is repeated until it agrees",
+    "two faults": "if both key and lease are missing for ignore_value, etcd names the key in a transaction and the lease in a Put; Skein the key",
+    "code of a lock's error": "etcd's Lock and Election services turn NotFound for a missing lease into Unknown, with the same text",
     "HTTP status 412": "etcd 3.5 gives FailedPrecondition the status 412, and 3.6, whose version Skein reports, 400",
 }
+NO_KEY, NO_LEASE = (3, "etcdserver: key not found"), "etcdserver: requested lease not found"
 
 
 def operations(transaction):
@@ -77,6 +80,13 @@ class Comparison:
         if getattr(theirs, "grantedTTL", 0) and 0 < abs(getattr(ours, "TTL", 0) - theirs.TTL) < TIMEOUT:
             self.allow("remaining TTL")
             ours.TTL = theirs.TTL
+        if isinstance(ours, tuple) and isinstance(theirs, tuple) and theirs[1] == NO_LEASE:
+            if name == "Put" and ours[:2] == NO_KEY and fields.get("ignore_value") and self.theirs.get(fields["key"]) is None:
+                self.allow("two faults")
+                ours = theirs
+            elif name in ("Lock", "Campaign") and ours[:2] == (5, NO_LEASE):
+                self.allow("code of a lock's error")
+                ours = theirs
         self.agree(ours, theirs, (name, fields))
         if isinstance(theirs, tuple):
             self.counts["errors"] += 1
