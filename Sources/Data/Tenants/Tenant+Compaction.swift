@@ -13,7 +13,6 @@ extension Tenant {
         let start = Position(revision: compacted)
         reclaimFrom = min(reclaimFrom ?? start, start)
         compacted = wanted
-        oldestEvent = max(oldestEvent, wanted)
     }
 
     /// Frees what the changes up to `compacted` have superseded, and their tombstones. The changes at that very

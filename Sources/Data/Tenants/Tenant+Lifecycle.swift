@@ -15,7 +15,7 @@ extension Tenant {
     }
 
     private mutating func beginClearing() {
-        if revision > 1 { jump(to: revision + 1) }
+        if revision > 1 { jump(to: revision + 2) }
         hasNoSpace = false
         reclaimFrom = nil
         var steps = 16
@@ -35,10 +35,11 @@ extension Tenant {
         if !isClearing, phase == .dropping { phase = .absent }
     }
 
+    /// Clients watch from the revision of their list, so a watch may begin at `next`. It must therefore have no changes, and
+    /// be beyond the revision that current watchers wait for.
     private mutating func jump(to next: Int64) {
         revision = next
         markCompacted(next)
-        oldestEvent = next + 1
     }
 
     mutating func noteElection() {
@@ -112,11 +113,11 @@ extension Tenant {
         }
     }
 
-    /// Serves clients from the source's last revision on, unless this tenant has had a later one.
-    public mutating func endImport(_ id: Int64, at last: Int64, now: Int64) throws(TenantError) {
+    /// Serves clients from a revision after the source's last change on, unless this tenant has had a later one.
+    public mutating func endImport(_ id: Int64, at first: Int64, now: Int64) throws(TenantError) {
         if phase == .serving, id == importID { return }
         try checkImport(id)
-        jump(to: max(revision, last, history.changes[versionCount - 1]?.modified ?? 0))
+        jump(to: max(revision, first, (history.changes[versionCount - 1]?.modified ?? 0) + 1))
         reclaimFrom = Position(revision: 0)
         leases.restartedAt = now
         phase = .serving

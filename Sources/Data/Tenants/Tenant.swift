@@ -26,8 +26,8 @@ public struct Tenant {
     public internal(set) var term: Int64 = 1
     /// Reads below this revision fail. As in etcd, -1 at first.
     public internal(set) var compacted: Int64 = -1
-    /// Watches below this revision fail: `compacted`, or the next one if the changes that led there are unknown.
-    public internal(set) var oldestEvent: Int64 = 0
+    /// Watches below this revision fail.
+    public var oldestEvent: Int64 { max(0, compacted) }
     /// The limit of `bytes`.
     public internal(set) var quota = TenantLimits.defaultQuota
     /// The NOSPACE alarm, which refuses puts and grants.
@@ -134,7 +134,7 @@ public struct Tenant {
 
     func checkInvariants() {
         history.checkInvariants()
-        invariant(compacted <= revision && compacted <= oldestEvent, "a compaction of the future")
+        invariant(compacted <= revision, "a compaction of the future")
         invariant(phase != .absent || bytes == 0, "an absent tenant has contents")
         invariant(phase != .dropping || isClearing, "a deletion that never ends")
         guard phase == .serving else { return }

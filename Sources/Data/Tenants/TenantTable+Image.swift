@@ -185,7 +185,7 @@ extension Tenant {
     /// The head's plain numbers, in their order.
     private static var counters: [WritableKeyPath<Tenant, Int64>] {
         [
-            \.revision, \.term, \.compacted, \.oldestEvent, \.sequence, \.importID,
+            \.revision, \.term, \.compacted, \.sequence, \.importID,
             \.leases.electedAt, \.leases.restartedAt, \.retention.seconds,
             \.retention.sampledRevision,
         ]

@@ -101,10 +101,10 @@ def through_faults(site):
     importer.says("all equal")
     same((importer.process.wait(120), importer.process.output().count("starting over")), (0, 1), importer.process.output())
 
-    revision = theirs.revision()
+    revision = theirs.revision() + 1
     same((ours.revision(), state(ours)), (revision, state(source.grpc())))
     same(refusal(ours.get, "Kate", revision=revision - 1), COMPACTED)
-    watch = ours.watch("negative", start_revision=revision + 1)
+    watch = ours.watch("negative", start_revision=revision)
     ours.call("LeaseRevoke", ID=-5)
     same(watch.events(1)[0].kv.mod_revision, revision + 1)
 

@@ -233,7 +233,8 @@ final class EtcdImport {
         else {
             throw EtcdSource.HistoryLost(reason: "the two sides differ after the comparison")
         }
-        let served = try target.end(at: revision)
+        // A watch from the source's last revision could lack its deletions, so that one must count as compacted.
+        let served = try target.end(at: revision + 1)
         // This process, or the cluster, may have stalled since the last look.
         if let current = try? source.revision(), current != revision {
             throw ImportTarget.Refusal(
