@@ -113,14 +113,22 @@ extension Tenant {
     /// Measures reads and deletions on the state before the transaction, and adds what its own changes may cost them.
     private func validateRanges(in steps: [Step], _ work: inout Work) throws(TenantError) {
         var changes = 0
+        var deleted: [Range<Int>] = []
         for (at, step) in steps.enumerated() {
             switch step {
-            case .read(let read):
+            case .read(var read):
                 try check(revision: read.revision)
+                // Each deletion within its range lets a limited read reach one key further.
+                if read.revision == 0, !deleted.isEmpty, read.limit > 0, read.limit < keyCount {
+                    let ranks = history.live.ranks(in: read.range)
+                    for gone in deleted { read.limit += gone.clamped(to: ranks).count }
+                }
                 _ = page(of: read, after: changes, &work)
                 if read.revision == 0, read.limit > 0 { chargePuts(steps[..<at], to: read, &work) }
             case .delete(let range, let wantsPrevious):
-                history.live.visit(history.live.ranks(in: range)) {
+                let ranks = history.live.ranks(in: range)
+                deleted.append(ranks)
+                history.live.visit(ranks) {
                     changes += 1
                     work.charge($0, withValue: wantsPrevious)
                     return !work.isExceeded
