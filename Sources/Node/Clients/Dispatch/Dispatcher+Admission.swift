@@ -85,9 +85,11 @@ extension Dispatcher {
         let specs =
             spec.id == Self.execID
             ? (session.transaction?.tableIDs ?? []).map { CommandTable.all[Int($0)] } : [spec]
+        // Leases go on expiring, and their renewals change no key.
         if pause.isActive, !session.migration.isReplica,
             pause.holdsAll
-                || specs.contains(where: { $0.hasEffect && !$0.flags.contains(.readonly) })
+                || spec.id != Etcd.renewID
+                    && specs.contains(where: { $0.hasEffect && !$0.flags.contains(.readonly) })
         {
             session.input.isPostponed = true
             return .wait

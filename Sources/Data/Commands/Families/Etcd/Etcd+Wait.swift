@@ -3,6 +3,8 @@ public import RESP
 extension Etcd {
     /// The id of `SKEIN.ETCD WAIT` in the command table.
     public static let waitID = subcommand("wait").id
+    /// The same for `RENEW`.
+    public static let renewID = subcommand("renew").id
 
     static let waitMilliseconds: ClosedRange<Int64> = 0...3_600_000
 
