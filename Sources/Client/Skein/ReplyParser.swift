@@ -14,11 +14,11 @@ package struct ReplyParser {
     package struct Malformed: Error { var what: String }
 
     private var open: [Open] = []
-    private static let depthMax = 128
+    private let depthMax: Int
     /// Whether the reply that `next` has returned last is a push, which belongs to no command.
     private(set) var isPush = false
 
-    package init() {}
+    package init(depthMax: Int = 128) { self.depthMax = depthMax }
 
     /// Returns the next reply; nil if its rest has not arrived.
     package mutating func next(_ input: inout ByteBuffer) throws(Malformed) -> Reply? {
@@ -94,7 +94,7 @@ package struct ReplyParser {
                 if count < 0 { return .null }
                 let isMap = kind == UInt8(ascii: "%")
                 if count == 0 { return isMap ? .map([]) : .array([]) }
-                guard open.count < Self.depthMax else {
+                guard open.count < depthMax else {
                     throw Malformed(what: "a reply nested too deeply")
                 }
                 open.append(Open(isMap: isMap, missing: Int(count) * (isMap ? 2 : 1)))

@@ -28,7 +28,8 @@ final class NodeConnection: ChannelInboundHandler, Flushable {
     private var context: ChannelHandlerContext?
     private var outstanding = CircularBuffer<Outstanding>()
     private var input = ByteBuffer(), output = ByteBuffer()
-    private var parser = ReplyParser()
+    /// Each nested transaction takes two levels, and the arrays around and within them a few more.
+    private var parser = ReplyParser(depthMax: 2 * Limits.operationsMax + 8)
     private var isScheduled = false
 
     init(_ node: Node, preamble: [NodeCommand]) {
