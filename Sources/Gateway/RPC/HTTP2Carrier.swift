@@ -34,6 +34,8 @@ final class HTTP2Carrier: ChannelInboundHandler, Carrier, Flushable {
     private var isScheduled = false
     /// What the peer may still send on the connection.
     private var window = 65_535
+    /// Since the last `expire`. See `Limits.settingsWorkMax`.
+    private var settingsWork = 0
 
     init(_ listener: Listener, _ peer: Peer) {
         self.listener = listener
@@ -90,6 +92,9 @@ final class HTTP2Carrier: ChannelInboundHandler, Carrier, Flushable {
             call.unacknowledgedBytes +=
                 bytes.readableBytes + (body.paddingBytes.map { $0 + 1 } ?? 0)
             call.received(bytes, isLast: body.endStream)
+        case .settings(.settings(let settings)):
+            settingsWork += settings.count * calls.count
+            if settingsWork > Limits.settingsWorkMax { context.close(promise: nil) }
         default: break
         }
     }
@@ -121,6 +126,7 @@ final class HTTP2Carrier: ChannelInboundHandler, Carrier, Flushable {
     }
 
     func expire(now: NIODeadline) {
+        settingsWork = 0
         for call in calls.values.filter({ $0.expire(now: now) }) {
             calls.removeValue(forKey: call.stream)?.close()
             write(.rstStream(.internalError), call.stream)

@@ -7,6 +7,9 @@ enum Limits {
     static let handshakeTimeout = TimeAmount.seconds(10)
     /// The calls on one HTTP/2 connection. Clients hold further ones back.
     static let streamsMax = 8192
+    /// A setting may change the window of every stream. A connection is closed if its settings times its streams exceed this
+    /// between two calls of `Server.expire`.
+    static let settingsWorkMax = 16 * streamsMax
     /// Calls without a login. A further one ends the oldest.
     static let untrustedCallsMax = 4096
 

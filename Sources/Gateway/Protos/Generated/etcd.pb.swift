@@ -2254,9 +2254,8 @@ nonisolated extension RequestOp: SwiftProtobuf.Message, SwiftProtobuf._MessageIm
       case 1: try {
         var v: RangeRequest?
         var hadOneofValue = false
-        if let current = self.request {
+        if self.request != nil {
           hadOneofValue = true
-          if case .requestRange(let m) = current {v = m}
         }
         try decoder.decodeSingularMessageField(value: &v)
         if let v = v {
@@ -2267,9 +2266,8 @@ nonisolated extension RequestOp: SwiftProtobuf.Message, SwiftProtobuf._MessageIm
       case 2: try {
         var v: PutRequest?
         var hadOneofValue = false
-        if let current = self.request {
+        if self.request != nil {
           hadOneofValue = true
-          if case .requestPut(let m) = current {v = m}
         }
         try decoder.decodeSingularMessageField(value: &v)
         if let v = v {
@@ -2280,9 +2278,8 @@ nonisolated extension RequestOp: SwiftProtobuf.Message, SwiftProtobuf._MessageIm
       case 3: try {
         var v: DeleteRangeRequest?
         var hadOneofValue = false
-        if let current = self.request {
+        if self.request != nil {
           hadOneofValue = true
-          if case .requestDeleteRange(let m) = current {v = m}
         }
         try decoder.decodeSingularMessageField(value: &v)
         if let v = v {
@@ -2293,9 +2290,8 @@ nonisolated extension RequestOp: SwiftProtobuf.Message, SwiftProtobuf._MessageIm
       case 4: try {
         var v: TxnRequest?
         var hadOneofValue = false
-        if let current = self.request {
+        if self.request != nil {
           hadOneofValue = true
-          if case .requestTxn(let m) = current {v = m}
         }
         try decoder.decodeSingularMessageField(value: &v)
         if let v = v {
@@ -2355,9 +2351,8 @@ nonisolated extension ResponseOp: SwiftProtobuf.Message, SwiftProtobuf._MessageI
       case 1: try {
         var v: RangeResponse?
         var hadOneofValue = false
-        if let current = self.response {
+        if self.response != nil {
           hadOneofValue = true
-          if case .responseRange(let m) = current {v = m}
         }
         try decoder.decodeSingularMessageField(value: &v)
         if let v = v {
@@ -2368,9 +2363,8 @@ nonisolated extension ResponseOp: SwiftProtobuf.Message, SwiftProtobuf._MessageI
       case 2: try {
         var v: PutResponse?
         var hadOneofValue = false
-        if let current = self.response {
+        if self.response != nil {
           hadOneofValue = true
-          if case .responsePut(let m) = current {v = m}
         }
         try decoder.decodeSingularMessageField(value: &v)
         if let v = v {
@@ -2381,9 +2375,8 @@ nonisolated extension ResponseOp: SwiftProtobuf.Message, SwiftProtobuf._MessageI
       case 3: try {
         var v: DeleteRangeResponse?
         var hadOneofValue = false
-        if let current = self.response {
+        if self.response != nil {
           hadOneofValue = true
-          if case .responseDeleteRange(let m) = current {v = m}
         }
         try decoder.decodeSingularMessageField(value: &v)
         if let v = v {
@@ -2394,9 +2387,8 @@ nonisolated extension ResponseOp: SwiftProtobuf.Message, SwiftProtobuf._MessageI
       case 4: try {
         var v: TxnResponse?
         var hadOneofValue = false
-        if let current = self.response {
+        if self.response != nil {
           hadOneofValue = true
-          if case .responseTxn(let m) = current {v = m}
         }
         try decoder.decodeSingularMessageField(value: &v)
         if let v = v {
@@ -2575,9 +2567,8 @@ nonisolated extension WatchRequest: SwiftProtobuf.Message, SwiftProtobuf._Messag
       case 1: try {
         var v: WatchCreateRequest?
         var hadOneofValue = false
-        if let current = self.request {
+        if self.request != nil {
           hadOneofValue = true
-          if case .createRequest(let m) = current {v = m}
         }
         try decoder.decodeSingularMessageField(value: &v)
         if let v = v {
@@ -2588,9 +2579,8 @@ nonisolated extension WatchRequest: SwiftProtobuf.Message, SwiftProtobuf._Messag
       case 2: try {
         var v: WatchCancelRequest?
         var hadOneofValue = false
-        if let current = self.request {
+        if self.request != nil {
           hadOneofValue = true
-          if case .cancelRequest(let m) = current {v = m}
         }
         try decoder.decodeSingularMessageField(value: &v)
         if let v = v {
@@ -2601,9 +2591,8 @@ nonisolated extension WatchRequest: SwiftProtobuf.Message, SwiftProtobuf._Messag
       case 3: try {
         var v: EmptyRequest?
         var hadOneofValue = false
-        if let current = self.request {
+        if self.request != nil {
           hadOneofValue = true
-          if case .progressRequest(let m) = current {v = m}
         }
         try decoder.decodeSingularMessageField(value: &v)
         if let v = v {
