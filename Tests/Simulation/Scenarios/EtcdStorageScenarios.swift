@@ -243,8 +243,12 @@ extension Scenario {
             let allowed = revision(ago: .seconds(12))...revision(ago: .seconds(10))
             try stage.expect(allowed ~= compacted, "compacted to \(compacted), not \(allowed)")
         }
-        try awaitAllQuiescent(stage)
         stage.pass(.seconds(11))
+        try stage.unchecked(.run(.put("a", "last")))
+        let due = stage.simulation.now + .milliseconds(10_200)
+        try awaitAllQuiescent(stage)
+        try stage.require(stage.simulation.now + .seconds(1) < due, "the group quiesced too late")
+        stage.pass(due - stage.simulation.now)
         try stage.expect(try stage.status("versions", of: tenant) == 1, "old versions are left")
     }
 }

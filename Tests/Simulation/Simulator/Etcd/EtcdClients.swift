@@ -85,9 +85,11 @@ struct EtcdClients {
     private mutating func watch(_ random: inout SeededGenerator) -> EtcdWatch {
         // The last watcher is slow, so that compaction overtakes it.
         let watcher = random.pick([0, 0, 0, 0, 1, 1, 2])
+        let key = random.pick(Self.keys)
+        let range = EtcdRange(key, random.pick(["", key + "0", "\0"]))
         let fresh = EtcdWatch(
             cursor: EtcdCursor(revision: revision(&random)),
-            ranges: random.pick([[], [range(&random)], [EtcdRange("a", "b"), EtcdRange("c")]]),
+            ranges: random.pick([[], [range], [EtcdRange("a", "b"), EtcdRange("c")]]),
             wantsPrevious: random.happens(0.6))
         var watch = random.happens(0.1) ? fresh : watchers[watcher] ?? fresh
         watch.waitMilliseconds = random.pick([nil, 1, 20, 200])

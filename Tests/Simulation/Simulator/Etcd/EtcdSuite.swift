@@ -47,6 +47,7 @@ public struct EtcdSuite {
         // Replicas move when one of the nodes is drained.
         (options.nodes, options.replicationFactor) = (4, 3)
         options.workloads = [.etcd]
+        options.clients = 3
         options.safety = .seconds(9)
         options.requestTimeout = random.pick([.milliseconds(400), .seconds(1)])
         options.readLease = random.happens(0.6)
@@ -54,9 +55,9 @@ public struct EtcdSuite {
         options.clockRatePPM = 200
         options.network.delay = .microseconds(100) ... .milliseconds(random.pick([1, 10]))
         options.client.pipelineMax = 6
-        options.client.think = .milliseconds(0) ... .milliseconds(300)
+        options.client.think = .milliseconds(0) ... .milliseconds(350)
         options.client.timeout = .seconds(2)
-        options.client.hangUpChance = 0.2
+        options.client.hangUpChance = 0.4
         options.client.moveChance = 0.2
         options.largeChance = random.pick([0, 0, 0.01])
         options.segmentBytes = 16 << 10
