@@ -11,15 +11,6 @@ final class HTTP2Carrier: ChannelInboundHandler, Carrier, Flushable {
     typealias InboundIn = HTTP2Frame
     typealias OutboundOut = HTTP2Frame
 
-    /// SwiftNIO reports the errors of streams and of the connection alike. Only the latter follow a GOAWAY.
-    private final class GoAwayDetector: NIOHTTP2FrameDelegate {
-        var hasSeenOne = false
-
-        func wroteFrame(_ frame: HTTP2Frame) {
-            if case .goAway = frame.payload { hasSeenOne = true }
-        }
-    }
-
     private static let grpcHead: HPACKHeaders = [
         ":status": "200", "content-type": "application/grpc",
     ]
@@ -27,7 +18,7 @@ final class HTTP2Carrier: ChannelInboundHandler, Carrier, Flushable {
 
     private let listener: Listener
     private let peer: Peer
-    private let goAways = GoAwayDetector()
+    private let coalescer: WriteCoalescer
     private var context: ChannelHandlerContext?
     private var calls: [Int32: Call] = [:]
     private var scheduled = CircularBuffer<Call>()
@@ -40,6 +31,7 @@ final class HTTP2Carrier: ChannelInboundHandler, Carrier, Flushable {
     init(_ listener: Listener, _ peer: Peer) {
         self.listener = listener
         self.peer = peer
+        coalescer = WriteCoalescer(listener.server.flusher)
     }
 
     func install(in pipeline: ChannelPipeline.SynchronousOperations) throws {
@@ -49,6 +41,9 @@ final class HTTP2Carrier: ChannelInboundHandler, Carrier, Flushable {
             HTTP2Setting(parameter: .maxHeaderListSize, value: Limits.headBytesMax),
             HTTP2Setting(parameter: .initialWindowSize, value: Limits.streamWindow),
         ]
+        // These checks protect proxies, and would take a tenth of a call's time. No header is passed on from here.
+        connection.headerBlockValidation = .disabled
+        connection.contentLengthValidation = .disabled
         connection.maximumBufferedControlFrames = 3 * Limits.streamsMax
         connection.maximumRecentlyResetStreams = 256
         // The defaults allow 200 of each in 30 seconds. But gRPC pings once per round trip to measure the bandwidth, and a client
@@ -59,9 +54,9 @@ final class HTTP2Carrier: ChannelInboundHandler, Carrier, Flushable {
         streams.streamResetFrameRateLimit.maximumCount = 2 * Limits.streamsMax
         streams.streamResetFrameRateLimit.windowLength = .milliseconds(250)
         let frames = NIOHTTP2Handler(
-            mode: .server, frameDelegate: goAways, connectionConfiguration: connection,
+            mode: .server, frameDelegate: coalescer, connectionConfiguration: connection,
             streamConfiguration: streams)
-        try pipeline.addHandlers(WriteCoalescer(listener.server.flusher), frames, self)
+        try pipeline.addHandlers(coalescer, frames, self)
     }
 
     func handlerAdded(context: ChannelHandlerContext) {
@@ -75,7 +70,8 @@ final class HTTP2Carrier: ChannelInboundHandler, Carrier, Flushable {
     }
 
     func errorCaught(context: ChannelHandlerContext, error: any Error) {
-        if goAways.hasSeenOne { context.close(promise: nil) }
+        // SwiftNIO reports the errors of streams and of the connection alike. Only the latter follow a GOAWAY.
+        if coalescer.hasSentGoAway { context.close(promise: nil) }
     }
 
     // MARK: Input

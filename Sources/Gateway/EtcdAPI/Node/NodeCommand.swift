@@ -38,21 +38,39 @@ struct NodeCommand {
 
     private mutating func add(raw word: UnsafeRawBufferPointer) {
         count += 1
-        words.writeLine("$", word.count)
-        words.writeBytes(word)
-        words.writeStaticString("\r\n")
+        words.write("$", word.count, word)
     }
 
     func encode(into output: inout ByteBuffer) {
-        output.writeLine("*", count)
+        output.write("*", count)
         output.writeImmutableBuffer(words)
     }
 }
 
 extension ByteBuffer {
-    fileprivate mutating func writeLine(_ kind: StaticString, _ number: Int) {
-        writeStaticString(kind)
-        writeString(String(number))
-        writeStaticString("\r\n")
+    /// Writes a RESP header, and then the word, if any. In one piece, because each write checks the buffer's owner and capacity.
+    fileprivate mutating func write(
+        _ kind: Unicode.Scalar, _ count: Int, _ word: UnsafeRawBufferPointer? = nil
+    ) {
+        writeWithUnsafeMutableBytes(minimumWritableBytes: 24 + (word?.count ?? 0)) { space in
+            var length = 0
+            func put(_ byte: UInt8) { space[exchange(&length, with: length + 1)] = byte }
+            func endLine() {
+                put(UInt8(ascii: "\r"))
+                put(UInt8(ascii: "\n"))
+            }
+            func put(digitsOf number: Int) {
+                if number >= 10 { put(digitsOf: number / 10) }
+                put(UInt8(ascii: "0") + UInt8(number % 10))
+            }
+            put(UInt8(ascii: kind))
+            put(digitsOf: count)
+            endLine()
+            guard let word else { return length }
+            UnsafeMutableRawBufferPointer(rebasing: space[length...]).copyMemory(from: word)
+            length += word.count
+            endLine()
+            return length
+        }
     }
 }

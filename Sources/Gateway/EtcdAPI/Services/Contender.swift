@@ -9,17 +9,21 @@ internal import SwiftProtobuf
 /// Its key is `name/<lease in hexadecimal>`, and the oldest key under `name/` wins. etcd's Go clients do the same by themselves,
 /// so both kinds of contender can share a queue.
 final class Contender {
+    /// The headers are those of its arrival in the queue, and of the read that has found it in front.
+    typealias Victory = (place: LeaderKey, arrived: ResponseHeader, confirmed: ResponseHeader)
+
     /// For a request without a lease.
     private static let defaultLeaseSeconds = 60
 
     private let context: Context
-    private let won: (ResponseHeader, LeaderKey) -> Void
+    private let won: (Victory) -> Void
     private let observer: KeyObserver
     private var place = LeaderKey()
+    private var arrived = ResponseHeader()
     /// A repeated call by the holder must not give the lock away when it is canceled.
     private var mayWithdraw = false
 
-    init(_ context: Context, won: @escaping (ResponseHeader, LeaderKey) -> Void) {
+    init(_ context: Context, won: @escaping (Victory) -> Void) {
         self.context = context
         self.won = won
         observer = KeyObserver(context)
@@ -55,7 +59,10 @@ final class Contender {
             let outcome = result.mapError {
                 $0 == .leaseNotFound ? Status(.unknown, $0.message) : $0
             }
-            context.resume(with: outcome) { _, _ in try check(value: value) }
+            context.resume(with: outcome) { header, _ in
+                arrived = header
+                try check(value: value)
+            }
         }
     }
 
@@ -71,7 +78,7 @@ final class Contender {
             else { throw Status(.unknown, "mutex: session is expired") }
             guard place.rev != 0 else { return try adopt(pair, value: value) }
             guard let predecessor = result.responses[1].responseRange.kvs.first else {
-                return won(result.header, place)
+                return won((place, arrived, result.header))
             }
             mayWithdraw = true
             let deletions = [predecessor.key, place.key].map { key in

@@ -6,8 +6,9 @@ internal import SwiftProtobuf
 /// The Lock service.
 enum Locks {
     static func lock(_ request: ContendRequest, _ context: Context) throws {
-        try Contender(context) { header, place in
-            context.call.reply(LockResponse.with { ($0.header, $0.key) = (header, place.key) })
+        try Contender(context) { won in
+            context.call.reply(
+                LockResponse.with { ($0.header, $0.key) = (won.confirmed, won.place.key) })
         }.contend(for: request.name, lease: request.lease, value: nil)
     }
 
@@ -23,8 +24,9 @@ enum Elections {
     private static let missingLeader = Status(.unknown, #""leader" field must be provided"#)
 
     static func campaign(_ request: ContendRequest, _ context: Context) throws {
-        try Contender(context) { header, place in
-            context.call.reply(CampaignResponse.with { ($0.header, $0.leader) = (header, place) })
+        try Contender(context) { won in
+            context.call.reply(
+                CampaignResponse.with { ($0.header, $0.leader) = (won.arrived, won.place) })
         }.contend(for: request.name, lease: request.lease, value: request.value)
     }
 
