@@ -41,7 +41,7 @@ def ports(site):
     os.rename(second.file, second.file + ".kept")
     os.mkdir(second.file)
     output = etcd(first, "create", "b", "--etcd-port", base + 3, code=1)
-    assert "n1: 127.0.0.1:%d" % (base + 3) in output and "n2 is changed only until it restarts" in output and "n3 is not changed" in output, output
+    assert "n1: 127.0.0.1:%d" % (base + 3) in output and "n2 is changed only until it restarts" in output and "n3 has not confirmed" in output, output
     os.rmdir(second.file)
     os.rename(second.file + ".kept", second.file)
     third.start(keep_file=True).ready().serves_etcd(base + 2)
@@ -62,6 +62,7 @@ def deletion(site):
     node, = site.cluster(1)
     client = node.grpc()
     client.put("k")
+    assert "no tenant other" in etcd(node, "delete", "other", code=1)
     assert "Say --yes" in etcd(node, "delete", "default", code=1)
     for reply, writes, result in (b"n", False, "nothing was deleted"), (b"y", True, "has changed meanwhile"), (b"y", False, "deleted default"):
         same(client.get("k"), b"")
@@ -126,6 +127,10 @@ def restore(site):
         same(copy.contents(), {})
     assert "leases already" in attempt("default", saved, 1)
 
+    etcd(node, "set", "copy", "--quota", "100kb")
+    assert "exceeds the tenant's quota" in attempt("copy", saved, 1)
+    same(refusal(copy.get, "Kate")[0], 14, "a read after an incomplete restore")
+    etcd(node, "set", "copy", "--quota", "1gb")
     begun = int(time.time()) * 10**6
     attempt("copy", saved, 0)
     same(state(copy), state(original))

@@ -34,8 +34,17 @@ public struct TenantSettings: Sendable {
 /// `changed` and `persisted`, and otherwise the `error`.
 extension ClusterAdmin {
     /// A linearizable read.
-    public func tenant(_ name: String) async throws -> TenantStatus {
+    private func tenant(_ name: String) async throws -> TenantStatus {
         try TenantStatus(try await link.call(["SKEIN.ETCD", "STATUS", name]))
+    }
+
+    /// The status of a tenant. Throws unless it exists or has a port.
+    public func knownTenant(_ name: String) async throws -> TenantStatus {
+        let found = try await tenant(name)
+        if !found.exists, try await !status().tenants.contains(where: { $0.name == name }) {
+            throw AdminError(.notFound, "there is no tenant \(name)")
+        }
+        return found
     }
 
     /// The etcd tenants that exist or have a port, and in which the user may use some key.
@@ -64,7 +73,7 @@ extension ClusterAdmin {
 
     /// Changes a tenant that exists or has a port.
     public func changeTenant(_ name: String, _ settings: TenantSettings) async throws -> JSON {
-        if try await !tenant(name).exists { try await requireReported(name) }
+        _ = try await knownTenant(name)
         return try await configure(name, settings, creates: false)
     }
 
@@ -75,8 +84,6 @@ extension ClusterAdmin {
         if seen.exists {
             // Before the ports close, so that a refusal does not interrupt the clients.
             try await drop(name, at: seen.revision)
-        } else {
-            try await requireReported(name)
         }
         let results = try await apply(plan)
         let isRecreated = (try? await tenant(name).exists) == true
@@ -95,12 +102,6 @@ extension ClusterAdmin {
                 .refused,
                 "nothing was deleted: \(name) has changed meanwhile. Stop its clients, or close its ports with skein etcd set \(name) --etcd-port 0"
             )
-        }
-    }
-
-    private func requireReported(_ name: String) async throws {
-        guard try await status().tenants.contains(where: { $0.name == name }) else {
-            throw AdminError(.notFound, "there is no tenant \(name)")
         }
     }
 

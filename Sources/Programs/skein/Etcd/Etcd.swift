@@ -145,7 +145,7 @@ struct Etcd: ParsableCommand {
         var yes = false
 
         func run() throws {
-            let seen = try member.administer { try await $0.tenant(name) }
+            let seen = try member.administer { try await $0.knownTenant(name) }
             if !yes { try confirm("\(name) has \(seen.keys) keys and \(seen.leases) leases") }
             let report = try member.administer { try await $0.deleteTenant(name, seen: seen) }
             let isRecreated = report["recreated"].plain == "true"
@@ -236,12 +236,12 @@ struct Etcd: ParsableCommand {
             let (state, remedy) =
                 failure["changed"].plain == "true"
                 ? (
-                    "changed only until it restarts",
+                    "is changed only until it restarts",
                     "Make the same change in its configuration by hand"
                 )
-                : ("not changed", "When that is resolved, run \(retry)")
+                : ("has not confirmed the change", "When that is resolved, run \(retry)")
             complain(
-                "skein: \(failure["node"].plain) is \(state): \(failure["error"].plain). \(remedy)")
+                "skein: \(failure["node"].plain) \(state): \(failure["error"].plain). \(remedy)")
         }
         if !failures.isEmpty { throw ExitCode(1) }
     }

@@ -29,8 +29,9 @@ final class EtcdImport {
     /// Whether it also has a part of the next revision.
     private var isInsideRevision = false
     private var wantsCutOver: Bool
-    /// When the source first failed, and how often the import has started over, since both sides were last in sync.
+    /// When the source's present outage began.
     private var failingSince: Int64?
+    /// Since both sides were last in sync.
     private var restarts = 0
     private var progress = ProgressLine()
 
@@ -110,6 +111,7 @@ final class EtcdImport {
         let current = try source.revision()
         let count = try reconcile(at: current)
         revision = current
+        failingSince = nil
         isInsideRevision = false
         tell("loaded \(count) keys at revision \(current) in \(seconds(since: begun)) s")
     }

@@ -99,8 +99,10 @@ struct Import: ParsableCommand {
 
     func validate() throws {
         guard !isEtcd else { return try validateForEtcd() }
-        guard tenant == nil else {
-            throw ValidationError("--tenant needs a URL that begins with etcd:// or etcds://.")
+        guard tenant == nil, !(isLive && source.hasSuffix(":2379") && source.hasPrefix("http"))
+        else {
+            throw ValidationError(
+                "To fill an etcd tenant, the URL must begin with etcd:// or etcds://.")
         }
         try checkFileOrRedisURL(source)
         if merge, flush || isLive {
