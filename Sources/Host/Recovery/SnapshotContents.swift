@@ -23,8 +23,10 @@ public struct SnapshotContents: ~Copyable {
     /// Gets the keys before they are dropped.
     public var export: RDBExport? { didSet { loader.passValues(to: export?.converter) } }
 
-    /// Keys read so far, in all databases.
-    public var keys: Int { loader.keysLoaded }
+    /// Keys read so far, in all databases and etcd tenants.
+    public var keys: Int {
+        state.context.keyspace[TenantTable.self].all.reduce(loader.keysLoaded) { $0 + $1.keyCount }
+    }
     /// The last of the group's slots, once all is read; nil for the system group.
     public var lastSlot: UInt16? { state.slots?.last.raw }
     /// The log time of the state, in milliseconds since 1970; 0 if no entry had a time yet.

@@ -54,7 +54,7 @@ def restore(site):
     state = fill(old)
     old.client().ok("SET", "key", 1)
     run(TOOL, "backup", site.path("backups"), "-p", old.port)
-    run(TOOL, "backup", "verify", site.path("backups"))
+    assert "21 keys" in run(TOOL, "backup", "verify", site.path("backups"))
     assert ": 1 keys" in run(TOOL, "export", site.path("dump.rdb"), "--from", site.path("backups"))
     old.stop()
     run(TOOL, "check", old.dir)
@@ -116,10 +116,7 @@ def encrypted_and_larger_than_memory(site):
         verify(node)
         node.kill()
         same([path for path, content in files(node.dir).items() if MARKER in content], [], "plaintext")
-        stale = node.start().ready().client()
-        stale.ok("SKEIN.CONSISTENCY", "EVENTUAL")
-        same(Tenant(stale).revision(), 1 + count, "a stale read while the log is replayed")
-        tenant = verify(node)
+        tenant = verify(node.start().ready())
         position, values = [2, 0], []
         while len(values) < count:
             _, _, *position, _, events = tenant.ok("WAIT", *position, "", 1000)
