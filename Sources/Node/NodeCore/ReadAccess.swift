@@ -27,6 +27,11 @@ public struct ReadAccess: ~Copyable {
         replicas[group].isFresh(after: time, renewal: renewal, moment)
     }
 
+    /// Whether the replica has caught up with its own log since the start.
+    public mutating func hasReplayed(_ group: GroupID, _ moment: Moment) -> Bool {
+        replicas[group].hasReplayed(moment)
+    }
+
     /// Executes a read on the replica's state as it is.
     public mutating func readStale(
         in group: GroupID, _ request: Request, _ spec: CommandSpec, flags: LoggedCommand.Flags,

@@ -145,6 +145,28 @@ def waiting(site):
     return "the last of four nodes replies %.1f ms after the write" % (1000 * median)
 
 
+@trial
+def stale_reads_without_a_majority(site):
+    """They are served, but never from a state older than the node's last start."""
+    first, second, third = start(site, 3)
+    revision = Tenant(first.client()).put("k", "v")
+    wait(lambda: "revision=2," in info(first.port, "etcd").get("etcd_tenant_default", ""), "n1 has the write")
+
+    def read():
+        client = wait(first.client, "n1 listens")
+        client.ok("CONFIG", "SET", "request-timeout", 1000)
+        client.ok("SKEIN.CONSISTENCY", "EVENTUAL")
+        return Tenant(client)("STATUS")
+
+    second.kill()
+    third.kill()
+    same(read()[0], revision)
+    first.kill()
+    first.start()
+    second.start()
+    same(wait(lambda: isinstance(reply := read(), list) and reply, "n1 serves")[0], revision)
+
+
 def proxy(node, *words, client=None):
     """Sends SKEIN.PROXY as the node's front end would."""
     with open("/proc/%d/environ" % node.pids()[1]) as file:

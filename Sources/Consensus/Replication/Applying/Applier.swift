@@ -24,9 +24,14 @@ public struct Applier: ~Copyable {
     private var fetched: SharedBytes?
     /// The flushes up to this entry were reported, or were in the log at the start.
     private var reportedFlushes: LogIndex
+    /// The last entry of the log at the start.
+    let replayEnd: LogIndex
     private var scratch = ByteBuffer()
 
-    init(lastIndex: LogIndex) { reportedFlushes = lastIndex }
+    init(lastIndex: LogIndex) {
+        reportedFlushes = lastIndex
+        replayEnd = lastIndex
+    }
 
     /// Whether the node must act on the newest applied entry before the next one.
     private static func isPaused(_ state: borrowing ReplicatedState, _ delivery: borrowing Delivery)

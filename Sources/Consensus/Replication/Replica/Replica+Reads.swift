@@ -192,6 +192,13 @@ extension Replica {
         return hasState && proven.map { $0 > moment } ?? false
     }
 
+    /// Whether the state is at least as new as any that this node has shown before its start.
+    public mutating func hasReplayed(_ now: Moment) -> Bool {
+        // A new leader may have cut off the end of the old log.
+        let ever = Instant(nanoseconds: .min)
+        return state.applied >= applier.replayEnd || isFresh(after: ever, renewal: ever, now)
+    }
+
     /// Whether a cross-group transaction has had a write lock on one of the read's keys for at least `age`. It may have been
     /// committed that long ago, and be visible in other groups.
     public func isLocked(

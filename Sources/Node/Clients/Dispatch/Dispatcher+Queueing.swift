@@ -103,10 +103,7 @@ extension Dispatcher {
             return nil
         }
         // While a replica replays its log, a tenant's revision is older than before the start, and not yet raised by a restore.
-        let start = Instant(nanoseconds: .min)
-        if spec.isEtcd, !reads.isFresh(group, after: start, renewal: start, context.moment) {
-            return nil
-        }
+        if spec.isEtcd, !reads.hasReplayed(group, context.moment) { return nil }
         if case .bounded(let bound) = session.consistency.level,
             reads.replicas[group].isLocked(reading: request, spec, since: bound, context.moment)
         {
