@@ -18,6 +18,7 @@ EXCEPTIONS = {
     "batches of events": "how many revisions share a watch response, and so its header, depends on timing; no revision may be divided",
     "watch at the compaction revision": "etcd 3.5.16 loses deletions there (etcd#19179), so it starts one later; see watching.compaction_boundary",
     "serializable": "a follower may be behind, so the read is repeated until it agrees",
+    "keeping a deleted value": "etcd crashes on ignore_value or ignore_lease after an unbounded delete of that key in the same transaction",
     "two faults": "if both key and lease are missing for ignore_value, etcd names the key in a transaction and the lease in a Put; Skein the key",
     "code of a lock's error": "etcd's Lock and Election services turn NotFound for a missing lease into Unknown, with the same text",
     "HTTP status 412": "etcd 3.5 gives FailedPrecondition the status 412, and 3.6, whose version Skein reports, 400",
@@ -150,7 +151,13 @@ class Comparison:
             stream.close()
 
     def avoid_exceptions(self, name, fields):
+        deleted_from = []
         for kind, each in operations(fields) if name == "Txn" else [(name, fields)]:
+            if kind == "request_delete_range" and each.get("range_end") == b"\0":
+                deleted_from.append(each["key"])
+            if each.keys() & {"ignore_value", "ignore_lease"} and any(key <= each["key"] for key in deleted_from):
+                self.allow("keeping a deleted value")
+                each.update(ignore_value=False, ignore_lease=False)
             if each.get("sort_target") and each.get("range_end"):
                 self.allow("ties in sorting")
                 each["key"], each["range_end"] = self.random.choice([(b"\0", b"k"), (b"k0", b"k8"), (b"k2", b"\0")])
