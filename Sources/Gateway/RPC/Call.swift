@@ -171,7 +171,7 @@ public final class Call {
     public func send<Response: Message>(_ type: Response.Type, encoded parts: [[UInt8]]) {
         attempt {
             guard head.isGRPC else {
-                return send(try Response(serializedBytes: Array(parts.joined())))
+                return send(try Response(serializedBytes: parts.flatMap { $0 }))
             }
             let length = parts.reduce(0) { $0 + $1.count }
             try count(unsent: 5 + length)

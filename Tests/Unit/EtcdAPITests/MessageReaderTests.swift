@@ -30,13 +30,14 @@ import Testing
             ])
     }
 
-    @Test(arguments: [
-        ("\0\u{1}\0\0\0", true), ("\u{1}\0\0\0\u{1}", true), ("]", false),
-        ("{" + String(repeating: "[", count: 500), false),
-        ("{" + String(repeating: " ", count: 2000), false),
-    ])
-    func `refuses a message before its end`(text: String, isGRPC: Bool) {
-        #expect(throws: Status.self) { try messages(in: text, isGRPC: isGRPC) }
+    @Test func `refuses a message before its end`() {
+        for text in ["\0\u{1}\0\0\0", "\u{1}\0\0\0\u{1}"] {
+            #expect(throws: Status.self) { try messages(in: text, isGRPC: true) }
+        }
+        let (deep, long) = (String(repeating: "[", count: 500), String(repeating: " ", count: 2000))
+        for text in ["]", "{" + deep, "{" + long] {
+            #expect(throws: Status.self) { try messages(in: text, isGRPC: false) }
+        }
     }
 
     @Test func `a timeout cannot overflow`() {

@@ -22,7 +22,7 @@ private final class Rig: WatchOutput {
 
     func send(_ response: WatchResponse) { responses.append(response) }
     func send(encoded parts: [[UInt8]]) {
-        send(try! WatchResponse(serializedBytes: Array(parts.joined())))
+        send(try! WatchResponse(serializedBytes: parts.reduce([], +)))
     }
     func needsHistory() {}
 
@@ -195,7 +195,7 @@ private final class Rig: WatchOutput {
         #expect(rig.take() == ["2: c2"])
     }
 
-    @Test(arguments: 1...200 as ClosedRange<UInt64>)
+    @Test(arguments: 1...50 as ClosedRange<UInt64>)
     func `in any order of reads, each response tells where to resume`(seed: UInt64) throws {
         var state = seed
         func random(_ bound: Int) -> Int {

@@ -39,7 +39,7 @@ final class Subscription: WatchOutput, Flushable {
 
     func send(encoded parts: [[UInt8]]) {
         guard observer != nil else { return context.call.send(WatchResponse.self, encoded: parts) }
-        context.call.attempt { send(try WatchResponse(serializedBytes: Array(parts.joined()))) }
+        context.call.attempt { send(try WatchResponse(serializedBytes: parts.flatMap { $0 })) }
     }
 
     /// Waits for the end of the turn, because watchers tend to fall behind together.
