@@ -172,7 +172,7 @@ def requests(site):
     before = sum(map(nodes.resident, pids))
     for is_logged_in in False, True:
         # In rounds, because tokens expire, and because a request may raise the alarm that blocks writes.
-        for _ in range(site.size(1, 50)):
+        for _ in range(site.size(1, 60)):
             user.login("app", "app").call("Alarm", action="DEACTIVATE", alarm="NOSPACE")
             attackers = [Attacker(node, user.token if is_logged_in else None, site.random.random()) for _ in range(4)]
             total = sum(parallel(lambda attacker: attacker.run(250), attackers), total)

@@ -83,8 +83,8 @@ def switchover_and_failover(site):
     assert all(before), before
     # In the long form each node is killed as the leader, and so is the one that Patroni talks to.
     for victim in site.size([leader(members)], members):
-        target = victim.grpc().call("Status").header.member_id
-        wait(lambda: (old := leader(members)) is victim or not old.grpc().call("MoveLeader", targetID=target), victim.name + " leads")
+        transfer = lambda: victim.client(*manual.login)("SKEIN.TRANSFER", 1, victim.name)
+        wait(lambda: leader(members) is victim or transfer() == b"+OK", victim.name + " leads")
         victim.kill()
         deadline = time.monotonic() + site.size(RETRY_TIMEOUT + 3, TTL + 10)
         while time.monotonic() < deadline:
