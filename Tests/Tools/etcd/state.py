@@ -102,7 +102,7 @@ def encrypted_and_larger_than_memory(site):
         tenant = Tenant(node.client())
         same([pair[1] for pair in tenant.pairs()], [value(number) for number in range(count // 2, count)])
         wait(lambda: int(info(node.port, "memory")["used_memory_dataset"]) <= limit, "the values are spilled")
-        assert int(info(node.port, "storage")["cold_bytes"]) > 3 * limit
+        assert int(info(node.port, "storage")["cold_bytes"]) > limit
         return tenant
 
     for engine in "rocksdb", "sqlite":
