@@ -130,7 +130,7 @@ def tokens(site):
 @trial
 def certificates(site):
     authority = site.authority()
-    node, = site.cluster(1, *SECURED, "tls-port {tls}", "tls-auth-clients-user cn", authority=authority, user="app")
+    node, = site.cluster(1, *SECURED, "tls-auth-clients-user cn", authority=authority, user="app")
     set_user(node, "app", "~etcd:default:own/*")
     for client in node.grpc(), node.json():
         client.put("own/key")

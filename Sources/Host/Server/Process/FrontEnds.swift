@@ -65,7 +65,7 @@ struct FrontEnds {
         guard !etcd.listeners.isEmpty else { return nil }
         let essentials =
             GatewayKeeper.flags(configuration, usesTLS: etcd.usesTLS)
-            + GatewayKeeper.tlsArguments(configuration, usesTLS: etcd.usesTLS)
+            + GatewayKeeper.tlsArguments(configuration, usesTLS: etcd.usesTLS, isStrict: true)
         let command = ["etcd", "--progress-interval=\(etcd.progressInterval.milliseconds)"]
         return Launch(
             arguments: command + GatewayKeeper.arguments(addresses, []) + essentials

@@ -93,12 +93,17 @@ final class GatewayKeeper {
     }
 
     /// The options for the directives that can change at run time.
-    static func tlsArguments(_ configuration: Configuration, usesTLS: Bool) -> [String] {
+    ///
+    /// - Parameter isStrict: whether a CA suffices for `tls-auth-clients yes` to apply, as etcd's users expect.
+    static func tlsArguments(_ configuration: Configuration, usesTLS: Bool, isStrict: Bool = false)
+        -> [String]
+    {
         let tls = configuration.tls
         guard usesTLS || configuration.port == 0 else { return [] }
         // Without a TLS port, the default `yes` has no effect on other clients either.
+        let applies = tls.isOn || isStrict && !tls.files.authorities.isEmpty
         let check: TLSDirectives.ClientCheck =
-            !tls.isOn && tls.clientCheck == .yes ? .optional : tls.clientCheck
+            !applies && tls.clientCheck == .yes ? .optional : tls.clientCheck
         return words([
             ("--cert", tls.files.certificate), ("--key", tls.files.key),
             ("--cacert", tls.files.authorities), ("--auth-clients", check.rawValue),
