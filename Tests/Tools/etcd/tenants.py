@@ -137,3 +137,13 @@ def restore(site):
     assert begun <= copy.revision() <= time.time() * 10**6
     same(refusal(copy.get, "Kate", revision=original.revision()), COMPACTED)
     assert "is at revision %d" % (2 * begun + 10**9) in attempt("ahead", sealed("SKEIN-ETCD-SNAPSHOT 1 %d" % (2 * begun), load, "END"), 0)
+
+
+@trial
+def removed_node(site):
+    """Clients that still name a removed node use the others."""
+    first, _, third = site.cluster(3)
+    run(TOOL, "node", "remove", "n3", "--yes", "-p", first.port)
+    wait(lambda: is_closed(third.etcd), "the removed node closes its port")
+    for _ in range(6):
+        first.etcdctl("--endpoints", third.url(), "put", "k", "v")

@@ -18,8 +18,10 @@ extension Engine {
         }
         etcdWatchers = counts
         let health = ClusterHealth(groups.replicas, context)
-        // Clients remember the ids, so no port opens before those are known.
-        let listeners = context.map == nil ? [] : context.configuration.etcd.listeners
+        // Clients remember the ids, so no port opens before those are known. They also send a share of their
+        // requests to every port that is open, so a removed node closes its own.
+        let isMember = context.map != nil && !context.cluster.isExpelled
+        let listeners = isMember ? context.configuration.etcd.listeners : []
         var writer = ReplyWriter()
         writer.array(4)
         writer.integer(max(1, Int64((context.map?.clusterID.low ?? 0) >> 1)))
