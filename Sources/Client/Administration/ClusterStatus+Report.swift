@@ -52,10 +52,7 @@ extension ClusterStatus {
                 "too few nodes: \(scarceReplicas) for replication-factor \(replicationFactor). Add a node, or lower the factor"
             )
         }
-        return lines
-            + tenants.filter(\.isFull).map {
-                "etcd tenant \($0.name) has exceeded its quota, and refuses puts. Compact it or raise the quota (skein etcd set), then run etcdctl alarm disarm"
-            }
+        return lines + tenants.flatMap(\.warnings)
     }
 
     private func remedy(for refusal: String) -> String {

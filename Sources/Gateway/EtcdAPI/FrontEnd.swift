@@ -53,7 +53,8 @@ final class FrontEnd {
         var command = node.proxy("ETCD")
         if let open = heartbeats?.ifOpen {
             guard open.isIdle else { return }
-            for tenant in tenants.values {
+            let listening = Set(listeners.keys.map(\.tenant))
+            for tenant in tenants.values where listening.contains(tenant.name) {
                 command.add(tenant.name)
                 command.add(tenant.watchers)
             }

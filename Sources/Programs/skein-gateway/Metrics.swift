@@ -230,6 +230,7 @@ struct Metrics {
     // MARK: Tenants of the etcd API
 
     private static let tenantGauges = [
+        ("listening", "skein_etcd_listening", "1 while the tenant's port is open on this node"),
         ("watchers", "skein_etcd_watchers", "The tenant's watchers on this node"),
         ("revision", "skein_etcd_revision", "The tenant's revision on this replica"),
         ("keys", "skein_etcd_keys", "The tenant's keys"),

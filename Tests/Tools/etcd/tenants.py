@@ -3,6 +3,7 @@
 import hashlib
 import json
 import os
+import re
 import socket
 import time
 
@@ -91,7 +92,7 @@ def reports(site):
 
     same(refusal(client.put, "too large", b"x" * 1000000)[0], 8)
     wait(lambda: "default has exceeded its quota" in run(TOOL, "status", "-p", first.port, code=None), "the status has the alarm")
-    gauges = {"revision": expected["revision"], "keys": 107, "leases": 3, "watchers": 2, "size_bytes": listed["bytes"], "quota_bytes": 1 << 20, "nospace": 1}
+    gauges = {"listening": 1, "revision": expected["revision"], "keys": 107, "leases": 3, "watchers": 2, "size_bytes": listed["bytes"], "quota_bytes": 1 << 20, "nospace": 1}
     lines = {'skein_etcd_%s{tenant="default"} %d' % each for each in gauges.items()}
     wait(lambda: lines <= set(second.request("GET", "/metrics")[1].decode().splitlines()), "the metrics have %s" % lines)
     first.kill()
@@ -130,6 +131,7 @@ def restore(site):
     etcd(node, "set", "copy", "--quota", "100kb")
     assert "exceeds the tenant's quota" in attempt("copy", saved, 1)
     same(refusal(copy.get, "Kate")[0], 14, "a read after an incomplete restore")
+    assert "copy refuses clients" in run(TOOL, "status", "-p", node.port, code=None)
     etcd(node, "set", "copy", "--quota", "1gb")
     begun = int(time.time()) * 10**6
     attempt("copy", saved, 0)
@@ -147,3 +149,18 @@ def removed_node(site):
     wait(lambda: is_closed(third.etcd), "the removed node closes its port")
     for _ in range(6):
         first.etcdctl("--endpoints", third.url(), "put", "k", "v")
+
+
+@trial
+def busy_port(site):
+    """The status names a port that another program has, until the node has got it."""
+    node, = site.cluster(1)
+
+    def closed():
+        return re.findall(r"tenant (\S+) is not served on (\S+):", run(TOOL, "status", "-p", node.port, code=None))
+    with socket.create_server(("127.0.0.1", node.etcd2)):
+        etcd(node, "create", "a", "--etcd-port", node.etcd2)
+        time.sleep(1)  # Any new port is closed for a heartbeat or two.
+        wait(lambda: closed() == [("a", "127.0.0.1:%d" % node.etcd2)], "the status names the port")
+    wait(lambda: not closed(), "the port is open")
+    same(node.grpc(node.etcd2).put("k"), 2)

@@ -5,6 +5,8 @@ struct TenantSummary: Sendable {
     let name: String
     /// `HOST:PORT` of each node that is configured to serve it.
     private(set) var endpoints: [String] = []
+    /// Those of them on which the node does not listen.
+    private var closedEndpoints: [String] = []
     /// The sum over all nodes.
     private(set) var watchers = 0
     private(set) var group = 0
@@ -15,6 +17,27 @@ struct TenantSummary: Sendable {
 
     /// Whether the NOSPACE alarm is raised.
     var isFull: Bool { replica["nospace"] == 1 }
+
+    /// Why clients fail although the cluster may be healthy, and what to do.
+    var warnings: [String] {
+        var lines: [String] = []
+        if isFull {
+            lines.append(
+                "etcd tenant \(name) has exceeded its quota, and refuses puts. Compact it or raise the quota (skein etcd set), then run etcdctl alarm disarm"
+            )
+        }
+        if replica["importing"] == 1 {
+            lines.append(
+                "etcd tenant \(name) refuses clients until its import or restore ends. If that was interrupted, run it again"
+            )
+        }
+        if !closedEndpoints.isEmpty {
+            lines.append(
+                "etcd tenant \(name) is not served on \(closedEndpoints.joined(separator: ", ")): another program has the port, or skein-gateway does not run. See the node's log"
+            )
+        }
+        return lines
+    }
 
     /// Merges the nodes' lines. The result is sorted by name.
     static func all(in replies: [NodeStatus]) -> [TenantSummary] {
@@ -31,7 +54,10 @@ struct TenantSummary: Sendable {
     }
 
     private mutating func add(_ numbers: [String: Int], of node: NodeStatus.Member) {
-        if let port = numbers["port"], port > 0 { endpoints.append(node.address(port: port)) }
+        if let port = numbers["port"], port > 0 {
+            endpoints.append(node.address(port: port))
+            if numbers["listening"] == 0 { closedEndpoints.append(node.address(port: port)) }
+        }
         watchers += numbers["watchers"] ?? 0
         // A split gives the new group a higher number.
         group = max(group, numbers["group"] ?? 0)

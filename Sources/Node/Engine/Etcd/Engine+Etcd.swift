@@ -104,8 +104,9 @@ struct WatcherCounts {
         validUntil = now + .seconds(3)
     }
 
-    func count(of tenant: [UInt8], now: Instant) -> Int64 {
-        now < validUntil ? counts[tenant] ?? 0 : 0
+    /// Nil unless the front end listens for this tenant.
+    func count(of tenant: [UInt8], now: Instant) -> Int64? {
+        now < validUntil ? counts[tenant] : nil
     }
 }
 

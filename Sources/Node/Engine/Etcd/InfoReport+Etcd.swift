@@ -32,7 +32,10 @@ extension InfoReport {
         for (name, port) in ports {
             let group = engine.context.cluster.group(of: HashSlot.of(key: name.span))
             let watchers = engine.etcdWatchers.count(of: name, now: engine.context.now.boot)
-            var fields = [("port", port), ("watchers", Int(watchers)), ("group", Int(group.raw))]
+            var fields = [
+                ("port", port), ("listening", watchers == nil ? 0 : 1),
+                ("watchers", Int(watchers ?? 0)), ("group", Int(group.raw)),
+            ]
             if let tenants = tenants(of: group, engine) {
                 let tenant = tenants[name] ?? Tenant(name: name)
                 fields += [
@@ -41,6 +44,7 @@ extension InfoReport {
                     ("bytes", tenant.bytes),
                     ("quota", tenant.quota), ("leases", tenant.leaseCount),
                     ("nospace", tenant.hasNoSpace ? 1 : 0),
+                    ("importing", tenant.phase == .importing ? 1 : 0),
                 ]
             }
             all.append((name.span.text, fields))
