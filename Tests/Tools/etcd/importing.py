@@ -159,3 +159,11 @@ def secured_source(site):
     same(state(ours), ({}, {}))
     attempt("root", "cut over", code=0)
     same((state(ours), node.grpc().contents()), (expected, {}))
+
+
+@trial
+def from_itself(site):
+    """Skein's port is mistaken for etcd's. The tenant stays usable."""
+    node, = site.cluster(1)
+    assert "default itself" in run(*command(node, node, "--cut-over"), code=1)
+    node.grpc().put("k")

@@ -50,6 +50,7 @@ final class EtcdImport {
             throw ConnectionError("the source: \(error)")
         }
         try target.begin()
+        try throwIfSourceIsTarget()
         tell("following etcd at \(source.address), into the tenant \(target.tenant)")
         while true {
             do {
@@ -57,6 +58,19 @@ final class EtcdImport {
                 try follow()
                 if try cutOver() { return }
             } catch { try recover(from: error) }
+        }
+    }
+
+    /// Addresses cannot tell, but such a source has served until the import began, and now refuses because of it.
+    private func throwIfSourceIsTarget() throws {
+        do { _ = try source.revision() } catch {
+            guard "\(error)" == "skein: the tenant is being imported" else {
+                return try recover(from: error)
+            }
+            try target.end(at: 1)
+            throw ImportTarget.Refusal(
+                description:
+                    "nothing was imported: \(source.address) is the tenant \(target.tenant) itself")
         }
     }
 
