@@ -33,6 +33,7 @@ EVERYTHING = {
     "clusterSecret": {"existingSecret": "ours"}, "extraEnv": [{"name": "SKEIN_USER", "value": "operator"}],
     "extraVolumes": [{"name": "tls", "secret": {"secretName": "tls"}}],
     "extraVolumeMounts": [{"name": "tls", "mountPath": "/tls"}],
+    "etcdPorts": {"default": 2379, "staging": 2391},
     "metrics": {"podMonitor": {"enabled": True, "extraLabels": {"release": "prometheus"}}},
 }
 NO_SCHEMA = ["PodMonitor"]  # of the Prometheus Operator
@@ -63,6 +64,9 @@ def check_manifests(values):
             except kubernetes_validate.ValidationError as error:
                 problems.append("%s: %s" % (manifest["kind"], error.message))
     of_kind = {manifest["kind"]: manifest for manifest in manifests}
+    for port in values.get("etcdPorts", {}).values():
+        naming = {manifest["kind"] for manifest in manifests if re.search(r"\b%d\b" % port, str(manifest))}
+        problems.extend("%s lacks port %d" % (kind, port) for kind in {"ConfigMap", "NetworkPolicy", "Service", "StatefulSet"} - naming)
     arguments = of_kind["StatefulSet"]["spec"]["template"]["spec"]["containers"][0]["args"]
     name = of_kind["StatefulSet"]["metadata"]["name"]
     check_node(of_kind["ConfigMap"]["data"]["skein.conf"], [

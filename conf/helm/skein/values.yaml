@@ -42,6 +42,10 @@ service:
 # For HTTP and for Prometheus (/metrics). 0 for none.
 httpPort: 8081
 
+# The tenants of the etcd API, each with its port (docs/etcd.md).
+etcdPorts: {}
+#  default: 2379
+
 # One volume for each node. Use local disks or fast network disks: every write waits for a sync.
 dataStorage:
   requestedSize: 10Gi

@@ -13,6 +13,9 @@ data:
     {{- if .Values.httpPort }}
     http-port {{ .Values.httpPort }}
     {{- end }}
+    {{- range $tenant, $port := .Values.etcdPorts }}
+    etcd-tenant {{ $tenant }} {{ $port }}
+    {{- end }}
     {{- with .Values.skeinConfig }}
     {{- . | trim | nindent 4 }}
     {{- end }}

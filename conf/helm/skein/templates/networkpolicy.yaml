@@ -25,4 +25,7 @@ spec:
         {{- if .Values.httpPort }}
         - port: http
         {{- end }}
+        {{- range .Values.etcdPorts }}
+        - port: etcd-{{ . }}
+        {{- end }}
 {{- end }}

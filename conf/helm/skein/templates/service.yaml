@@ -22,6 +22,11 @@ spec:
       port: {{ .Values.httpPort }}
       targetPort: http
     {{- end }}
+    {{- range .Values.etcdPorts }}
+    - name: etcd-{{ . }}
+      port: {{ . }}
+      targetPort: etcd-{{ . }}
+    {{- end }}
 ---
 # Gives each node a name that stays when its pod gets another address. The nodes must find each other before they serve.
 apiVersion: v1

@@ -93,6 +93,10 @@ spec:
             - name: http
               containerPort: {{ .Values.httpPort }}
             {{- end }}
+            {{- range .Values.etcdPorts }}
+            - name: etcd-{{ . }}
+              containerPort: {{ . }}
+            {{- end }}
           startupProbe:
             exec:
               command: [redis-cli, ping]
