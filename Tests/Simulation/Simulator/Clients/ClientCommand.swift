@@ -17,8 +17,9 @@ public struct ClientCommand: Equatable, Sendable {
         return bytes
     }
 
-    /// For reports.
+    /// For reports. A raw zero byte, as in etcd's ranges, would make grep take them for binary files.
     public var summary: String {
-        arguments.map { String(decoding: $0.prefix(40), as: UTF8.self) }.joined(separator: " ")
+        arguments.map { $0 == [0] ? "\\0" : String(decoding: $0.prefix(40), as: UTF8.self) }
+            .joined(separator: " ")
     }
 }

@@ -16,7 +16,7 @@ struct EtcdCall {
     var mayHaveEffect: Bool { result != nil || outcome == .unknown }
 
     var summary: String {
-        let command = request.command(for: "").summary.replacing("\0", with: "\\0")
+        let command = request.command(for: "").summary
         let end = if case .reply(let reply) = outcome { reply.summary } else { "\(outcome)" }
         return "\(invoked)..\(returned) \(command.prefix(1000)) -> \(end.prefix(2000))"
     }
