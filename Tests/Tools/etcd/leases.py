@@ -2,28 +2,45 @@
 
 import contextlib
 import itertools
+import json
 import time
 
-from .support import TIMEOUT, Refused, background, fail_over, parallel, prefix, refusal, repeating, same, trial, wait
+from .support import TIMEOUT, Endpoint, Refused, background, fail_over, parallel, prefix, refusal, repeating, same, trial, wait
 
 GRACE = 5  # seconds after an election
 
 
-def roaming(members):
+def roaming(members, connect=Endpoint.grpc):
     """Returns a function that calls its argument with a client, and with that of the next node while one is unavailable."""
-    clients = [node.grpc() for node in members]
+    clients = [connect(node) for node in members]
 
     def attempt(function):
         deadline = time.monotonic() + TIMEOUT
         while True:
             try:
                 return function(clients[0])
-            except Refused as error:
-                if error.code != 14 or time.monotonic() > deadline:
+            except OSError as error:
+                if getattr(error, "code", 14) != 14 or time.monotonic() > deadline:
                     raise
             clients.append(clients.pop(0))
             time.sleep(0.02)
     return attempt
+
+
+def renew_by_grpc(client, leases):
+    """Returns each response's id and TTL."""
+    with contextlib.closing(client.stream("LeaseKeepAlive")) as stream:
+        for lease in leases:
+            stream.send(ID=lease)
+        return [(response.ID, response.TTL) for response in (stream.next() for _ in leases)]
+
+
+def renew_by_json(client, leases):
+    _, body = client.request("POST", "/v3/lease/keepalive", "".join('{"ID":"%d"}' % lease for lease in leases))
+    results = [json.loads(line).get("result") for line in body.splitlines()]
+    if None in results:
+        raise ConnectionError(body[-300:])
+    return [(int(result["ID"]), int(result.get("TTL", 0))) for result in results]
 
 
 class Abandoned:
@@ -68,23 +85,24 @@ class Abandoned:
 @trial
 def through_failovers(site):
     members = site.cluster(3)
-    count, seconds, failovers = site.size((200, 12, 1), (10_000, 15, 10))
-    client, renewer, kept, abandoned = members[0].grpc(), roaming(members), [], Abandoned(members)
+    count, seconds, failovers = site.size((200, 12, 1), (10_000, 10, 10))
+    client, kept, abandoned = members[0].grpc(), [], Abandoned(members)
+    by_grpc, by_json = roaming(members), roaming(members, Endpoint.json)
 
     def grant(_):
         lease = client.grant(seconds)
         kept.append(lease)
         client.put("kept/%d" % lease, lease=lease)
 
-    def renew(client):
-        with contextlib.closing(client.stream("LeaseKeepAlive")) as stream:
-            for lease in (leases := list(kept)):
-                stream.send(ID=lease)
-            for lease in leases:
-                response = stream.next()
-                same((response.ID, response.TTL), (lease, seconds))
+    def renew():
+        # Python's gRPC streams are too slow for thousands of messages a second.
+        leases, begun = list(kept), time.monotonic()
+        found = by_grpc(lambda client: renew_by_grpc(client, leases[:100]))
+        for first in range(100, len(leases), 2000):
+            found += by_json(lambda client: renew_by_json(client, leases[first:first + 2000]))
+        same(found, [(lease, seconds) for lease in leases], "a round of renewals that took %.1f s" % (time.monotonic() - begun))
 
-    with repeating(lambda: renewer(renew), site.size(1, 3)):
+    with repeating(renew, site.size(1, 2)):
         parallel(grant, range(count), 8)
         # When this has expired, the others would have too, but for their renewals.
         client.put("control", lease=client.grant(seconds))
