@@ -54,8 +54,7 @@ extension Tenant {
         }
         guard read.limit > 0 else { return page }
         func take(_ version: Version, exists: Bool) -> Bool {
-            // After a full page, `next` promises that there is more. So the search for a key that exists goes on.
-            if page.versions.count == read.limit ? exists : work.isExceeded {
+            if work.isExceeded || exists && page.versions.count == read.limit {
                 page.next = version.key
                 return false
             }

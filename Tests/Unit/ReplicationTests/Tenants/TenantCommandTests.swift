@@ -109,6 +109,12 @@ import Testing
         #expect(group("EVENTS t 5 2 _") == "6 0 0 [[[c _ 0 5 0 0] nil]]")
     }
 
+    @Test func `a full page does not search all later keys for the next one`() {
+        group.put("a")
+        for number in 10_000..<15_000 { group.put("k\(number)") }
+        #expect(group("READ t 0 1 0 RANGE a z 2 1 _") == "[1 [[5002 1 [[a v 2 2 1 0]] k14096]]]")
+    }
+
     @Test func `the quota raises an alarm that only stops growth`() {
         group("CONFIGURE t QUOTA 1000")
         group("GRANT t 1 10")
