@@ -130,7 +130,8 @@ import Testing
         }
         let all = CommandTable.all.filter { spec in
             guard case .keyed = spec.scope, case .some = spec.handler else { return false }
-            return spec.isWrite && spec.script == nil
+            // Tenants have no Redis keys, and a history of their own.
+            return spec.isWrite && spec.script == nil && !spec.isEtcd
         }
         let untested = Set(all.map { $0.name.description }).subtracting(effective).subtracting(
             Self.exempt)
