@@ -1,6 +1,5 @@
 """`skein etcd`, and the tenants in `skein status` and the metrics."""
 
-import hashlib
 import json
 import os
 import re
@@ -8,7 +7,7 @@ import socket
 import time
 
 from .. import nodes
-from ..resp import encoded
+from ..tenant_snapshot import sealed
 from .importing import Interactive, fill, state
 from .support import COMPACTED, TOOL, refusal, run, same, trial, wait
 
@@ -97,13 +96,6 @@ def reports(site):
     wait(lambda: lines <= set(second.request("GET", "/metrics")[1].decode().splitlines()), "the metrics have %s" % lines)
     first.kill()
     same(tenants(second, "status")["default"]["keys"], 107, "without a majority")
-
-
-def sealed(*records):
-    """A snapshot with a valid checksum."""
-    data = b"".join(encoded(*record.split()) for record in records)
-    data += bytes(-len(data) % 512)
-    return data + hashlib.sha256(data).digest()
 
 
 @trial

@@ -13,8 +13,10 @@ NO_KEY = b"-NOPERM No permissions to access a key"
 ABORTED = b"-EXECABORT Transaction discarded because of previous errors."
 # Redis's own, and what load balancers, Sentinel clients and connection pools need.
 WITHOUT_LOGIN = {b"auth", b"hello", b"quit", b"reset", b"sentinel", b"skein.ready", b"skein.health", b"skein.proxy", b"skein.strict", b"skein.tag"}
+# They reply with a fixed text, or with the caller's own permissions.
+NEVER_DENIED = {b"skein.session|help", b"skein.etcd|rights"}
 # They touch nothing by themselves; SKEIN.ONCE and SKEIN.ASK need the permission of the command that they carry.
-WITHOUT_PERMISSION = {b"skein.once", b"skein.ask", b"skein.session|open", b"skein.session|help"}
+WITHOUT_PERMISSION = {b"skein.once", b"skein.ask", b"skein.session|open", *NEVER_DENIED}
 MINE = [b"mine:%d" % number for number in range(8)]  # in several groups
 CALL = b"return redis.pcall(unpack(ARGV))"
 
@@ -253,8 +255,9 @@ def every_command_can_be_denied_by_name(site):
             same(client(*argv), no_command(b"app", name), rules)
     admin.ok("ACL", "SETUSER", "app", "clearselectors", "+@all", *[b"-" + entry[1][0][1:] for entry in admin("COMMAND")[1]])
     for name, argv, _ in all_commands(admin):
-        if name.split(b"|")[0] not in WITHOUT_LOGIN and name != b"skein.session|help":
+        if name.split(b"|")[0] not in WITHOUT_LOGIN and name not in NEVER_DENIED:
             assert no_command(b"app", name)[1:] in client(*argv), argv
+    same(client("SKEIN.ETCD", "RIGHTS", "default"), ("*", [("*", []), ("*", [])]))
 
 
 @trial

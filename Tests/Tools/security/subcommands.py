@@ -5,6 +5,7 @@ import re
 import socket
 
 from .. import SERVER, nodes
+from ..tenant_snapshot import sealed
 from .production import Production
 from .support import TOOL, Load, run, same, trial
 
@@ -19,6 +20,11 @@ CASES = {
     "export": ("{site}/dump.rdb {key}", ": 1 keys"),
     "del": ("greeting", "1"),
     "import": ("{site}/dump.rdb", "imported 1 keys"),
+    "etcd create": ("team", "created team"),
+    "etcd set": ("team --retention 90s", "changed team"),
+    "etcd restore": ("team {site}/tenant.snapshot", "restored 1 keys"),
+    "etcd list": ("", "90s"),
+    "etcd delete": ("team --yes", "deleted team"),
     "watch": ("load: --limit 1", "set\tload:"),
     "bench": ("-d 0.1 -c 2 --keys 5", "PER SECOND"),
     "top": ("", "commands/s"),
@@ -69,6 +75,8 @@ def use_all(site, login, make_mistakes):
     node, closed = cluster.members[0], "127.0.0.1:%d" % nodes.free_port()
     proof = cluster.options(login)[4:]
     wrong_key = site.secret("wrong.key")
+    with open(site.path("tenant.snapshot"), "wb") as file:
+        file.write(sealed("SKEIN-ETCD-SNAPSHOT 1 5", "LOAD k v 2 2 1 0", "END"))
     for name, (text, expected) in CASES.items():
         arguments = text.format(site=site.directory, key="--encryption-key-file " + cluster.key_file, spare=spare, restored=restored).split()
         command, is_online = name.split(), "--host <host>" in texts[name]
