@@ -152,18 +152,23 @@ import Testing
             var writer = log.takeWriter()
             let events = EventLog()
             let thread = try LogThread(directory, options()) { events.append($0) }
-            run(first...first + 999, cutEvery: 200, thread, &writer, events)
-            first += 1000
-            // Each cut releases about four segments. Those in use remain, with the prepared one and
-            // two that are kept for reuse.
-            let isTidy = events.wait { _ in
-                let counts = thread.statistics()
-                let names = TemporaryDirectory.names(in: base.path)
-                return counts.segmentsRecycled >= 4 && counts.segmentsRemoved >= 4
-                    && names.count { $0.hasPrefix("wal-") } <= 5
+            for _ in 1...5 {
+                run(first...first + 199, cutEvery: 200, thread, &writer, events)
+                first += 200
+                // Each cut releases about four segments. Those in use remain, with the prepared one
+                // and two that are kept for reuse. Without this wait, a fast writer would reuse
+                // the others before they are removed.
+                let filesMax = writer.liveSegmentCount + 3
+                let isTidy = events.wait { _ in
+                    TemporaryDirectory.names(in: base.path).count { $0.hasSuffix(".log") }
+                        <= filesMax
+                }
+                #expect(isTidy, "\(TemporaryDirectory.names(in: base.path))")
             }
-            #expect(isTidy)
             thread.stop()
+            let counts = thread.statistics()
+            #expect(counts.segmentsRecycled >= 4)
+            #expect(counts.segmentsRemoved >= 4)
             let (held, live) = (writer.heldBytes, writer.liveSegmentCount)
             #expect(held < 64 << 10)
             #expect(live <= 2)
