@@ -169,6 +169,8 @@ def without_a_leader(site):
     """A node that is cut off ends the streams that require a leader (kubernetes#89488). The others go on afterwards."""
     members = site.cluster(3)
     for node in site.size([leader(members)], members):
+        # The previous round froze this node. Its front end learns of the new leader with the next heartbeat.
+        node.serves_etcd()
         client, no_leader = node.grpc(metadata=[("hasleader", "true")]), (14, "etcdserver: no leader")
         demanding, patient = client.watch("key"), node.grpc().watch("key")
         others = [each for each in members if each is not node]
