@@ -160,7 +160,7 @@ import Testing
                 // the others before they are removed.
                 let filesMax = writer.liveSegmentCount + 3
                 let isTidy = events.wait { _ in
-                    TemporaryDirectory.names(in: base.path).count { $0.hasSuffix(".log") }
+                    TemporaryDirectory.names(in: base.path).compactMap(segmentNumber(ofFile:)).count
                         <= filesMax
                 }
                 #expect(isTidy, "\(TemporaryDirectory.names(in: base.path))")
