@@ -1,6 +1,6 @@
 // The bytes of a cluster map, all integers little-endian:
 //
-//   u8 format version (5) | u64 u64 cluster id | u64 u64 hash seed | u32 cluster version
+//   u8 format version (7) | u64 u64 cluster id | u64 u64 hash seed | u32 cluster version
 //   varint members, each: u16 id | name | host | u16 peer port | u16 client port | u64 store id
 //   varint groups, each: u32 id | u16 first slot | u16 last slot
 //   u64 epoch | u16 last node | varint founders, each u16 | varint leaving, each u16
@@ -9,6 +9,7 @@
 //   for each group: u8 flags (1: voters follow, 2: a target follows) | founders | voters | target
 //       | varint since | varint term
 //   for each group: u16 last slot at birth | u32 parent, 0 if there is none
+//   u32 last group | the merges, as in Merging+Coding.swift
 //   the settings, as in ClusterSettings.swift
 //
 // A name, host, zone or machine is a varint length and UTF-8. A list of nodes is a u8 count, then the differences
@@ -19,7 +20,7 @@ public import Bytes
 
 extension ClusterMap {
     /// The first byte of the encoding.
-    public static let formatVersion: UInt8 = 6
+    public static let formatVersion: UInt8 = 7
 
     /// The map must fit one frame and one record of a node. A change that would exceed this has no effect.
     static let encodedBytesMax = 60_000
@@ -65,6 +66,8 @@ extension ClusterMap {
             buffer.append(littleEndian: group.slotsAtBirth.last.raw)
             buffer.append(littleEndian: group.parent ?? 0)
         }
+        buffer.append(littleEndian: lastGroup)
+        encodeMerges(into: &buffer)
         settings.encode(into: &buffer)
     }
 
@@ -77,16 +80,17 @@ extension ClusterMap {
             buffer.append(lengthPrefixed: Array(member.zone.utf8).span)
             Self.append(machine: member.machine, to: &buffer)
         }
-        for group in groups {
-            let placement = group.placement
-            let hasChanged = placement.voters != placement.founders
-            buffer.append(UInt8((hasChanged ? 1 : 0) | (placement.isMoving ? 2 : 0)))
-            Self.append(placement.founders, to: &buffer)
-            if hasChanged { Self.append(placement.voters, to: &buffer) }
-            if placement.isMoving { Self.append(placement.target, to: &buffer) }
-            buffer.append(varint: placement.since)
-            buffer.append(varint: placement.term)
-        }
+        for group in groups { Self.append(group.placement, to: &buffer) }
+    }
+
+    static func append(_ placement: Placement, to buffer: inout ByteBuffer) {
+        let hasChanged = placement.voters != placement.founders
+        buffer.append(UInt8((hasChanged ? 1 : 0) | (placement.isMoving ? 2 : 0)))
+        Self.append(placement.founders, to: &buffer)
+        if hasChanged { Self.append(placement.voters, to: &buffer) }
+        if placement.isMoving { Self.append(placement.target, to: &buffer) }
+        buffer.append(varint: placement.since)
+        buffer.append(varint: placement.term)
     }
 
     static func append(_ nodes: [UInt16], to buffer: inout ByteBuffer) {
@@ -148,11 +152,13 @@ extension ClusterMap {
             groups.append(Group(id: id, slots: slots, placement: try Self.readPlacement(&reader)))
         }
         for at in groups.indices { groups[at] = try Self.readBirth(of: groups[at], &reader) }
+        let lastGroup: UInt32 = try reader.read()
+        try Self.readMerges(of: &groups, &reader)
         let settings = try ClusterSettings(from: &reader)
         guard reader.remaining == 0 else { throw .invalid("bytes after the cluster map") }
         try self.init(
             clusterID: clusterID, hashSeed: seed, clusterVersion: version, members: members,
-            groups: groups, founders: founders, lastNode: lastNode, epoch: epoch,
+            groups: groups, founders: founders, lastNode: lastNode, lastGroup: lastGroup, epoch: epoch,
             revision: revision, replicationFactor: Int(factor), settings: settings)
     }
 
@@ -170,7 +176,7 @@ extension ClusterMap {
             parent: parent == 0 ? nil : parent)
     }
 
-    private static func readPlacement(_ reader: inout ByteReader) throws(DecodeError) -> Placement {
+    static func readPlacement(_ reader: inout ByteReader) throws(DecodeError) -> Placement {
         let flags: UInt8 = try reader.read()
         guard flags <= 3 else { throw .invalid("flags of a group") }
         let founders = try readVoters(&reader)

@@ -52,10 +52,14 @@ public struct ClusterMap: Equatable, Sendable {
         public var slots: SlotRange
         /// The slots that it began with. Those behind `slots` have left it with other groups since.
         public let slotsAtBirth: SlotRange
-        /// The group that this one is being split from; nil once it works on its own.
+        /// The group that this one is being split from, or the lower one of a `merge`; nil once it works on its own.
         public var parent: UInt32?
         /// Where its replicas are.
         public var placement: Placement
+        /// The adjacent group with which it is to merge.
+        public var partner: UInt32?
+        /// The merge that made it, until its parents are dropped.
+        public var merge: Merge?
 
         public init(
             id: UInt32, slots: SlotRange, placement: Placement,
@@ -84,6 +88,8 @@ public struct ClusterMap: Equatable, Sendable {
     public let founders: [UInt16]
     /// The highest id that any node ever had.
     public let lastNode: UInt16
+    /// The highest id that any group ever had.
+    public let lastGroup: UInt32
     /// How often the nodes have changed since genesis.
     public let epoch: UInt64
     /// How often anything else in the map has changed, except the version and the settings.
@@ -101,6 +107,8 @@ public struct ClusterMap: Equatable, Sendable {
     public static let membersMax = 64
     /// The most groups that the slots can be divided among at genesis (12 bytes each in the entry).
     public static let groupsMax = 1024
+    /// Once a group has had this id, splits and merges have no effect.
+    static let groupIDMax: UInt32 = 1 << 24 - 1
     /// The longest name or host, in bytes.
     public static let nameBytesMax = 255
 
@@ -108,6 +116,7 @@ public struct ClusterMap: Equatable, Sendable {
     public init(
         clusterID: (high: UInt64, low: UInt64), hashSeed: SipHash, clusterVersion: UInt32,
         members: [Member], groups: [Group], founders: [UInt16]? = nil, lastNode: UInt16? = nil,
+        lastGroup: UInt32? = nil,
         epoch: UInt64 = 0, revision: UInt64 = 0, replicationFactor: Int = 3,
         settings: ClusterSettings = ClusterSettings()
     ) throws(DecodeError) {
@@ -119,6 +128,9 @@ public struct ClusterMap: Equatable, Sendable {
         }
         self.founders = founders ?? members.map(\.id)
         self.lastNode = lastNode ?? members.last?.id ?? 0
+        let highest = groups.map(\.id).max() ?? 0
+        self.lastGroup = lastGroup ?? highest
+        guard highest <= self.lastGroup else { throw .invalid("id of a group") }
         self.epoch = epoch
         self.clusterID = clusterID
         self.hashSeed = hashSeed
@@ -142,7 +154,7 @@ public struct ClusterMap: Equatable, Sendable {
             && left.clusterVersion == right.clusterVersion && left.members == right.members
             && left.groups == right.groups && left.founders == right.founders
             && left.lastNode == right.lastNode && left.epoch == right.epoch
-            && left.revision == right.revision
+            && left.revision == right.revision && left.lastGroup == right.lastGroup
             && left.replicationFactor == right.replicationFactor && left.settings == right.settings
     }
 

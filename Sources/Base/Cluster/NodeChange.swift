@@ -30,6 +30,16 @@ public enum NodeChange: Equatable, Sendable {
     case drain(UInt16, Bool)
     /// Cluster-wide directives or users change.
     case configure(ClusterSettings.Change)
+    /// A group shall move to the nodes of an adjacent one, and merge with it. `Merging.swift` has the steps.
+    case planMerge(group: UInt32, with: UInt32)
+    /// Takes that plan back.
+    case cancelMerge(group: UInt32)
+    /// A new group takes the slots of two partners.
+    case merge(lower: UInt32, upper: UInt32)
+    /// The node no longer needs the logs of a merged group's parents.
+    case mergeSaved(group: UInt32, node: UInt16)
+    /// Drops those parents.
+    case endMerge(group: UInt32)
 
     /// A node that should join.
     public struct Newcomer: Equatable, Sendable {
@@ -114,14 +124,14 @@ extension ClusterMap {
             guard let changed = settings.applying(change) else { return nil }
             settings = changed
             next = epoch
-        case .place, .settled, .replicate, .describe, .away, .split, .drain:
+        case .place, .settled, .replicate, .describe, .away, .split, .drain, .planMerge, .cancelMerge, .merge, .mergeSaved, .endMerge:
             next = epoch
             revision += 1
             guard apply(change, to: &members, &groups, &factor) else { return nil }
         }
         let changed = try? ClusterMap(
             clusterID: clusterID, hashSeed: hashSeed, clusterVersion: version, members: members,
-            groups: groups, founders: founders, lastNode: last, epoch: next, revision: revision,
+            groups: groups, founders: founders, lastNode: last, lastGroup: groups.reduce(lastGroup) { max($0, $1.id) }, epoch: next, revision: revision,
             replicationFactor: factor, settings: settings)
         return changed.flatMap { $0.fits ? $0 : nil }
     }
@@ -135,7 +145,7 @@ extension ClusterMap {
         case .add, .leave, .remove, .raise, .configure: invariantFailed("a change of the nodes")
         case .place(let group, let target):
             guard let changed = self.groups(moving: group, to: target) else { return false }
-            groups = changed
+            groups = Self.cancellingMerge(of: group, in: changed)
         case .settled(let group, let voters, let since, let term):
             guard let changed = self.groups(settling: group, voters, since: since, term: term)
             else {
@@ -159,6 +169,12 @@ extension ClusterMap {
                 !isDrained || refusal(ofDraining: id) == nil
             else { return false }
             members[at].isDrained = isDrained
+        case .planMerge(let group, let other):
+            groups = self.groups(planningMergeOf: group, with: other) ?? groups
+        case .cancelMerge(let group): groups = Self.cancellingMerge(of: group, in: groups)
+        case .merge(let lower, let upper): groups = self.groups(merging: lower, with: upper) ?? groups
+        case .mergeSaved(let group, let node): groups = self.groups(saving: group, on: node) ?? groups
+        case .endMerge(let group): groups = self.groups(endingMergeOf: group) ?? groups
         }
         return members != self.members || groups != self.groups || factor != replicationFactor
     }
@@ -177,6 +193,11 @@ extension ClusterMap {
 //   10 split    u32 group | u16 slot
 //   11 drain    u16 id | u8 whether
 //   12 configure varint base version | u64 token | values, as in ClusterSettings.swift
+//   20 planMerge   u32 group | u32 partner
+//   21 cancelMerge u32 group
+//   22 merge       u32 lower | u32 upper
+//   23 mergeSaved  u32 group | u16 node
+//   24 endMerge    u32 group
 
 extension NodeChange {
     private static let formatVersion: UInt8 = 1
@@ -236,6 +257,24 @@ extension NodeChange {
         case .configure(let change):
             buffer.append(UInt8(12))
             change.encode(into: &buffer)
+        case .planMerge(let group, let partner):
+            buffer.append(UInt8(20))
+            buffer.append(littleEndian: group)
+            buffer.append(littleEndian: partner)
+        case .cancelMerge(let group):
+            buffer.append(UInt8(21))
+            buffer.append(littleEndian: group)
+        case .merge(let lower, let upper):
+            buffer.append(UInt8(22))
+            buffer.append(littleEndian: lower)
+            buffer.append(littleEndian: upper)
+        case .mergeSaved(let group, let node):
+            buffer.append(UInt8(23))
+            buffer.append(littleEndian: group)
+            buffer.append(littleEndian: node)
+        case .endMerge(let group):
+            buffer.append(UInt8(24))
+            buffer.append(littleEndian: group)
         }
     }
 
@@ -291,6 +330,11 @@ extension NodeChange {
             guard isDrained <= 1 else { throw .invalid("a node that is half drained") }
             self = .drain(id, isDrained == 1)
         case 12: self = .configure(try ClusterSettings.Change(from: &reader))
+        case 20: self = .planMerge(group: try reader.read(), with: try reader.read())
+        case 21: self = .cancelMerge(group: try reader.read())
+        case 22: self = .merge(lower: try reader.read(), upper: try reader.read())
+        case 23: self = .mergeSaved(group: try reader.read(), node: try reader.read())
+        case 24: self = .endMerge(group: try reader.read())
         default: throw .invalid("kind of a node change")
         }
         guard reader.remaining == 0 else { throw .invalid("bytes after a node change") }

@@ -46,9 +46,9 @@ extension ClusterMap {
     /// The most voters of the system group. All other nodes are learners there, so that they know the map.
     public static let systemVotersMax = 5
 
-    /// Where a group's replicas are; nil for the system group, and for an unknown one.
+    /// Where a group's replicas are, also a retired one's; nil for the system group, and for an unknown one.
     public func placement(of group: UInt32) -> Placement? {
-        self.group(group)?.placement
+        (self.group(group) ?? retiredGroup(group))?.placement
     }
 
     /// Whether the node holds the group, or is to hold it.
@@ -79,7 +79,7 @@ extension ClusterMap {
 
     /// The groups after the system group has decided where one belongs; nil if that cannot be.
     func groups(moving id: UInt32, to target: [UInt16]) -> [Group]? {
-        guard Self.areVoters(target), outnumberWitnesses(target), !isSplitting(id),
+        guard Self.areVoters(target), outnumberWitnesses(target), !splittingGroups.contains(id),
             target.allSatisfy({ member($0).map { !$0.isLeaving } ?? false })
         else { return nil }
         return groups(placing: id) {
@@ -110,6 +110,9 @@ extension ClusterMap {
         groups.map {
             var group = $0
             group.placement = Placement(founders: [node])
+            group.partner = nil
+            group.merge?.savedOn = []
+            for at in 0..<2 { group.merge?.parents[at].placement = Placement(founders: [node]) }
             return group
         }
     }

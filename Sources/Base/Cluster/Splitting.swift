@@ -6,14 +6,17 @@
 /// so the new group begins on the same nodes with the same data. Its first leader reports, and the new group has no `parent`
 /// any more.
 ///
-/// Until then neither group moves or is split again. An id is never given twice, because no group ever vanishes.
+/// Until then neither group moves or is split again.
 extension ClusterMap {
     /// Whether the group is being split, or is new and does not work yet.
-    public func isSplitting(_ id: UInt32) -> Bool { splittingGroups.contains(id) }
+    public func isSplitting(_ id: UInt32) -> Bool {
+        groups.contains { $0.merge == nil && $0.parent != nil && ($0.id == id || $0.parent == id) }
+    }
 
-    /// All such groups.
+    /// The groups that cannot move: all such groups, and merged ones whose parents are not dropped yet.
     var splittingGroups: Set<UInt32> {
         Set(groups.flatMap { group in group.parent.map { [group.id, $0] } ?? [] })
+            .union(groups.lazy.filter { $0.merge != nil }.map(\.id))
     }
 
     /// Why a group cannot be split at a slot; nil if it can.
@@ -29,6 +32,7 @@ extension ClusterMap {
             return "the slot must be a multiple of \(HashSlot.perBlock)"
         }
         guard !isSplitting(id) else { return "group \(id) is being split already" }
+        guard !isMerging(id) else { return "group \(id) is being merged" }
         guard !group.placement.isMoving else {
             return "a replica of group \(id) is moving"
         }
@@ -52,7 +56,7 @@ extension ClusterMap {
     func groups(splitting id: UInt32, at slot: HashSlot) -> [Group]? {
         guard refusal(ofSplitting: id, at: slot) == nil,
             let at = groups.firstIndex(where: { $0.id == id }),
-            let last = groups.map(\.id).max()
+            lastGroup < Self.groupIDMax
         else { return nil }
         var groups = groups
         let slots = groups[at].slots
@@ -60,7 +64,7 @@ extension ClusterMap {
         let placement = Placement(founders: groups[at].placement.voters)
         groups.insert(
             Group(
-                id: last + 1, slots: SlotRange(slot, slots.last), placement: placement, parent: id),
+                id: lastGroup + 1, slots: SlotRange(slot, slots.last), placement: placement, parent: id),
             at: at + 1)
         return groups
     }
