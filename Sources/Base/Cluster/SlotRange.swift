@@ -28,6 +28,9 @@ public struct SlotRange: Hashable, Sendable {
     @inlinable
     public func contains(_ slot: HashSlot) -> Bool { first <= slot && slot <= last }
 
+    /// Whether they have a slot in common.
+    public func overlaps(_ other: SlotRange) -> Bool { first <= other.last && other.first <= last }
+
     /// All slots in `groups` consecutive ranges whose sizes differ by one at most.
     ///
     /// - Parameter groups: 1 ... 16384.

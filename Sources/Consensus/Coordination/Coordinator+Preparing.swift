@@ -63,8 +63,10 @@ extension Coordinator {
         for watch in job.conditions { keys.formUnion(watch.words[WatchMark.firstKey...]) }
         let divided = Dictionary(
             grouping: keys.sorted { $0.lexicographicallyPrecedes($1) }, by: environment.group)
-        return job.wholeGroups.union(divided.keys).sorted().map {
-            .locking(job.wholeGroups.contains($0) ? nil : divided[$0], in: $0)
+        // Some may have been merged since an earlier attempt.
+        let whole = job.wholeGroups.filter { environment.slotsEnds[$0] != nil }
+        return whole.union(divided.keys).sorted().map {
+            .locking(whole.contains($0) ? nil : divided[$0], in: $0)
         }
     }
 

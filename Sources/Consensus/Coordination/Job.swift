@@ -153,7 +153,7 @@ final class Job {
 
     var runsScripts: Bool { commands.contains { $0.spec.script != nil } }
 
-    /// Its group is the home. That group, or the one it was split off, also has the reply to an earlier SKEIN.ONCE.
+    /// Its group is the home. That group also has, or has inherited, the reply to an earlier SKEIN.ONCE.
     var firstKey: Word? { commands.first { !$0.keys.isEmpty }.map { $0.words[$0.keys[0]] } }
 
     func deadline(_ timeout: Interval) -> Instant {
@@ -175,7 +175,7 @@ final class Attempt {
     let id: TransactionID
     let home: GroupID
     let isShared: Bool
-    /// As of its beginning. A group that was split since refuses its steps.
+    /// As of its beginning. A group that was split or merged since refuses its steps.
     let environment: Coordinator.Environment
     /// The groups that were asked to prepare.
     var groups: [GroupID] = []
@@ -197,12 +197,13 @@ final class Attempt {
     /// once (`Coordinator+Mark`).
     var givesWayAt = Instant.distantFuture
 
-    /// - Parameter home: by default the group of the first key.
+    /// - Parameter home: by default the group of the first key, or of slot 0.
     init(
         _ number: UInt64, at job: Job, home: GroupID? = nil, _ environment: Coordinator.Environment
     ) {
         id = TransactionID(origin: environment.origin, number: number)
-        self.home = home ?? job.firstKey.map(environment.group) ?? environment.groups[0]
+        self.home =
+            home ?? job.firstKey.map(environment.group) ?? GroupID(environment.map.groups[0].id)
         isShared = job.isReadOnly
         self.environment = environment
     }

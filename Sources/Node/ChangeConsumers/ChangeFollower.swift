@@ -1,4 +1,5 @@
 internal import Bytes
+internal import Cluster
 internal import Commands
 internal import Configuration
 internal import NodeCore
@@ -29,6 +30,8 @@ struct ChangeFollower {
         var freshAt: Instant
         var poll: GroupRequest?
         var pollAt: Instant
+        /// For a merged group without an `index`, where the cursors of both parents have stopped; otherwise empty.
+        var parents: [(group: GroupID, index: LogIndex)] = []
     }
 
     private static let localInterval = Interval.milliseconds(200)
@@ -68,8 +71,8 @@ struct ChangeFollower {
         isEstablished = router.hasDataGroups
         freshAt = now
         deadline = now + Self.localInterval
-        for group in router.routes.ids.data {
-            var cursor = cursors[group] ?? Cursor(freshAt: now, pollAt: now)
+        for group in router.dataGroups {
+            var cursor = cursors[group] ?? firstCursor(of: group, context)
             let isLocal =
                 replicas.keeps(group) && replicas[group].hasState
                 && (replicas[group].isLeader || replicas[group].servesFollowerReads)
@@ -83,10 +86,13 @@ struct ChangeFollower {
                 cursor.poll = nil
                 cursor.pollAt = poll.sentAt + interval
             }
+            // Only this node's replicas of the parents are known to have journals.
+            if !isLocal, cursor.parents.contains(where: { replicas.keeps($0.group) }) {
+                cursor.pollAt = now + Self.remoteInterval
+            }
             if cursor.poll == nil, now >= cursor.pollAt {
-                let request = isLocal ? nil : cursor.index.map { Feed.request(.changes, "\($0)") }
                 cursor.poll = router.send(
-                    request ?? Feed.request(.position), to: group,
+                    request(for: cursor, isLocal: isLocal), to: group,
                     in: isLocal && !replicas[group].isLeader ? .followerReads : .reads, context)
             }
             if cursor.poll == nil { deadline = min(deadline, cursor.pollAt) }
@@ -94,7 +100,32 @@ struct ChangeFollower {
             freshAt = min(freshAt, cursor.freshAt)
             cursors[group] = cursor
         }
+        if cursors.count > router.dataGroups.count {
+            cursors = cursors.filter { context.cluster.ownsSlots($0.key) }
+        }
         return changes
+    }
+
+    /// A merged group is no fresher than the groups that it replaces.
+    private func firstCursor(of group: GroupID, _ context: borrowing NodeContext) -> Cursor {
+        var cursor = Cursor(freshAt: context.now.boot, pollAt: context.now.boot)
+        for (former, old) in cursors where !context.cluster.ownsSlots(former) {
+            cursor.freshAt = min(cursor.freshAt, old.freshAt)
+        }
+        let parents = context.map?.group(group.raw)?.merge?.parents.map { GroupID($0.id) } ?? []
+        let indexes = parents.compactMap { cursors[$0]?.index }
+        if indexes.count == parents.count {
+            cursor.parents = zip(parents, indexes).map { ($0, $1) }
+        }
+        return cursor
+    }
+
+    private func request(for cursor: Cursor, isLocal: Bool) -> [[UInt8]] {
+        if let lower = cursor.parents.first, let upper = cursor.parents.last {
+            return Feed.request(.changes, "\(lower.index)", "\(upper.index)")
+        }
+        guard !isLocal, let index = cursor.index else { return Feed.request(.position) }
+        return Feed.request(.changes, "\(index)")
     }
 
     /// Reads a local replica's journal. Without one it waits for the next poll, which begins it.
@@ -117,6 +148,7 @@ struct ChangeFollower {
             // A reply to POSITION has no records: this is the beginning, or the local replica is gone.
             add(reply.elements.last?.bytes, to: &changes)
             cursor.index = index
+            cursor.parents = []
         }
         cursor.freshAt = sentAt
     }

@@ -1,4 +1,5 @@
 public import Bytes
+internal import Configuration
 public import NodeCore
 public import RESP
 public import Raft
@@ -10,6 +11,12 @@ public import Routing
 public protocol ClientTask {
     /// - Parameter replies: those to the previous step, in order. None is an error: an error ends the task.
     mutating func next(after replies: [ParsedReply], _ context: borrowing NodeContext) -> TaskStep
+    /// The previous step has met a split or a merge. Returns whether the task can go on without its replies; by default not.
+    mutating func discardStep() -> Bool
+}
+
+extension ClientTask {
+    public func discardStep() -> Bool { false }
 }
 
 /// What a task does next.
@@ -60,6 +67,8 @@ public final class TaskRun {
     private var requests: [GroupRequest] = []
     private var awaited: WatchWakeup?
     private var awaitsHost = false
+    /// Since when all steps have met a split or a merge.
+    private var movedSince: Instant?
     public let startedAt: Instant
 
     public init(_ task: any ClientTask, now: Instant) {
@@ -86,6 +95,7 @@ public final class TaskRun {
             awaitsHost = false
         }
         requests = []
+        if awaitsNewerMap(after: replies, context) { return nil }
         let step =
             replies.lazy.compactMap(\.errorText).first.map(TaskStep.error)
             ?? task.next(after: replies, context)
@@ -103,5 +113,18 @@ public final class TaskRun {
             }
         }
         return step
+    }
+
+    /// Whether a step is discarded, to be taken anew at the next call. That goes on for `request-timeout` at most.
+    private func awaitsNewerMap(after replies: [ParsedReply], _ context: borrowing NodeContext)
+        -> Bool
+    {
+        guard replies.contains(.error(GroupRequest.movedError)) else {
+            if !replies.isEmpty { movedSince = nil }
+            return false
+        }
+        let since = movedSince ?? context.now.boot
+        movedSince = since
+        return context.now.boot - since < context.configuration.requestTimeout && task.discardStep()
     }
 }

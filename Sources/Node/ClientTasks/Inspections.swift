@@ -39,6 +39,8 @@ struct KeyInspection: ClientTask {
     let database: Int
     let wantsDigests: Bool
 
+    func discardStep() -> Bool { true }
+
     func next(after replies: [ParsedReply], _ context: borrowing NodeContext) -> TaskStep {
         guard keys.count <= 1024, keys.allSatisfy({ $0.count <= Feed.keyBytesMax }) else {
             return .error("ERR The keys are too many or too long")
@@ -223,6 +225,8 @@ public struct SizeInspection: ClientTask {
         self.database = database
         self.user = user
     }
+
+    public func discardStep() -> Bool { true }
 
     public func next(after replies: [ParsedReply], _ context: borrowing NodeContext) -> TaskStep {
         guard let cursor, cursor >= 0 else { return .error("ERR invalid cursor") }

@@ -15,6 +15,8 @@ public struct TenantListing: ClientTask {
         self.user = user
     }
 
+    public func discardStep() -> Bool { true }
+
     public mutating func next(after replies: [ParsedReply], _ context: borrowing NodeContext)
         -> TaskStep
     {

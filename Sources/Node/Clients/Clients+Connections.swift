@@ -42,7 +42,7 @@ extension Clients {
         _ session: SessionID, _ router: inout Router, _ context: inout NodeContext
     ) {
         if let index = sessions.index(of: session) {
-            if case .elements(let group, let number) = sessions[index].pipeline.wait {
+            if let (group, number) = sessions[index].pipeline.waiter {
                 router.routes[group].blocked.abandon(number)
                 // Until the leader is told, it may still pop an element for this client.
                 context.hasMoreWork = true

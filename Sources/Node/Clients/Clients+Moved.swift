@@ -8,7 +8,7 @@ internal import Raft
 internal import Replication
 public import Routing
 
-/// Retries commands that ran into a group split or a lock. Clients notice only a delay.
+/// Retries commands that ran into a split, a merge or a lock. Clients notice only a delay.
 extension Clients {
     /// Keeps a command that its group did not execute, for a retry. Returns false if it is not retried individually:
     /// the parts of a gathered command are retried together.
@@ -54,19 +54,19 @@ extension Clients {
     }
 
     /// Resends moved commands to the groups that now own their keys, according to this node's map.
-    public mutating func followSplits(_ router: inout Router, _ context: inout NodeContext) {
-        if !router.splitGroups.isEmpty {
-            let split = router.takeSplitGroups()
-            for index in sessions.openIndices { regroup(index, split) }
+    public mutating func resendMoved(_ router: inout Router, _ context: inout NodeContext) {
+        if !router.changedGroups.isEmpty {
+            let changed = router.takeChangedGroups()
+            for index in sessions.openIndices { regroup(index, changed) }
             continueGathers(&router)
         }
         guard !router.moved.clients.isEmpty else { return }
         for session in router.moved.clients { resend(session, &router, &context) }
     }
 
-    /// Invalidates the client's WATCH if a group that owns a watched key was split.
-    private mutating func regroup(_ index: Int, _ split: [GroupID]) {
-        if !sessions[index].watched.groups.isDisjoint(with: split) {
+    /// Invalidates the client's WATCH if a group that owns a watched key was split or merged.
+    private mutating func regroup(_ index: Int, _ changed: [GroupID]) {
+        if !sessions[index].watched.groups.isDisjoint(with: changed) {
             // EXEC reports the keys as changed, and the client retries.
             var watched = WatchedKeys()
             watched.isBroken = true
@@ -120,7 +120,7 @@ extension Clients {
         }
         switch router.owner(of: moved, context) {
         case .one(let group): return group
-        case .any: return moved.group
+        case .any: return context.cluster.ownsSlots(moved.group) ? moved.group : router.anyDataGroup
         case .several: return nil
         }
     }
@@ -150,7 +150,7 @@ extension Clients {
         if let end = moved.client?.end { _ = endCoordinatedWait(index, end, &router, &context) }
     }
 
-    /// Whether this node's map already reflects the split that the command ran into.
+    /// Whether this node's map already reflects the split or merge that the command ran into.
     private func isRoutable(
         _ moved: MovedCommands.Command, _ router: borrowing Router, _ context: borrowing NodeContext
     ) -> Bool {
@@ -158,6 +158,7 @@ extension Clients {
         case .several: return true
         case .one(let owner) where owner != moved.group: return true
         case .one, .any:
+            guard context.cluster.ownsSlots(moved.group) else { return true }
             let slotsEnd = moved.withCommand { $0.slotsEnd }
             return slotsEnd > 0 && slotsEnd != context.cluster.slotsEnd(of: moved.group)
         }
@@ -231,7 +232,7 @@ extension Clients {
         return false
     }
 
-    /// Retries a gathered command, because a group was split while it was in flight.
+    /// Retries a gathered command, because a group was split or merged while it was in flight.
     mutating func askAgain(
         _ index: Int, _ gather: Gather, _ router: inout Router, _ replicas: borrowing LocalReplicas,
         _ context: inout NodeContext
@@ -243,7 +244,8 @@ extension Clients {
                 index,
                 gather.question?.isWrite == true
                     ? Gather.partialError
-                    : "CLUSTERDOWN A group was split, and its new parts did not answer", &context)
+                    : "CLUSTERDOWN Groups were split or merged, and the new ones did not answer",
+                &context)
         }
         if let listing = gather.listing {
             _ = askForNames(index, listing, tableID: gather.tableID, &router, context)
@@ -262,7 +264,9 @@ extension Clients {
             return refuseAgain(index, Redirects.crossSlot.description, &context)
         }
         if question.isWrite, let map = context.map {
-            let (rest, groups) = gather.remainder(by: map)
+            guard let (rest, groups) = gather.remainder(by: map) else {
+                return refuseAgain(index, Gather.partialError, &context)
+            }
             return ask(
                 index, groups, question.request, question.flags, isWrite: true, rest, &router,
                 context)

@@ -2,6 +2,7 @@ internal import Bytes
 internal import Commands
 internal import Configuration
 public import NodeCore
+internal import PeerProtocol
 internal import RESP
 public import Raft
 internal import Replication
@@ -60,13 +61,38 @@ extension Clients {
         }
     }
 
-    /// Fails the commands that wait for a group which the cluster no longer has.
+    /// Ends the commands that wait for a group which the map has dropped. Reads, and writes that never left this node, go to
+    /// the new owner of their keys. Whether the others were executed cannot be found out any more.
     public mutating func groupRetired(
         _ group: GroupID, _ router: inout Router, _ intake: inout CommandIntake,
         _ context: inout NodeContext
     ) {
-        router.routes[group].blocked.endAll(now: context.now.boot)
-        expireWaiting(for: group, since: context.now.boot, &router, &intake, &context)
+        func move(_ queue: OriginQueue, _ sequence: UInt64) {
+            deliver(
+                group, queue, sequence: sequence, status: .moved, reply: Span(), &router,
+                intake.replicas, &context)
+        }
+        let now = context.now.boot
+        router.stopLargeCommands(group, context)
+        noteRequeued(&router)
+        while let (sequence, wasSent) = router.routes[group].oldestWrite {
+            if !wasSent {
+                move(.writes, sequence)
+            } else if let item = router.routes[group].respond(
+                .writes, sequence, waitLimit: .seconds(0), now: now), item.session != .none
+            {
+                let error = timeoutError(ofLogged: item, in: group, router, context)
+                timeOut(item, of: group, error, &router, &context)
+            }
+        }
+        while let (sequence, queue) = router.routes[group].oldestRead { move(queue, sequence) }
+        for number in router.routes[group].blocked.numbers
+        where router.routes[group].blocked[number].map({ Self.isRead($0.command) }) == true {
+            move(.waiters, number)
+        }
+        router.routes[group].blocked.endAll(now: now)
+        expireWaiting(for: group, since: now, &router, &intake, &context)
+        resendMoved(&router, &context)
     }
 
     /// Fails the reads that were queued for a dropped replica. There are few, since its removal began a while ago.

@@ -12,7 +12,7 @@ public struct ClusterScans {
     /// A scan that takes longer may miss a group that moves.
     private static let longest = Interval.seconds(600)
 
-    /// How long scans must still visit each slot range. The range's group may have been split since.
+    /// How long scans must still visit each slot range. The range's group may have been split or merged since.
     private var ends: [SlotRange: Instant] = [:]
 
     public init() {}
@@ -32,7 +32,7 @@ public struct ClusterScans {
         }
         return map.groups[position...].first { group in
             own.contains(GroupID(group.id))
-                || ends.contains { $0.value > now && $0.key.contains(group.slots.first) }
+                || ends.contains { $0.value > now && $0.key.overlaps(group.slots) }
         }
     }
 }

@@ -73,7 +73,7 @@ public struct ClusterTopology {
         }
         let holders = groups.map { replicas.holders(of: $0.id, context) }
         for group in groups {
-            // A split child without a leader will shortly be served by its parent's nodes.
+            // A new group without a leader will shortly be served by its parent's nodes.
             let leader =
                 replicas.leader(of: group.id, context)
                 ?? group.parent.flatMap { replicas.leader(of: $0, context) }

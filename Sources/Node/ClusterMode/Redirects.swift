@@ -34,7 +34,7 @@ public enum Redirects {
         let (slot, isOne) = slot(of: request, spec)
         guard let slot else {
             // Pick a group that has the scripts and functions that the client loaded through this node.
-            for group in router.routes.ids.data
+            for group in router.dataGroups
             where replicas.leader(of: group, context) == context.id { return .here(group) }
             return .here(groupsAsked(router, replicas, context)[0])
         }
@@ -155,7 +155,7 @@ public enum Redirects {
         _ context: borrowing NodeContext
     ) -> [GroupID] {
         let own = ClusterTopology(replicas, context).master.groups
-        return own.isEmpty ? Array(router.routes.ids.data) : own
+        return own.isEmpty ? router.dataGroups : own
     }
 }
 

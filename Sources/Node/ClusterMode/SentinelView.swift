@@ -5,7 +5,7 @@ internal import Raft
 
 /// The cluster as Redis's Sentinels would describe it: one master, and the other nodes as its replicas.
 ///
-/// Any node would do as master, since all of them serve reads and writes. The leader of the first data group is chosen
+/// Any node would do as master, since all of them serve reads and writes. The leader of the group of slot 0 is chosen
 /// because it replies fastest and all nodes agree on it. While it is unreachable, each node names itself.
 public struct SentinelView {
     struct Place: Equatable {
@@ -37,8 +37,9 @@ public struct SentinelView {
                 port: context.clientPort(of: $0, secure: secure), isUp: context.isLinked(to: $0))
         }
         ownAt = own
-        let leader = map.groups.map(\.id).min().flatMap {
-            replicas.leader(of: GroupID($0), context)
+        let leader = map.groups.first.flatMap { group in
+            replicas.leader(of: GroupID(group.id), context)
+                ?? group.parent.flatMap { replicas.leader(of: GroupID($0), context) }
         }
         let leaderAt = map.members.firstIndex { $0.id == leader?.raw }
         masterAt = leaderAt.flatMap { [places] in places[$0].isUp ? $0 : nil } ?? own

@@ -171,8 +171,7 @@ extension Engine {
         context.cluster.hear(of: Leadership(node: announced, term: term), in: group)
         membership.leaderChanged()
         router.routes.wake(group)
-        if group == router.routes.ids.data.first, groups.replicas.leader(of: group, context) != nil
-        {
+        if group == router.dataGroups.first, groups.replicas.leader(of: group, context) != nil {
             clients.announceMaster(groups.replicas, context)
         }
     }

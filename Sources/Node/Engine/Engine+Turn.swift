@@ -80,7 +80,7 @@ extension Engine {
         membership.considerAdoption(groups.replicas, &peers, &context)
         followMembership()
         context.isLoading = groups.snapshots.isLoading
-        clients.followSplits(&router, &context)
+        clients.resendMoved(&router, &context)
         runReady(mayRead: mayRead)
     }
 
@@ -146,7 +146,7 @@ extension Engine {
                 handleGroupEvents()
             case .arrangeGroups(let former):
                 arrangeGroups()
-                if let former, let map = membership.map { router.noteSplits(since: former, map) }
+                if let former, let map = membership.map { router.noteNewGroups(since: former, map) }
             case .addPeer(let peer): groups.linkDown(peer)
             case .linkUp(let peer):
                 clients.linkUp(peer, &peers, context)

@@ -89,6 +89,7 @@ public struct ClusterView {
         map = next
         slotsEnds = Dictionary(
             uniqueKeysWithValues: next.groups.map { (GroupID($0.id), $0.slots.last.raw + 1) })
+        announcedLeaders = announcedLeaders.filter { !next.isDropped($0.key.raw) }
     }
 
     /// The version that the cluster uses; the oldest supported one before there is a cluster.
@@ -106,6 +107,9 @@ public struct ClusterView {
 
     /// The group's last slot plus one; 0 for a group that the map does not name.
     public func slotsEnd(of group: GroupID) -> UInt16 { slotsEnds[group] ?? 0 }
+
+    /// Whether the map gives the group any slots. The parents of a merge have none.
+    public func ownsSlots(_ group: GroupID) -> Bool { slotsEnds[group] != nil }
 
     /// The load of all groups together; nil while some have not reported.
     public var totalLoad: GroupLoad? {
@@ -128,7 +132,7 @@ public struct ClusterView {
 
     /// Notes who leads a group, unless a later term is known. The map that names the group may still be in flight.
     public mutating func hear(of leader: Leadership, in group: GroupID) {
-        guard leader.term > announcedLeaders[group]?.term ?? 0,
+        guard leader.term > announcedLeaders[group]?.term ?? 0, map?.isDropped(group.raw) != true,
             map?.group(group.raw) != nil || group == .system
                 || announcedLeaders.count < 2 * ClusterMap.groupsMax
         else { return }

@@ -7,6 +7,9 @@ public import Replication
 
 /// A command that this node sends to a group on its own account.
 public final class GroupRequest {
+    /// The reply if the group no longer has the slots. The command was not executed.
+    public static let movedError = "TRYAGAIN The slot moved"
+
     public let sentAt: Instant
     /// Nil while it is in flight. It ends within `request-timeout`, with an error if need be.
     public fileprivate(set) var reply: ParsedReply?
@@ -32,7 +35,7 @@ public struct GroupRequests {
                 number,
                 .error(
                     status == .tooLong
-                        ? "ERR The value is too large for this node" : "TRYAGAIN The slot moved"))
+                        ? "ERR The value is too large for this node" : GroupRequest.movedError))
         }
         var parser = ReplyParser()
         parser.append(reply.copied)

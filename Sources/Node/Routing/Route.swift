@@ -30,8 +30,8 @@ public struct Route: ~Copyable {
     private var partialReadReply = PartialReply()
     private var partialWaiterReply = PartialReply()
 
-    /// Set after a split, while this node still has older commands in flight to the parent group.
-    public private(set) var fence: Fence?
+    /// After a split or a merge, the former owners of the group's slots to which this node still has older commands in flight.
+    public private(set) var fences: [Fence] = []
 
     /// The number of writes that timed out.
     public private(set) var writesGivenUp = 0
@@ -74,7 +74,7 @@ public struct Route: ~Copyable {
 
     /// Whether nothing is in flight and no timer is running.
     public var mayQuiesce: Bool {
-        isIdle && placedReads.isEmpty && partialReplyBytes == 0 && retryAt == nil && fence == nil
+        isIdle && placedReads.isEmpty && partialReplyBytes == 0 && retryAt == nil && fences.isEmpty
             && blocked.nextDeadline(timeout: .seconds(0), longest: .seconds(0)) == .distantFuture
     }
 
@@ -302,14 +302,14 @@ public struct Route: ~Copyable {
         }
     }
 
-    // MARK: Groups that were split
+    // MARK: Groups that were split or merged
 
     /// The position of each of a route's queues at one point in time.
-    struct Marks {
+    struct Marks: Equatable {
         fileprivate var writes, reads, followerReads, placedReads: UInt64
     }
 
-    public struct Fence {
+    public struct Fence: Equatable {
         public let parent: GroupID
         let marks: Marks
     }
@@ -327,12 +327,23 @@ public struct Route: ~Copyable {
             && placedReads.first.map { $0.number > marks.placedReads } ?? true
     }
 
-    /// Sets a fence, so that a client's commands to this group do not overtake its older commands to `parent`.
-    mutating func follow(_ parent: GroupID, _ marks: Marks) {
-        fence = Fence(parent: parent, marks: marks)
+    /// Sets a fence, so that a client's commands to this group do not overtake its older commands to the parent.
+    mutating func add(_ fence: Fence) {
+        if !fences.contains(fence) { fences.append(fence) }
     }
 
-    mutating func endFence() { fence = nil }
+    mutating func remove(_ fence: Fence) { fences.removeAll { $0 == fence } }
+
+    /// The oldest write without a reply, and whether any leader may have got it.
+    public var oldestWrite: (sequence: UInt64, wasSent: Bool)? {
+        writes.isEmpty ? nil : (writes.floor, writes.floor < writes.head + UInt64(writes.everSent))
+    }
+
+    /// The oldest read of either queue that has no reply.
+    public var oldestRead: (sequence: UInt64, queue: OriginQueue)? {
+        if !reads.isEmpty { return (reads.floor, .reads) }
+        return followerReads.isEmpty ? nil : (followerReads.floor, .followerReads)
+    }
 
     /// A copy of a pending command, encoded as in a run, and the session that waits for it. Nil for placed reads, whose
     /// bytes the replica holds.

@@ -9,11 +9,15 @@ public import Replication
 /// Which group a command goes to.
 extension Router {
     /// Whether there are groups that hold keys.
-    public var hasDataGroups: Bool { routes.ids.count > 1 }
+    public var hasDataGroups: Bool { !dataGroups.isEmpty }
 
-    /// The group for commands that name no key. Requires `hasDataGroups`.
+    /// The group that holds all keys, if there is only one. Called for every command.
+    @inlinable public var onlyDataGroup: GroupID? { dataGroups.count == 1 ? dataGroups[0] : nil }
+
+    /// The group for commands that name no key: that of slot 0, so that a repeated SKEIN.ONCE finds its reply after
+    /// splits and merges. Requires `hasDataGroups`.
     public var anyDataGroup: GroupID {
-        guard let group = routes.ids.data.first else { invariantFailed("no group holds keys") }
+        guard let group = dataGroups.first else { invariantFailed("no group holds keys") }
         return group
     }
 
@@ -21,7 +25,7 @@ extension Router {
     public func group(of request: Request, _ spec: CommandSpec, _ context: borrowing NodeContext)
         -> GroupID?
     {
-        if let group = routes.ids.onlyData { return group }
+        if let group = onlyDataGroup { return group }
         var owner: GroupID?
         var isOne = true
         spec.keys.forEachKey(of: request) { position in
@@ -39,7 +43,7 @@ extension Router {
     public func group(
         ofTransaction arguments: [[UInt8]], _ kind: CommandKind, _ context: borrowing NodeContext
     ) -> GroupID? {
-        if let group = routes.ids.onlyData { return group }
+        if let group = onlyDataGroup { return group }
         let packed = PackedRequest(arguments)
         switch owner(of: packed.request, kind, context) {
         case .any: return anyDataGroup
@@ -74,7 +78,7 @@ extension Router {
                     of: request.dropFirst(WatchMark(of: request) == nil ? 0 : 1), spec, context)
                 if owner == nil { owner = group }
                 if group == nil || group != owner { isOne = false }
-            case .everyGroup: if routes.ids.onlyData == nil { isOne = false }
+            case .everyGroup: if onlyDataGroup == nil { isOne = false }
             default: break
             }
         }
@@ -89,7 +93,7 @@ extension Router {
     public func slotsEnd(for kind: CommandKind, in group: GroupID, _ context: borrowing NodeContext)
         -> UInt16
     {
-        kind == .command || routes.ids.onlyData != nil ? context.cluster.slotsEnd(of: group) : 0
+        kind == .command || onlyDataGroup != nil ? context.cluster.slotsEnd(of: group) : 0
     }
 }
 

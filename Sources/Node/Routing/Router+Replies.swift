@@ -105,7 +105,7 @@ extension Router {
     public func busyGroup(_ replicas: borrowing LocalReplicas, _ context: borrowing NodeContext)
         -> GroupID?
     {
-        for group in routes.ids.data where busyScript(in: group, replicas, context) != nil {
+        for group in dataGroups where busyScript(in: group, replicas, context) != nil {
             return group
         }
         return nil

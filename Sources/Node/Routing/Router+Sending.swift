@@ -15,9 +15,7 @@ extension Router {
         _ peers: inout Peers, _ context: inout NodeContext
     ) {
         routes[group].address(intake.replicas.leadership(of: group, context), now: context.now.boot)
-        if let fence = routes[group].fence, routes[fence.parent].isPast(fence.marks) {
-            routes[group].endFence()
-        }
+        if !routes[group].fences.isEmpty { endFences(of: group) }
         guard context.cluster.isStarted, context.cluster.muteReason == nil else { return }
         guard routes[group].maySend(now: context.now.boot) else { return }
         finishLargeCommands(group, context)
@@ -31,6 +29,13 @@ extension Router {
         }
         if isHere { takeReads(group, .followerReads, &intake, context) }
         if peers.isLinked(target.node) { forward(group, to: target, &peers, context) }
+    }
+
+    private mutating func endFences(of group: GroupID) {
+        for fence in routes[group].fences
+        where !routes.contains(fence.parent) || routes[fence.parent].isPast(fence.marks) {
+            routes[group].remove(fence)
+        }
     }
 
     /// Retransmits commands that get no reply although the link is up.
@@ -50,6 +55,12 @@ extension Router {
         while let finished = routes[group].queueCompleteLarge(now: context.now.boot) {
             requeued.append(.largeCommand(finished.session, as: finished.write))
         }
+    }
+
+    /// Turns the large commands for a dropped group into unsent writes, which can then move like any other.
+    public mutating func stopLargeCommands(_ group: GroupID, _ context: borrowing NodeContext) {
+        routes[group].largeCommands.skipFragments(now: context.now.boot)
+        finishLargeCommands(group, context)
     }
 
     // MARK: This node leads

@@ -20,8 +20,10 @@ public struct Router: ~Copyable {
         case read(SessionID, as: UInt64, of: GroupID)
     }
 
-    /// The route to each group of the cluster.
+    /// The route to each group of the cluster, including the parents of a merge until the map drops them.
     public var routes = GroupTable<Route>()
+    /// The groups that own slots according to the map, in the order of their slots.
+    public private(set) var dataGroups: [GroupID] = []
     /// Commands that a group did not execute because their keys have moved or are locked.
     public var moved = MovedCommands()
     /// Commands that the node has sent on its own account.
@@ -32,10 +34,8 @@ public struct Router: ~Copyable {
     var busyNotices = BusyNotices()
     /// Groups that the cluster no longer has, whose clients are still owed replies.
     var retiredGroups: [GroupID] = []
-    /// New groups that the map does not name yet: this node applied the split before it received the new map.
-    private var earlyGroups: [GroupID] = []
-    /// Groups that have been split, according to the newest map.
-    public private(set) var splitGroups: [GroupID] = []
+    /// Groups that have been split or merged, according to the newest map.
+    public private(set) var changedGroups: [GroupID] = []
     public internal(set) var requeued: [Requeued] = []
     var scratch = ByteBuffer()
     private let addressOnly = AddressOnly()
@@ -48,33 +48,36 @@ public struct Router: ~Copyable {
     public mutating func addRoute(to group: GroupID, _ context: borrowing NodeContext) {
         guard !routes.contains(group) else { return }
         routes.add(group, Route())
-        if group != .system, context.map?.group(group.raw) == nil { earlyGroups.append(group) }
+        if context.map?.isDropped(group.raw) == true { retiredGroups.append(group) }
     }
 
-    /// Adds the routes to the groups that the map names, and retires those that it no longer names.
+    /// Adds the routes to the groups that the map names, and retires those that it has dropped.
     public mutating func arrange(by map: ClusterMap, _ context: borrowing NodeContext) {
-        for group in map.groups { addRoute(to: GroupID(group.id), context) }
-        earlyGroups.removeAll { map.group($0.raw) != nil }
+        dataGroups = map.groups.map { GroupID($0.id) }
+        for group in map.allGroups { addRoute(to: GroupID(group.id), context) }
         for group in routes.ids.data
-        where map.group(group.raw) == nil && !earlyGroups.contains(group)
+        where map.isDropped(group.raw)
             && !retiredGroups.contains(group)
         {
             retiredGroups.append(group)
         }
     }
 
-    /// Handles the splits between two maps. Commands go to the new groups from now on, but none overtakes an earlier
-    /// command of the same client that is still in flight to the parent group.
-    public mutating func noteSplits(since former: ClusterMap, _ map: ClusterMap) {
+    /// Handles the splits and merges between two maps. Commands go to the new groups from now on, but none overtakes an
+    /// earlier command of the same client that is still in flight to a former owner of their slots.
+    public mutating func noteNewGroups(since former: ClusterMap, _ map: ClusterMap) {
         for group in map.groups where former.group(group.id) == nil {
-            let parent = GroupID(former.group(for: group.slots.first))
-            if !splitGroups.contains(parent) { splitGroups.append(parent) }
-            let marks = routes[parent].marks
-            routes[GroupID(group.id)].follow(parent, marks)
+            for owner in former.groups where owner.slots.overlaps(group.slots) {
+                let parent = GroupID(owner.id)
+                guard routes.contains(parent) else { continue }
+                if !changedGroups.contains(parent) { changedGroups.append(parent) }
+                let own = Route.Fence(parent: parent, marks: routes[parent].marks)
+                for fence in routes[parent].fences + [own] { routes[GroupID(group.id)].add(fence) }
+            }
         }
     }
 
-    public mutating func takeSplitGroups() -> [GroupID] { exchange(&splitGroups, with: []) }
+    public mutating func takeChangedGroups() -> [GroupID] { exchange(&changedGroups, with: []) }
 
     public mutating func takeRetiredGroups() -> [GroupID] { exchange(&retiredGroups, with: []) }
 

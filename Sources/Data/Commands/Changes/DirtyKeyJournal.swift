@@ -5,7 +5,7 @@ internal import Store
 ///
 /// A consumer's cursor is a log index, so it is valid on every replica of the group. A replica keeps a journal only while
 /// somebody asks for it (`Feed`), and only the last few megabytes. A consumer whose cursor is older must assume that every
-/// key has changed. Flushes and splits truncate the journal for that reason.
+/// key has changed. Flushes and splits truncate the journal for that reason. A merged group keeps its parents' journals for a while.
 ///
 ///     record = u8 database | varint writer | varint length | key
 public final class DirtyKeyJournal {
@@ -34,9 +34,32 @@ public final class DirtyKeyJournal {
     /// The changes of all later entries are here.
     private var completeAfter: UInt64
     /// When a consumer last asked, in milliseconds of log time.
-    public internal(set) var usedAt: Int64 = 0
+    public internal(set) var usedAt: Int64 = 0 {
+        didSet { if let parents, usedAt > parents.until { self.parents = nil } }
+    }
+
+    private struct Parents {
+        let lower, upper: DirtyKeyJournal
+        /// The entry after which the child's log begins.
+        let birth: UInt64
+        /// In milliseconds of log time.
+        let until: Int64
+    }
+
+    private var parents: Parents?
 
     init(after entry: UInt64) { completeAfter = entry }
+
+    /// The journal of a merged group whose log begins after `entry`; nil unless both parents have one.
+    public init?(joining lower: DirtyKeyJournal?, _ upper: DirtyKeyJournal?, after entry: UInt64) {
+        guard let lower, let upper else { return nil }
+        lower.parents = nil
+        upper.parents = nil
+        completeAfter = entry
+        usedAt = max(lower.usedAt, upper.usedAt)
+        parents = Parents(
+            lower: lower, upper: upper, birth: entry, until: usedAt + Self.idleMilliseconds)
+    }
 
     public func add(_ key: Span<UInt8>, in database: Int, by writer: UInt64, entry: UInt64) {
         guard key.count <= Self.keyBytesMax else { return truncate(upTo: entry) }
@@ -60,6 +83,15 @@ public final class DirtyKeyJournal {
         older.append(after: cursor, to: &bytes)
         newer.append(after: cursor, to: &bytes)
         return bytes.copyBytes()
+    }
+
+    /// The same for a consumer whose cursors are still those of the parents.
+    func records(afterParents lowerCursor: UInt64, _ upperCursor: UInt64) -> [UInt8]? {
+        guard let parents, let lower = parents.lower.records(after: lowerCursor),
+            let upper = parents.upper.records(after: upperCursor),
+            let own = records(after: parents.birth)
+        else { return nil }
+        return lower + upper + own
     }
 
     /// Calls `body` with each record's key, database and writer (`CommandContext.writer`).

@@ -4,10 +4,10 @@ public import Store
 
 /// A group's recent changes of watched keys, in order: what `SKEIN.CHANGES` reads.
 ///
-/// Unlike `DirtyKeyJournal` this is replicated state. Only logged commands change it, snapshots contain it, and a split
-/// copies it to the new group. So a watcher can resume at any later leader of its slots.
+/// Unlike `DirtyKeyJournal` this is replicated state. Only logged commands change it, snapshots contain it, a split
+/// copies it to the new group, and a merge keeps that of both parents (`InheritedChanges`). So a watcher can resume at any later leader of its slots.
 ///
-/// 1. Each record has a revision. Revisions only grow, also across splits, and a watcher's position is a revision.
+/// 1. Each record has a revision. Revisions only grow, also across splits and merges, and a watcher's position is a revision.
 /// 2. A change is recorded if an `Interest` covers its key. Watchers renew their interests through the log.
 /// 3. The records after a revision are complete for a prefix if none of them was dropped, and a covering interest has
 ///    existed since that revision. An interest in new keys takes a revision, so that older positions are known to be incomplete.
@@ -76,7 +76,9 @@ public struct RetainedChanges: Sendable {
     public private(set) var isOn = false
     private var interests: [Interest] = []
     private var chunks: [Chunk] = []
-    public private(set) var byteCount = 0
+    private var ownBytes = 0
+    private(set) var inherited = InheritedChanges()
+    public var byteCount: Int { ownBytes + inherited.byteCount }
     /// The latest revision whose record was dropped.
     private var dropped: UInt64 = 0
     /// As of the latest renewal.
@@ -131,12 +133,22 @@ public struct RetainedChanges: Sendable {
             isOn = !interests.isEmpty
         }
         while let oldest = chunks.first, !isOn || oldest.until < now { dropOldest() }
+        inherited.expire(now: isOn ? now : .max)
     }
 
-    private mutating func dropOldest() {
+    /// The log time after which no watcher counts on anything here.
+    var neededUntil: Int64 { interests.reduce(chunks.last?.until ?? .min) { max($0, $1.until) } }
+
+    private mutating func trim() {
+        while byteCount > limits.bytes {
+            if inherited.byteCount > 0 { inherited.dropOldest() } else { dropOldest() }
+        }
+    }
+
+    mutating func dropOldest() {
         let oldest = chunks.removeFirst()
         dropped = oldest.last
-        byteCount = byteCount - oldest.records.count
+        ownBytes -= oldest.records.count
     }
 
     // MARK: Records
@@ -185,8 +197,8 @@ public struct RetainedChanges: Sendable {
         unsafe chunks[at].records.append(contentsOf: record.unsafeReadable)
         chunks[at].last = revision
         chunks[at].until = now + limits.milliseconds + limits.milliseconds / 4
-        byteCount += record.count
-        while byteCount > limits.bytes { dropOldest() }
+        ownBytes += record.count
+        trim()
     }
 
     /// Calls `body` with the matching records after `position`, until it returns false or about 256 KB are examined.
@@ -209,6 +221,11 @@ public struct RetainedChanges: Sendable {
             } catch { invariantFailed("a retained change cannot be read") }
         }
         return end < chunks.count ? chunks[end - 1].last : revision
+    }
+
+    /// About the size of the group's own records after `position`.
+    func byteCount(after position: UInt64) -> Int {
+        chunks.reduce(0) { $0 + ($1.last > position ? $1.records.count : 0) }
     }
 
     /// Returns the revision at which `body` has stopped.
@@ -243,6 +260,16 @@ public struct RetainedChanges: Sendable {
     // MARK: Snapshots
 
     public func encode(into bytes: inout ByteBuffer) {
+        encodeOwn(into: &bytes)
+        if isOn { inherited.encode(into: &bytes) }
+    }
+
+    public init(decoding reader: inout ByteReader) throws(DecodeError) {
+        try self.init(decodingOwn: &reader)
+        if isOn { inherited = try InheritedChanges(decoding: &reader) }
+    }
+
+    func encodeOwn(into bytes: inout ByteBuffer) {
         for number in [revision, dropped, UInt64(limits.milliseconds), UInt64(limits.bytes)] {
             bytes.append(varint: number)
         }
@@ -263,7 +290,7 @@ public struct RetainedChanges: Sendable {
         }
     }
 
-    public init(decoding reader: inout ByteReader) throws(DecodeError) {
+    init(decodingOwn reader: inout ByteReader) throws(DecodeError) {
         revision = try reader.readVarint()
         dropped = try reader.readVarint()
         let (milliseconds, bytes) = (try reader.readVarint(), try reader.readVarint())
@@ -282,7 +309,7 @@ public struct RetainedChanges: Sendable {
                 Chunk(
                     records: try reader.readLengthPrefixed().copied, last: try reader.readVarint(),
                     until: try reader.read()))
-            byteCount += chunks[chunks.count - 1].records.count
+            ownBytes += chunks[chunks.count - 1].records.count
         }
         isOn = !interests.isEmpty
     }
@@ -291,8 +318,38 @@ public struct RetainedChanges: Sendable {
 extension RetainedChanges: StatePart {
     public var isUnused: Bool { revision == 0 }
     public func split(at slot: HashSlot) -> Self { self }
-    /// Revisions of different groups cannot be compared.
+    /// No cursor is valid in a restored cluster.
     public static func merging(_ sources: [Source], into slots: SlotRange) -> Self { Self() }
     /// Too large for a consistency check.
     public func feed(_ slice: CheckedSlice, into hash: inout StateHash) {}
+
+    /// Begins above both parents' revisions, with the interests of both.
+    public static func joining(_ lower: Source, _ upper: Source) -> Self {
+        var child = Self()
+        guard !lower.part.isUnused || !upper.part.isUnused else { return child }
+        child.revision = max(lower.part.revision, upper.part.revision) + 1
+        child.dropped = child.revision
+        for (slots, var parent) in [lower, upper] where parent.isOn {
+            child.isOn = true
+            child.limits = parent.limits
+            for interest in parent.interests { child.adopt(interest) }
+            let older = exchange(&parent.inherited, with: InheritedChanges())
+            child.inherited.add(parent, after: older, of: slots, continuedAt: child.revision)
+        }
+        child.trim()
+        return child
+    }
+
+    private mutating func adopt(_ interest: Interest) {
+        let same = interests.firstIndex {
+            $0.database == interest.database && $0.prefix == interest.prefix
+        }
+        if let same { return interests[same].until = max(interests[same].until, interest.until) }
+        guard interests.count < Self.interestsMax || interest.database == Self.anyDatabase else {
+            return adopt(
+                Interest(database: Self.anyDatabase, prefix: [], since: 0, until: interest.until))
+        }
+        interests.append(interest)
+        interests[interests.count - 1].since = revision
+    }
 }

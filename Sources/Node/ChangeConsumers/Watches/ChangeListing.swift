@@ -17,7 +17,7 @@ public struct ChangeListing: ClientTask {
     private static let countMax: Int64 = 1000
     private static let blockMillisecondsMax: Int64 = 60_000
 
-    /// One group's part.
+    /// One group's part. After a merge a group has several, until the cursor has one position for all its slots.
     private struct Source {
         let group: GroupID
         let slots: SlotRange
@@ -88,6 +88,11 @@ public struct ChangeListing: ClientTask {
         switch stage {
         case .starting, .waiting: return read(map, context)
         case .reading:
+            let borders = replies.compactMap(\.number)
+            guard borders.isEmpty else {
+                for slot in borders { cursor?.divide(at: HashSlot(UInt16(slot))) }
+                return read(map, context)
+            }
             take(replies, context)
             return sources.contains(where: \.needsRenewal) ? renew(context) : finish(map, context)
         case .renewing:
@@ -99,10 +104,17 @@ public struct ChangeListing: ClientTask {
         }
     }
 
+    public mutating func discardStep() -> Bool {
+        stage = .starting
+        return true
+    }
+
     private mutating func read(_ map: ClusterMap, _ context: borrowing NodeContext) -> TaskStep {
         let known = cursor?.cluster == WatchCursor.tag(of: map) ? cursor : nil
-        sources = map.groups.map {
-            Source(group: GroupID($0.id), slots: $0.slots, position: known?[$0.slots.first])
+        sources = map.groups.flatMap { group in
+            (known?.ranges(in: group.slots) ?? [group.slots]).map {
+                Source(group: GroupID(group.id), slots: $0, position: known?[$0.first])
+            }
         }
         guard known != nil else { return renew(context) }
         // A blocked watcher must come back in time to renew.
@@ -220,12 +232,12 @@ public struct ChangeListing: ClientTask {
                 return round >= source.records.count
             }
         }
+        next.coalesce(in: map)
         return (changes, next)
     }
 }
 
-/// A watcher's position in every range of slots. Since groups are never merged, it also holds for the groups that are
-/// split off later.
+/// A watcher's position in every range of slots. It holds for whichever groups own these slots later.
 ///
 ///     text = cluster ("-" first slot "." revision) ..., each number in base 36
 struct WatchCursor {
@@ -256,6 +268,35 @@ struct WatchCursor {
     }
 
     subscript(slot: HashSlot) -> UInt64? { positions.last { $0.slot <= slot.raw }?.revision }
+
+    /// The parts of `slots` that have a position each.
+    func ranges(in slots: SlotRange) -> [SlotRange] {
+        let borders = positions.map(\.slot).filter { slots.first.raw < $0 && $0 <= slots.last.raw }
+        return zip([slots.first.raw] + borders, borders.map { $0 - 1 } + [slots.last.raw]).map {
+            SlotRange(HashSlot($0), HashSlot($1))
+        }
+    }
+
+    /// Lets the position from `slot` on advance by itself.
+    mutating func divide(at slot: HashSlot) {
+        guard let at = positions.lastIndex(where: { $0.slot <= slot.raw }),
+            positions[at].slot < slot.raw
+        else { return }
+        positions.insert((slot.raw, 0, ""), at: at + 1)
+        self[position: at + 1] = positions[at].revision
+    }
+
+    /// Joins adjacent ranges of one group that have the same position.
+    mutating func coalesce(in map: ClusterMap) {
+        for at in positions.indices.dropFirst().reversed() {
+            let (lower, upper) = (positions[at - 1], positions[at])
+            if lower.revision == upper.revision,
+                map.group(for: HashSlot(lower.slot)) == map.group(for: HashSlot(upper.slot))
+            {
+                positions.remove(at: at)
+            }
+        }
+    }
 
     subscript(position at: Int) -> UInt64 {
         get { positions[at].revision }

@@ -16,7 +16,7 @@ public final class TenantWait {
 
     /// Between two questions to the leader, on a node without a usable replica.
     private static let pollInterval = Interval.milliseconds(10)
-    /// How soon a wait notices a split, a lost replica or permission, or a client that is gone.
+    /// How soon a wait notices a split or merge, a lost replica or permission, or a client that is gone.
     fileprivate static let recheckInterval = Interval.milliseconds(200)
 
     /// The number of commands that the client had sent before this one.

@@ -45,7 +45,7 @@ extension Clients {
     /// Whether the client's blocking command found no element, and so may wait indefinitely.
     func waitsForElement(_ index: Int, _ router: borrowing Router) -> Bool {
         switch sessions[index].pipeline.wait {
-        case .elements(let group, let number):
+        case .elements(let group, let number) where sessions[index].pipeline.moved == 0:
             router.routes[group].blocked[number]?.hasWaited == true
         case .coordinatedElements: true
         default: false
@@ -60,7 +60,7 @@ extension Clients {
             context.hasMoreWork = true
         }
         _ = endCoordinatedWait(index, .timeout, &router, &context)
-        guard case .elements(let group, let number) = sessions[index].pipeline.wait else { return }
+        guard let (group, number) = sessions[index].pipeline.waiter else { return }
         if router.routes[group].blocked[number]?.hasWaited == true {
             sessions.closeAfterFlush(index)
             context.hasMoreWork = true
@@ -74,7 +74,7 @@ extension Clients {
         of index: Int, _ end: BlockedClients.End, _ router: inout Router,
         _ context: inout NodeContext
     ) {
-        if case .elements(let group, let number) = sessions[index].pipeline.wait {
+        if let (group, number) = sessions[index].pipeline.waiter {
             _ = router.routes[group].blocked.end(number, end, now: context.now.boot)
         } else if sessions[index].pipeline.wait == .coordinatedElements {
             _ = endCoordinatedWait(index, end, &router, &context)
@@ -118,7 +118,7 @@ extension Clients {
         }
         var isUnblocked = false
         for other in sessions.openIndices where sessions[other].info.id == id {
-            if case .elements(let group, let number) = sessions[other].pipeline.wait {
+            if let (group, number) = sessions[other].pipeline.waiter {
                 isUnblocked = router.routes[group].blocked.end(number, end, now: context.now.boot)
             } else if sessions[other].pipeline.job != nil {
                 isUnblocked = endCoordinatedWait(other, end, &router, &context)

@@ -24,8 +24,8 @@ extension Clients {
             return reply(index, "CLUSTERDOWN \(reason)", &context)
         }
         guard router.hasDataGroups else { return retryLater(index, context) }
-        let groups = router.routes.ids.data
-        let group = groups[groups.startIndex + Int(sessions[index].info.id) % groups.count]
+        let groups = router.dataGroups
+        let group = groups[Int(sessions[index].info.id) % groups.count]
         if let refusal = context.diskRefusal(adds: false, in: group) {
             return reply(index, refusal.error, &context)
         }

@@ -44,7 +44,7 @@ extension Clients {
         countReplicas(
             index,
             ReplicaWait(
-                Array(router.routes.ids.data), wanted: wanted, countsDisks: countsDisks,
+                router.dataGroups, wanted: wanted, countsDisks: countsDisks,
                 deadline: timeout == 0 ? .distantFuture : context.now.boot + longest,
                 tableID: UInt16(spec.id)), &router, context)
         return .started
@@ -53,6 +53,8 @@ extension Clients {
     mutating func countReplicas(
         _ index: Int, _ wait: ReplicaWait, _ router: inout Router, _ context: borrowing NodeContext
     ) {
+        var wait = wait
+        wait.regroup(router.dataGroups)
         sessions[index].pipeline.begin(
             Gather(
                 merge: .replicas, tableID: wait.tableID, groups: wait.targets.map(\.group),
@@ -92,8 +94,7 @@ extension Clients {
     private mutating func continueReplicaWait(
         _ index: Int, _ router: inout Router, _ context: borrowing NodeContext
     ) {
-        guard var wait = sessions[index].pipeline.endPause() else { return }
-        wait.keep(router.routes.ids.data)
+        guard let wait = sessions[index].pipeline.endPause() else { return }
         countReplicas(index, wait, &router, context)
     }
 

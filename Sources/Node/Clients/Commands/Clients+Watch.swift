@@ -106,7 +106,8 @@ extension Clients {
         _ index: Int, _ groups: Set<GroupID>, _ context: borrowing NodeContext
     ) -> Bool {
         if sessions[index].maySpanGroups(context)
-            || sessions[index].watched.groups.union(groups).count == 1
+            || sessions[index].watched.groups.union(groups).count(where: context.cluster.ownsSlots)
+                == 1
         {
             return true
         }

@@ -129,7 +129,7 @@ extension Dispatcher {
         _ router: borrowing Router, _ replicas: borrowing LocalReplicas,
         _ context: borrowing NodeContext
     ) -> StaticString? {
-        guard let group = router.routes.ids.onlyData else { return nil }
+        guard let group = router.onlyDataGroup else { return nil }
         return router.busyScript(in: group, replicas, context)?.busyError
     }
 

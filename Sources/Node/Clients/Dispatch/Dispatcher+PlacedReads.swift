@@ -83,7 +83,8 @@ extension Dispatcher {
                 &session, request, spec, group: group, &router, reads.replicas, &context)
         }
         if router.routes.ids.onlyData == nil {
-            // The read may hit a lock, and only a logged read can make the following write wait.
+            // The read may hit a lock, and only a logged read can make the following write wait. The parents of a merge
+            // count, because transactions that began across them take their locks in the child.
             return queueWrite(&session, request, spec, group: group, &router, &context)
         }
         if session.pipeline.refusedBehind > 0

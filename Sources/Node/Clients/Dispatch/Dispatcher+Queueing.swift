@@ -41,12 +41,14 @@ extension Dispatcher {
         }
     }
 
-    /// Whether the group was split off one that the session still waits for.
+    /// Whether the group has got slots from one that the session still waits for.
     private func isFenced(
         _ group: GroupID, for session: borrowing Session, _ router: borrowing Router
     ) -> Bool {
-        guard let fence = router.routes[group].fence else { return false }
-        return session.pipeline.inProgress.count(of: fence.parent) > 0
+        guard !router.routes[group].fences.isEmpty else { return false }
+        for fence in router.routes[group].fences
+        where session.pipeline.inProgress.count(of: fence.parent) > 0 { return true }
+        return false
     }
 
     // MARK: Reads

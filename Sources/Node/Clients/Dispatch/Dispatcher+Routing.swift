@@ -28,7 +28,7 @@ extension Dispatcher {
         case .node(let command): return passToEngine(&session, command, spec, &context)
         // With one group, SCRIPT LOAD may be pipelined. If the group splits meanwhile, the child fetches the script on
         // demand.
-        case .everyGroup where spec.script == .loadScript && router.routes.ids.onlyData != nil:
+        case .everyGroup where spec.script == .loadScript && router.onlyDataGroup != nil:
             break
         case .everyGroup: return passToAllGroups(&session, spec, &context)
         case .container: invariantFailed("\(spec.name) was found without a subcommand")

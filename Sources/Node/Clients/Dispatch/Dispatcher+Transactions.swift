@@ -49,7 +49,7 @@ extension Dispatcher {
         if !Self.mayQueue(request, spec, version: session.resp) {
             return "ERR Command not allowed inside a transaction"
         }
-        if router.routes.ids.data.count > 1 {
+        if router.dataGroups.count > 1 {
             switch spec.scope {
             // Each group has its own scripts and functions, which locks do not cover. SCRIPT LOAD needs no lock.
             case .everyGroup(.scripts(.change)) where spec.script != .loadScript,

@@ -69,7 +69,12 @@ extension Clients {
             return reply(index, "ERR syntax error", &context)
         case .size: gather(.sum)
         case .keys: gather(.concatenate)
-        case .flush, .swapDatabases: gather(.first, isWrite: true)
+        case .flush, .swapDatabases:
+            // If only one parent of a merge executed it, the child could not make up for the other.
+            if context.map?.groups.contains(where: { $0.partner != nil }) == true {
+                return coordinateOnAllGroups(index, request, spec, &router, &context)
+            }
+            gather(.first, isWrite: true)
         case .randomKey: gather(.pick, [Array("DBSIZE".utf8)])
         case .scripts(.change):
             gather(.first, flags: spec.script != nil ? .scripted : [], isWrite: true)
@@ -101,6 +106,23 @@ extension Clients {
         return .started
     }
 
+    /// Starts a write to all keys as a cross-group transaction. Returns nil if it must be retried later.
+    private mutating func coordinateOnAllGroups(
+        _ index: Int, _ request: NodeRequest, _ spec: CommandSpec, _ router: inout Router,
+        _ context: inout NodeContext
+    ) -> NodeCommandStep? {
+        if router.hasUncertainWrites(sessions[index].id) { return retryLater(index, context) }
+        let item = sessions[index].nextItem(UInt16(spec.id), now: context.now)
+        let flags = sessions[index].flags
+        let database = sessions[index].database
+        let packed = PackedRequest(request.arguments)
+        sessions[index].pipeline.begin(.writes, .undetermined)
+        dispatcher.coordinate(
+            packed.request, .command, item, of: &sessions[index], flags: flags, database: database,
+            &router, &context)
+        return .started
+    }
+
     private mutating func refuse(
         _ command: EveryGroupCommand, _ index: Int, _ error: String, _ context: inout NodeContext
     )
@@ -116,7 +138,7 @@ extension Clients {
         _ request: NodeRequest, _ router: borrowing Router, _ context: borrowing NodeContext
     ) -> GroupID {
         let cursor = request.arguments[1]
-        guard router.routes.ids.onlyData == nil, let raw = CommandTable.scanCursor(cursor.span)
+        guard router.onlyDataGroup == nil, let raw = CommandTable.scanCursor(cursor.span)
         else { return router.anyDataGroup }
         let slot = min(max(0, ScanCursor(raw: raw).slot), HashSlot.count - 1)
         return context.cluster.group(of: HashSlot(UInt16(slot)))
@@ -162,7 +184,7 @@ extension Clients {
         // A cluster client may not know all masters yet, so each master applies idempotent writes to all groups.
         let groups =
             sessions[index].isInClusterMode && Self.isRepeatable(spec, request)
-            ? Array(router.routes.ids.data)
+            ? router.dataGroups
             : sessions[index].groupsAsked(router, replicas, context)
         sessions[index].pipeline.startedAt = context.now.boot
         ask(
@@ -214,7 +236,7 @@ extension Clients {
         _ index: Int, _ listing: NameListing, tableID: UInt16, _ router: inout Router,
         _ context: borrowing NodeContext
     ) -> Bool {
-        let groups = Array(router.routes.ids.data)
+        let groups = router.dataGroups
         let request = listing.request(groups: groups.count, atMost: context.limits.namesAtOnce)
         guard let request else { return false }
         ask(
@@ -284,7 +306,8 @@ extension Clients {
             }
             if let listing = gather.slotListing,
                 askForKeys(
-                    index, listing, of: gather.groups[0], tableID: gather.tableID, &router, context)
+                    index, listing, of: context.cluster.group(of: listing.slot),
+                    tableID: gather.tableID, &router, context)
             {
                 return
             }
@@ -347,7 +370,8 @@ extension Clients {
         _ index: Int, _ gather: Gather, _ router: inout Router, _ context: borrowing NodeContext
     ) -> Bool {
         var gather = gather
-        guard let group = gather.nextCandidate() else { return false }
+        guard let candidate = gather.nextCandidate() else { return false }
+        let group = router.routes.contains(candidate) ? candidate : router.anyDataGroup
         sessions[index].pipeline.begin(gather)
         enqueue(
             index, group, [Array("RANDOMKEY".utf8)], command: CommandStatistics.none,

@@ -1,5 +1,6 @@
 internal import Bytes
 internal import Cluster
+internal import Commands
 internal import NodeCore
 internal import Raft
 internal import Replication
@@ -53,6 +54,10 @@ struct Gather {
     var staleGroups: [GroupID] = []
     var isStale: Bool { !staleGroups.isEmpty }
 
+    /// A change of scripts or functions goes to a merged group although one parent has executed it. The group may then
+    /// refuse it as a duplicate, and the first reply counts.
+    private var isRepeated = false
+
     struct Question {
         var request: [[UInt8]]
         var flags: LoggedCommand.Flags
@@ -96,17 +101,29 @@ struct Gather {
             .map { counts.groups[$0] }
     }
 
-    /// Prepares the retry of a write, which no group may execute twice. Returns a gather with the replies so far, and
-    /// the groups that now own the stale groups' slots.
-    func remainder(by map: ClusterMap) -> (Gather, missing: [GroupID]) {
+    /// Prepares the retry of a write, which no key may undergo twice. Returns a gather with the replies so far, and
+    /// the groups that now own the stale groups' slots; nil if one of these also has keys that the write has reached.
+    func remainder(by map: ClusterMap) -> (Gather, missing: [GroupID])? {
         guard let former = question?.map else { invariantFailed("a write before genesis") }
-        let missing = map.groups.filter {
-            staleGroups.contains(GroupID(former.group(for: $0.slots.first)))
-        }.map { GroupID($0.id) }
+        let isOwed = { (group: ClusterMap.Group) in staleGroups.contains(GroupID(group.id)) }
+        var missing: [GroupID] = []
+        var repeats = isRepeated
+        for group in map.groups {
+            let owners = former.groups.filter { $0.slots.overlaps(group.slots) }
+            guard owners.contains(where: isOwed) else { continue }
+            missing.append(GroupID(group.id))
+            if !owners.allSatisfy(isOwed) { repeats = true }
+        }
+        guard !repeats || changesScripts else { return nil }
         let done = zip(groups, parts).filter { !staleGroups.contains($0.0) }
         var rest = Gather(merge: merge, tableID: tableID, groups: done.map(\.0) + missing)
         for (group, part) in done { rest.add(part, of: group) }
+        rest.isRepeated = repeats && !done.isEmpty
         return (rest, missing)
+    }
+
+    private var changesScripts: Bool {
+        if case .everyGroup(.scripts) = CommandTable.all[Int(tableID)].scope { true } else { false }
     }
 
     /// The next group to ask for `firstFound`; nil when all have been asked.
@@ -126,9 +143,13 @@ struct Gather {
                 invariantFailed("\(group) answered and was not asked")
             }
             invariant(parts[at].isEmpty && !part.isEmpty, "a group replied twice")
-            parts[at] = part
+            parts[at] = isRepeated && Self.isDuplicateRefusal(part) ? parts[0] : part
         }
         remaining -= 1
+    }
+
+    private static func isDuplicateRefusal(_ part: [UInt8]) -> Bool {
+        part.starts(with: "-ERR Library ".utf8)
     }
 
     /// The integer in a part such as `:12\r\n`.

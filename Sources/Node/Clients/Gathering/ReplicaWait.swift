@@ -59,10 +59,10 @@ struct ReplicaWait {
         }
     }
 
-    /// Drops the targets of groups that have left the cluster during the wait.
-    mutating func keep(_ groups: some Sequence<GroupID>) {
-        let groups = Set(groups)
-        targets.removeAll { !groups.contains($0.group) }
+    /// Follows splits and merges during the wait. A new group has its parents' writes from its first entry on.
+    mutating func regroup(_ groups: [GroupID]) {
+        let known = Dictionary(uniqueKeysWithValues: targets.map { ($0.group, $0.index) })
+        targets = groups.map { ($0, known[$0] ?? 0) }
     }
 
     /// Returns the time of the next poll, and doubles the backoff.

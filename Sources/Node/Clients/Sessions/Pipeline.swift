@@ -81,6 +81,12 @@ public struct Pipeline: ~Copyable {
         }
     }
 
+    /// The group and number of the client's wait for elements. Nil if there is none, or while it moves to another group.
+    var waiter: (group: GroupID, number: UInt64)? {
+        guard case .elements(let group, let number) = wait, moved == 0 else { return nil }
+        return (group, number)
+    }
+
     /// How long the next command has been blocked.
     func waited(now: Instant) -> Interval { now - (blockedSince ?? now) }
 

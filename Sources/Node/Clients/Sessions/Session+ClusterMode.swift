@@ -19,7 +19,7 @@ extension Session {
         _ context: borrowing NodeContext
     ) -> [GroupID] {
         isInClusterMode
-            ? Redirects.groupsAsked(router, replicas, context) : Array(router.routes.ids.data)
+            ? Redirects.groupsAsked(router, replicas, context) : router.dataGroups
     }
 
     /// Where a keyed command of a client in cluster mode is served.

@@ -67,6 +67,8 @@ public struct BlockedClients: ~Copyable {
     private var ending = Deque<(since: Instant, number: UInt64)>()
 
     var count: Int { clients.count }
+    /// The numbers of all waits, ascending.
+    public var numbers: [UInt64] { clients.keys.sorted() }
     var hasNews: Bool { !news.isEmpty }
     public subscript(number: UInt64) -> Client? { clients[number] }
     func awaits(_ number: UInt64) -> Bool { clients[number] != nil }
@@ -179,7 +181,7 @@ public struct BlockedClients: ~Copyable {
 
     /// Ends all waits, because the group is leaving this node.
     public mutating func endAll(now: Instant) {
-        for number in clients.keys.sorted() { _ = end(number, .timeout, now: now) }
+        for number in numbers { _ = end(number, .timeout, now: now) }
     }
 
     /// Gives up on a wait that was ended at `limit` or earlier, if no leader has confirmed its end.
@@ -230,7 +232,7 @@ public struct BlockedClients: ~Copyable {
     mutating func restart() {
         epoch += 1
         news.removeAll()
-        for number in clients.keys.sorted() {
+        for number in numbers {
             news.append((.begins, number))
             if clients[number]?.end != nil { news.append((.ends, number)) }
         }

@@ -94,6 +94,11 @@ public struct LargeCommands {
         for waiting in indices.dropFirst(Self.activeMax) { commands[waiting].progressAt = now }
     }
 
+    /// Treats all fragments as applied, because the group is gone.
+    mutating func skipFragments(now: Instant) {
+        for at in indices { commands[at].confirm(upTo: commands[at].command.count, now: now) }
+    }
+
     /// Removes the first command whose fragments are all applied.
     mutating func takeComplete() -> LargeCommand? {
         guard let position = commands.firstIndex(where: { $0.isComplete }) else { return nil }

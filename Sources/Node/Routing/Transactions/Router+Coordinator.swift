@@ -165,6 +165,8 @@ extension Router {
                     packed.request, to: .writes, flags: version == .three ? .resp3 : [],
                     database: database, session: SessionID(round: round), ticket: 0,
                     command: CommandStatistics.none, now: context.now.boot)
+            case .peek(_, let group, let round, _) where !routes.contains(group):
+                coordinator.receive(.unknown, of: group, round: round)
             case .peek(let command, let group, let round, let database):
                 let packed = PackedRequest(command)
                 let number = routes[group].blocked.add(
@@ -188,6 +190,10 @@ extension Router {
         ofStep bytes: [UInt8], to group: GroupID, locks: Bool, _ replicas: borrowing LocalReplicas,
         _ context: borrowing NodeContext
     ) -> StepReply? {
+        // A group retires only without parts and decisions, so this is what it would reply.
+        if !routes.contains(group), context.map?.isDropped(group.raw) == true {
+            return .verdict(locks ? .unavailable : .gone)
+        }
         // An orphan may name a group that this node's map does not have yet.
         guard routes.contains(group) else { return .unknown }
         // A malformed step would stop every replica, and again at each start.

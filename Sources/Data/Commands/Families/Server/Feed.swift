@@ -9,6 +9,7 @@ internal import Tenants
 ///
 ///     POSITION                  -> last applied index
 ///     CHANGES index             -> [last applied index, records of `DirtyKeyJournal` or null if they are incomplete]
+///     CHANGES lower upper       -> the same for a merged group, from an index of each parent
 ///     SCAN cursor dialect       -> [next cursor, keys that need RECORD or UPDATE, RDB records]
 ///     RECORD dialect log key position
 ///                               -> null, or [position or empty at the end, piece, tail] of `RecordPieces`
@@ -21,7 +22,8 @@ internal import Tenants
 ///     SLOTS                     -> for each slot with keys in database 0: slot, count
 ///     HISTORY first last prefix position count
 ///                               -> null if `RetainedChanges` are incomplete, or [[revision, event, key, value] ...],
-///                                  the position reached, the latest revision, milliseconds until a renewal is overdue]
+///                                  the position reached, the latest revision, milliseconds until a renewal is overdue],
+///                                  or a slot at which the range must be divided first
 ///     LARGEST cursor            -> [next cursor, keys examined, [key, type, bytes] ...] for the largest keys of one page
 ///     TENANTS                   -> the names of the etcd tenants
 ///
@@ -91,11 +93,7 @@ public enum Feed {
         case (.position, 2):
             _ = journal(&context)
             context.reply.integer(Int64(context.entry))
-        case (.changes, 3) where number ?? -1 >= 0:
-            let records = journal(&context).records(after: UInt64(number ?? 0))
-            context.reply.array(2)
-            context.reply.integer(Int64(context.entry))
-            if let records { context.reply.bulk(records.span) } else { context.reply.null() }
+        case (.changes, 3...4): changes(&context, request)
         case (.scan, 4):
             scan(&context, from: number ?? 0, DumpDialect(rawValue: request[3].text))
         case (.record, _) where context.keyspace.isSpeculating,
@@ -150,13 +148,20 @@ public enum Feed {
         else { return context.reply.error("TRYAGAIN The slot moved") }
         let retained = context.retained
         let database = context.database
-        guard let until = retained.completeUntil(request[4], in: database, after: position) else {
+        let slots = SlotRange(HashSlot(first), HashSlot(last))
+        if let border = retained.border(in: slots, after: position) {
+            return context.reply.integer(Int64(border))
+        }
+        guard
+            let until = retained.historyCompleteUntil(
+                request[4], in: database, slots: slots, after: position)
+        else {
             return context.reply.null()
         }
         context.reply.array(4)
         let list = context.reply.openArray()
         var (count, bytes) = (0, 0)
-        let reached = retained.read(request[4], in: database, slots: first...last, after: position)
+        let reached = retained.readHistory(request[4], in: database, slots: slots, after: position)
         {
             context.reply.array(4)
             context.reply.integer(Int64($0.revision))
@@ -197,6 +202,19 @@ public enum Feed {
             context.reply.bulk(context.keyspace.typeName(of: handle))
             context.reply.integer(Int64(bytes))
         }
+    }
+
+    private static func changes(_ context: inout CommandContext, _ request: borrowing Request) {
+        guard let first = request.integer(at: 2).flatMap(UInt64.init(exactly:)),
+            let last = request.integer(at: request.count - 1).flatMap(UInt64.init(exactly:))
+        else { return context.reply.error(ErrorText.syntax) }
+        let journal = journal(&context)
+        let records =
+            request.count == 3
+            ? journal.records(after: first) : journal.records(afterParents: first, last)
+        context.reply.array(2)
+        context.reply.integer(Int64(context.entry))
+        if let records { context.reply.bulk(records.span) } else { context.reply.null() }
     }
 
     private static func journal(_ context: inout CommandContext) -> DirtyKeyJournal {

@@ -290,7 +290,7 @@ enum InfoReport {
     /// Every node takes writes, so every node is a master, as in ROLE and HELLO: clients refuse any other
     /// node. The remaining fields describe the first data group.
     private static func replication(_ engine: borrowing Engine) -> [String] {
-        let first = engine.router.routes.ids.data.first
+        let first = engine.router.dataGroups.first
         let group = first.flatMap { engine.groups.replicas.contains($0) ? $0 : nil }
         let leader = first.flatMap {
             group == nil
