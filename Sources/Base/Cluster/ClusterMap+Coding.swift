@@ -158,7 +158,8 @@ extension ClusterMap {
         guard reader.remaining == 0 else { throw .invalid("bytes after the cluster map") }
         try self.init(
             clusterID: clusterID, hashSeed: seed, clusterVersion: version, members: members,
-            groups: groups, founders: founders, lastNode: lastNode, lastGroup: lastGroup, epoch: epoch,
+            groups: groups, founders: founders, lastNode: lastNode, lastGroup: lastGroup,
+            epoch: epoch,
             revision: revision, replicationFactor: Int(factor), settings: settings)
     }
 

@@ -26,7 +26,8 @@ extension ClusterMap {
         }
     }
 
-    static func readMerges(of groups: inout [Group], _ reader: inout ByteReader) throws(DecodeError) {
+    static func readMerges(of groups: inout [Group], _ reader: inout ByteReader) throws(DecodeError)
+    {
         for at in groups.indices {
             switch try reader.read(UInt8.self) {
             case 0: break
@@ -40,7 +41,9 @@ extension ClusterMap {
         }
     }
 
-    private static func readMerge(into child: Group, _ reader: inout ByteReader) throws(DecodeError) -> Merge {
+    private static func readMerge(into child: Group, _ reader: inout ByteReader) throws(DecodeError)
+        -> Merge
+    {
         var merge = Merge(parents: [])
         for _ in 0..<(try reader.read(UInt8.self)) {
             let node: UInt16 = try reader.read()
@@ -57,7 +60,8 @@ extension ClusterMap {
         ] {
             let id: UInt32 = try reader.read()
             let last: UInt16 = try reader.read()
-            guard id > 0, id < child.id, slots.last.raw <= last, last < UInt16(HashSlot.count) else {
+            guard id > 0, id < child.id, slots.last.raw <= last, last < UInt16(HashSlot.count)
+            else {
                 throw .invalid("birth of a retired group")
             }
             merge.parents.append(

@@ -124,14 +124,16 @@ extension ClusterMap {
             guard let changed = settings.applying(change) else { return nil }
             settings = changed
             next = epoch
-        case .place, .settled, .replicate, .describe, .away, .split, .drain, .planMerge, .cancelMerge, .merge, .mergeSaved, .endMerge:
+        case .place, .settled, .replicate, .describe, .away, .split, .drain, .planMerge,
+            .cancelMerge, .merge, .mergeSaved, .endMerge:
             next = epoch
             revision += 1
             guard apply(change, to: &members, &groups, &factor) else { return nil }
         }
         let changed = try? ClusterMap(
             clusterID: clusterID, hashSeed: hashSeed, clusterVersion: version, members: members,
-            groups: groups, founders: founders, lastNode: last, lastGroup: groups.reduce(lastGroup) { max($0, $1.id) }, epoch: next, revision: revision,
+            groups: groups, founders: founders, lastNode: last,
+            lastGroup: groups.reduce(lastGroup) { max($0, $1.id) }, epoch: next, revision: revision,
             replicationFactor: factor, settings: settings)
         return changed.flatMap { $0.fits ? $0 : nil }
     }
@@ -172,8 +174,10 @@ extension ClusterMap {
         case .planMerge(let group, let other):
             groups = self.groups(planningMergeOf: group, with: other) ?? groups
         case .cancelMerge(let group): groups = Self.cancellingMerge(of: group, in: groups)
-        case .merge(let lower, let upper): groups = self.groups(merging: lower, with: upper) ?? groups
-        case .mergeSaved(let group, let node): groups = self.groups(saving: group, on: node) ?? groups
+        case .merge(let lower, let upper):
+            groups = self.groups(merging: lower, with: upper) ?? groups
+        case .mergeSaved(let group, let node):
+            groups = self.groups(saving: group, on: node) ?? groups
         case .endMerge(let group): groups = self.groups(endingMergeOf: group) ?? groups
         }
         return members != self.members || groups != self.groups || factor != replicationFactor

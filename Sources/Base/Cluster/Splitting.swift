@@ -64,7 +64,8 @@ extension ClusterMap {
         let placement = Placement(founders: groups[at].placement.voters)
         groups.insert(
             Group(
-                id: lastGroup + 1, slots: SlotRange(slot, slots.last), placement: placement, parent: id),
+                id: lastGroup + 1, slots: SlotRange(slot, slots.last), placement: placement,
+                parent: id),
             at: at + 1)
         return groups
     }

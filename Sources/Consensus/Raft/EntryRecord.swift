@@ -23,7 +23,7 @@ public enum EntryKind: UInt8, Sendable {
     case configuration = 9
     /// Splits the group's slot range.
     case split = 10
-    /// Announces a split: the group takes no new cross-group transactions until then. Or cancels that.
+    /// Announces a split or merge: the group takes no new cross-group transactions until then. Or cancels that.
     case closing = 11
     /// Reserved.
     case commit = 12
@@ -44,6 +44,8 @@ public enum EntryKind: UInt8, Sendable {
     case evict = 21
     /// The group continues from a backup or a recovery, and may have lost writes. The payload is a u64: the date in milliseconds.
     case restored = 22
+    /// Gives all slots to a group that is merged from this one and its neighbor.
+    case retire = 23
 }
 
 /// The encoding of an entry, which is the same on disk, on the wire, in memory and when it is

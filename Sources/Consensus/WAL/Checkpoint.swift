@@ -112,7 +112,9 @@ struct NodeRecords: Equatable {
         if replacing != 0 {
             all.removeAll { $0.replacing == replacing }
         }
-        all.append(Record(replacing: replacing, bytes: record))
+        if replacing == 0 || !record.isEmpty {
+            all.append(Record(replacing: replacing, bytes: record))
+        }
         bytes = all.reduce(0) { $0 + $1.bytes.count }
     }
 }

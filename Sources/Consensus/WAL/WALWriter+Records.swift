@@ -13,7 +13,7 @@ extension WALWriter {
     ///
     /// - Parameter replacing: a class chosen by the caller. Only the newest record of a class
     ///   counts: recovery may leave out the others, and new segments do not repeat them. 0: the
-    ///   record counts forever.
+    ///   record counts forever. An empty record only removes the one of its class.
     public mutating func identity(_ bytes: Span<UInt8>, replacing: UInt32 = 0) {
         invariant(bytes.count <= WALLimits.nodeRecordBytesMax, "node record too long")
         let offset = begin(

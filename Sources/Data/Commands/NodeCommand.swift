@@ -16,7 +16,7 @@ public enum NodeCommand: Sendable {
     case memory(MemoryCommand)
     case info, debug, monitor, backgroundSave, lastSave
     case nodes, meet, forget, transfer
-    case groups, split, drain, balance
+    case groups, split, merge, drain, balance
     /// SKEIN.IMPORT
     case importing
     case health
@@ -81,7 +81,8 @@ public enum NodeCommand: Sendable {
     /// Whether it reveals data or affects other nodes, so that it must not be permitted by users that may be outdated.
     public var needsCurrentUsers: Bool {
         switch self {
-        case .snapshot, .meet, .forget, .transfer, .split, .drain, .config(.set), .config(.rewrite),
+        case .snapshot, .meet, .forget, .transfer, .split, .merge, .drain, .config(.set),
+            .config(.rewrite),
             .sync, .migrate, .failover, .changes, .largestKeys, .hotKeys, .tenantRights, .tenants:
             true
         default: false

@@ -174,6 +174,22 @@ struct BlockedExpiries: ~Copyable {
         return taken
     }
 
+    /// Takes over everything of `other`, which can only be dropped afterwards. Where both have items in a block, those
+    /// of the smaller index are inserted one by one.
+    mutating func absorb(_ other: inout BlockedExpiries) {
+        guard let source = unsafe other.blocks else { return }
+        count += other.count
+        for block in 0..<Self.blockCount where unsafe source[block].count > 0 {
+            change(block * Database.slotsPerBlock) { index in
+                if unsafe source[block].count > index.count { unsafe swap(&index, &source[block]) }
+                for position in unsafe 0..<source[block].count {
+                    let item = unsafe source[block].item(at: position)
+                    index.insert(OpenItem(part: item), expiry: item.expiry)
+                }
+            }
+        }
+    }
+
     /// Frees a chunk of expiries that are no longer needed. Returns false when none is left.
     mutating func freeChunk() -> Bool {
         count = 0

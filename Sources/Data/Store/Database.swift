@@ -30,7 +30,7 @@ struct Database: ~Copyable {
     var fieldExpiries = BlockedExpiries()
     /// The names of all keys in order, if the node keeps them (`ordered-index`).
     private(set) var names = NameIndex()
-    /// Older indexes, while `names` is being filled after a split.
+    /// Older indexes, while `names` is being filled after a split or merge.
     private(set) var inheritedNames: [InheritedNames] = []
     private var inheritedBytes = 0
     let isOrdered: Bool
@@ -258,6 +258,31 @@ struct Database: ~Copyable {
         inheritedBytes = inheritedNames.reduce(0) { $0 + $1.bytes }
         taken.inheritedBytes = inheritedBytes
         return taken
+    }
+
+    /// Takes over the keys of a database whose slots begin at `slot`, behind all of this one's. `upper` can only be
+    /// dropped afterwards.
+    mutating func append(_ upper: inout Database, from slot: Int) {
+        guard let source = unsafe upper.tables, let added = unsafe upper.blocks else { return }
+        let tables = unsafe makeTables()
+        for slot in slot..<HashSlot.count { unsafe swap(&tables[slot], &source[slot]) }
+        for block in slot / Self.slotsPerBlock..<Self.blockCount {
+            let moved = unsafe added[block]
+            unsafe blocks![block].count += moved.count
+            count += moved.count
+            charge(moved.bytes, slot: block * Self.slotsPerBlock)
+            charge(cold: moved.coldBytes, slot: block * Self.slotsPerBlock)
+        }
+        expiries.absorb(&upper.expiries)
+        fieldExpiries.absorb(&upper.fieldExpiries)
+        if upper.names.count > names.count { swap(&names, &upper.names) }
+        if upper.names.count > 0 {
+            var smaller = NameIndex()
+            swap(&smaller, &upper.names)
+            inheritedNames.append(InheritedNames(smaller))
+        }
+        inheritedNames += upper.inheritedNames
+        inheritedBytes = inheritedNames.reduce(0) { $0 + $1.bytes }
     }
 
     /// Moves names from the inherited indexes to this database's own, as far as the budget allows.

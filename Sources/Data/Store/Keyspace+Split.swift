@@ -13,16 +13,20 @@ extension Keyspace {
         let range = ranges[0]
         invariant(range.first < slot && slot <= range.last, "a split that leaves one part empty")
         abandonImage()
-        var upper = Keyspace(
-            ranges: [SlotRange(slot, range.last)], hash: order, limits: limits, isOrdered: isOrdered
-        )
+        let upper = makeSibling(for: [SlotRange(slot, range.last)])
         ranges = [SlotRange(range.first, HashSlot(slot.raw - 1))]
-        upper.register(extensions)
-        upper.tier = tier
-        upper.time = time
-        upper.ahead = ahead
         core.moveSlots(from: Int(slot.raw), to: upper.core)
         return upper
+    }
+
+    /// An empty keyspace with the settings and the time of this one.
+    func makeSibling(for ranges: [SlotRange]) -> Keyspace {
+        var sibling = Keyspace(ranges: ranges, hash: order, limits: limits, isOrdered: isOrdered)
+        sibling.register(extensions)
+        sibling.tier = tier
+        sibling.time = time
+        sibling.ahead = ahead
+        return sibling
     }
 
     /// Drops all keys of a keyspace that was split off. `reclaim` frees their memory.

@@ -115,6 +115,7 @@ extension Engine {
             let groups = ClusterReport.groupList(self)
             return reply(index) { ClusterReport.write(groups, to: &$0) }
         case .split: return split(index, request)
+        case .merge: return merge(index, request)
         case .drain: return drain(index, request)
         case .importing: return changeImport(index, request)
         case .balance:

@@ -33,9 +33,12 @@ extension Groups {
         if let splitChild = replicas[group].takeSplitChild() {
             settle(splitChild, of: group, &peers, &context)
         }
+        noteRetirement(of: group, &peers, &context)
         if replicas[group].takeMark() { freeze(group, &peers, &context) }
         if group == .system { context.cluster.ahead = replicas[group].state.context.keyspace.ahead }
-        if hasApplied, replicas[group].isLeader, isSplitStepDue(group) {
+        if hasApplied,
+            replicas[group].isLeader && isSplitStepDue(group) || isMergeStepDue(group, context)
+        {
             context.reconcile(at: context.now.boot)
         }
         if let failure = replicas[group].state.failure { context.fail(failure) }

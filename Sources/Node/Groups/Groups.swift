@@ -37,6 +37,7 @@ public struct Groups: ~Copyable {
     public var snapshots: SnapshotBoard
     var recovered: RecoveredDirectory
     var splits = Splits()
+    var merges = Merges()
     /// Attempts to change the members of each group.
     var memberChanges = GroupTable<MemberChange>()
     /// Groups whose replica on this node is due to be removed.
@@ -87,7 +88,7 @@ public struct Groups: ~Copyable {
         if restartSilence != history.promised { wal.write(promiseRecord(restartSilence)) }
         if wasCut {
             distrust(
-                [GroupID.system] + (context.map?.groups ?? []).map { GroupID($0.id) }, &context)
+                [GroupID.system] + (context.map?.allGroups ?? []).map { GroupID($0.id) }, &context)
         }
     }
 
@@ -127,6 +128,7 @@ public struct Groups: ~Copyable {
         where replicas.contains(group) {
             replicas[group].durable(upTo: ticket, moment)
         }
+        removeObsoleteFiles()
     }
 
     /// Handles a completed WAL read (`bytes` is nil if it failed). Returns the next read to issue, or nil once the
@@ -214,7 +216,7 @@ public struct Groups: ~Copyable {
     // MARK: Memory
 
     /// Memory used by the keys of all groups, in bytes, including garbage and values retained for snapshots.
-    public func keyBytes() -> Int { quiescence.keyBytes(replicas) }
+    public func keyBytes() -> Int { quiescence.keyBytes(replicas) + merges.inheritedBytes }
 
     /// The size of the groups that a peer replicates too, with their cold values. O(groups).
     public func dataBytes(sharedWith peer: NodeID) -> Int {
@@ -268,7 +270,7 @@ public struct Groups: ~Copyable {
         return sum
     }
 
-    /// The snapshots and splits that are wanted or in progress, in words. For tests.
+    /// The snapshots, splits and merges that are wanted or in progress, in words. For tests.
     public var unfinishedWork: [String] {
         var work: [String] = []
         for group in replicas.ids {
@@ -280,7 +282,9 @@ public struct Groups: ~Copyable {
             if let holder = state.holder {
                 work.append("\(holder.node) has the permit in \(group)")
             }
-            if splits.requests[group] != nil || replicas[group].isClosedForSplit {
+            if replicas[group].state.isRetired {
+                work.append("\(group) is retired")
+            } else if splits.requests[group] != nil || replicas[group].isClosedForSplit {
                 work.append("\(group) is to be split")
             }
         }

@@ -96,6 +96,28 @@ import Testing
         expectAllNames(in: history.store)
     }
 
+    @Test(arguments: 0..<6) func `is the same after a merge, however far its names were divided`(
+        _ seed: UInt64
+    ) {
+        let one = RandomHistory(seed: seed, keys: 500)
+        let other = RandomHistory(seed: seed, keys: 500)
+        for boundary: UInt16 in [8192, 128, 12288] {
+            one.run(2000)
+            other.run(2000)
+            var upper = one.store.split(at: HashSlot(boundary))
+            upper.reclaim(budget: 200 * Int(seed))
+            one.store.reclaim(budget: 300 * Int(seed % 3))
+            var taken = upper.takeKeys()
+            one.store.append(&taken)
+            expectEqual(one.store.ranges, [.all])
+            expectEqual(one.store.stateHash(), other.store.stateHash())
+            expectEqual(upper.keyCount(0) + taken.keyCount(0), 0)
+            expectAllNames(in: one.store)
+        }
+        while one.store.reclaim(budget: 100) {}
+        expectAllNames(in: one.store)
+    }
+
     private final class Part {
         var store: Keyspace
         init(_ store: consuming Keyspace) { self.store = store }

@@ -51,7 +51,7 @@ struct LogModel: Equatable {
 
     mutating func add(_ record: NodeRecord) {
         if record.replacing != 0 { nodeRecords.removeAll { $0.replacing == record.replacing } }
-        nodeRecords.append(record)
+        if record.replacing == 0 || !record.bytes.isEmpty { nodeRecords.append(record) }
     }
 
     static func == (left: LogModel, right: LogModel) -> Bool {

@@ -15,7 +15,7 @@ public import Store
 /// 3. It drains at a limited rate, so a nightly import does not erase a working day.
 ///
 /// The leader keeps the exact metrics, and logs them when they have changed notably. The logged copy is replicated state:
-/// it survives leader changes, moves, splits and restarts.
+/// it survives leader changes, moves, splits, merges and restarts.
 public struct KeyAffinity: Equatable {
     private static let boundaries = HashSlot.count / HashSlot.perBlock
     /// One cross-group command is as bad as so many others are good.
@@ -110,6 +110,18 @@ extension KeyAffinity: StatePart {
     public func split(at slot: HashSlot) -> Self { self }
     public static func merging(_ sources: [Source], into slots: SlotRange) -> Self { Self() }
     public func feed(_ slice: CheckedSlice, into hash: inout StateHash) {}
+
+    public static func joining(_ lower: Source, _ upper: Source) -> Self {
+        var joined = lower.part
+        for boundary in upper.part.protected {
+            joined.makeBuckets()
+            joined.credits[boundary] = max(joined.credits[boundary], upper.part.credits[boundary])
+            joined.lives[boundary] = max(joined.lives[boundary], upper.part.lives[boundary])
+            joined.protected.insert(boundary)
+        }
+        joined.chooseExamples(from: lower.part.examples + upper.part.examples)
+        return joined
+    }
 
     public func encode(into bytes: inout ByteBuffer) {
         bytes.append(varint: UInt64(protected.count))

@@ -1,4 +1,5 @@
 public import Bytes
+internal import Cluster
 internal import DequeModule
 public import Store
 
@@ -7,7 +8,9 @@ public import Store
 //     limits: bytes | idle ms | last opened | u64 chain
 //     count of horizons | (owner << 32 + opener | number) ...
 //     count of sessions | (owner << 32 + group | number | window | i64 last used | floor | count of replies |
-//         (sequence - floor | u64 digest | 0, or 1 + length | reply) ...) ...   longest idle first
+//         (sequence - floor | u64 digest | 0, or 1 + length | reply) ... | (u16 first | u16 last) ...) ...   longest idle first
+//
+// The upper 32 bits of the window count the ranges of expired slots at the end.
 //
 // Numbers without a type are LEB128. The order of the sessions is part of the state, because it
 // determines which session is evicted next.
@@ -29,7 +32,7 @@ extension ClientSessions: StatePart {
     private static func encode(_ entry: Entry, into image: inout ByteBuffer) {
         image.append(varint: entry.session.origin)
         image.append(varint: entry.session.number)
-        image.append(varint: UInt64(entry.session.window))
+        image.append(varint: UInt64(entry.expiredSlots.count << 32 | entry.session.window))
         image.append(littleEndian: entry.lastUsed)
         image.append(varint: entry.floor)
         image.append(varint: UInt64(entry.replies.count))
@@ -38,6 +41,10 @@ extension ClientSessions: StatePart {
             image.append(littleEndian: response.digest)
             image.append(varint: UInt64(response.reply.map { $0.count + 1 } ?? 0))
             if let reply = response.reply { image.append(reply) }
+        }
+        for slots in entry.expiredSlots {
+            image.append(littleEndian: slots.first.raw)
+            image.append(littleEndian: slots.last.raw)
         }
     }
 
@@ -65,7 +72,8 @@ extension ClientSessions: StatePart {
     private static func decodeEntry(_ reader: inout ByteReader) throws(DecodeError) -> Entry {
         let origin = try reader.readVarint()
         let number: Int64 = try reader.readNumber("session")
-        let window = try reader.readCount()
+        let counts = try reader.readVarint()
+        let window = Int(UInt32(truncatingIfNeeded: counts))
         guard window >= 1, window <= OnceSession.windowMax else { throw .invalid("window") }
         let session = OnceSession(
             group: UInt32(truncatingIfNeeded: origin), number: UInt64(number), window: window,
@@ -86,6 +94,11 @@ extension ClientSessions: StatePart {
             entry.replyBytes += reply?.count ?? 0
             entry.replies.append(KeptReply(sequence: sequence, digest: digest, reply: reply))
         }
+        for _ in 0..<counts >> 32 {
+            let (first, last): (UInt16, UInt16) = (try reader.read(), try reader.read())
+            guard first <= last, last < UInt16(HashSlot.count) else { throw .invalid("slots") }
+            entry.expiredSlots.append(SlotRange(HashSlot(first), HashSlot(last)))
+        }
         return entry
     }
 
@@ -102,6 +115,7 @@ extension ClientSessions: StatePart {
             hash.feed(entry.session.number)
             hash.feed(entry.lastUsed)
             hash.feed(entry.floor)
+            for slots in entry.expiredSlots { hash.feed(Int(slots.first.raw) << 16 | slots.count) }
             for response in entry.replies {
                 hash.feed(response.sequence)
                 hash.feed(response.digest)

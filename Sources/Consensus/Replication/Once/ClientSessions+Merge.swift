@@ -13,6 +13,35 @@ extension ClientSessions {
             merging: inherited.map(\.part), lastOpened: sources.map(\.part.lastOpened).max() ?? 0)
     }
 
+    /// Unlike a restore, a merge ends no session. One that only one parent knows stays valid for that parent's keys.
+    public static func joining(_ lower: Source, _ upper: Source) -> Self {
+        var joined = Self(
+            limits: lower.part.limits,
+            lastOpened: max(lower.part.lastOpened, upper.part.lastOpened), chain: 0,
+            horizons: lower.part.horizons.merging(upper.part.horizons, uniquingKeysWith: max))
+        let entries = entries(of: lower, beside: upper) + entries(of: upper, beside: lower)
+        joined.add(Dictionary(grouping: entries, by: \.session).values.map(merged))
+        return joined
+    }
+
+    private static func entries(of source: Source, beside other: Source) -> [Entry] {
+        let known = Set(other.part.byLastUse.map(\.session))
+        return source.part.byLastUse.map { entry in
+            var entry = entry
+            // A split has copied the ranges to both parts.
+            entry.expiredSlots = entry.expiredSlots.compactMap {
+                let (first, last) = (
+                    max($0.first, source.slots.first), min($0.last, source.slots.last)
+                )
+                return first <= last ? SlotRange(first, last) : nil
+            }
+            if !known.contains(entry.session), other.part.mayHaveRemoved(entry.session) {
+                entry.expiredSlots.append(other.slots)
+            }
+            return entry
+        }
+    }
+
     /// The table of a group that takes over keys from the groups of `tables`. No request that one of them has executed is
     /// admitted again. So a session that any of them may have removed is expired.
     ///
@@ -31,6 +60,10 @@ extension ClientSessions {
                 }
             }
             .values.map(Self.merged)
+        add(entries)
+    }
+
+    private mutating func add(_ entries: [Entry]) {
         for entry in entries.sorted(by: { Self.order(of: $0) < Self.order(of: $1) }) {
             _ = restore(entry)
         }
@@ -45,6 +78,7 @@ extension ClientSessions {
     private static func merged(_ parts: [Entry]) -> Entry {
         var entry = Entry(session: parts[0].session, lastUsed: parts.map(\.lastUsed).max() ?? 0)
         entry.floor = parts.map(\.floor).max() ?? 0
+        entry.expiredSlots = parts.flatMap(\.expiredSlots)
         // Groups that were split from each other have copies of the same reply.
         for kept in parts.flatMap(\.replies).sorted(by: { $0.sequence < $1.sequence })
         where kept.sequence > entry.replies.last?.sequence ?? entry.floor {

@@ -1,4 +1,5 @@
 internal import Bytes
+internal import Cluster
 internal import DequeModule
 internal import Store
 
@@ -76,6 +77,8 @@ public struct ClientSessions {
         /// In ascending order of sequence, all above `floor`.
         var replies = Deque<KeptReply>()
         var replyBytes = 0
+        /// Slots of merged groups that may have removed the session. It has expired for their keys only.
+        var expiredSlots: [SlotRange] = []
         /// Neighbours in the list by last use; -1 means none.
         fileprivate var older = -1
         fileprivate var newer = -1
@@ -240,6 +243,11 @@ public struct ClientSessions {
         let place = position(of: sequence, in: at)
         return place < entries[at].replies.count
             && entries[at].replies[place].sequence == sequence
+    }
+
+    /// See `Entry.expiredSlots`.
+    func expiredSlots(of session: OnceSession) -> [SlotRange] {
+        places[session].map { entries[$0].expiredSlots } ?? []
     }
 
     /// Whether a request at log time `time` would be `fresh`.

@@ -1,4 +1,5 @@
 internal import Bytes
+internal import Cluster
 internal import Commands
 internal import PeerProtocol
 internal import RESP
@@ -17,6 +18,10 @@ extension ReplicatedState {
         let first = isTransaction ? LoggedTransaction.firstCommand(of: command) : 1
         let digest = OnceCall.digest(of: command, from: first, database: context.database)
         guard let session = admit(request[1], sequence, digest: digest) else { return .complete }
+        guard !hasExpired(session, for: command, isTransaction: isTransaction) else {
+            context.reply.error(OnceCall.expired)
+            return .complete
+        }
         let start = context.reply.bytes.count
         let status = Self.run(
             command, isTransaction: isTransaction, slots: slots, context: &context)
@@ -46,6 +51,18 @@ extension ReplicatedState {
         case .fresh: return session
         }
         return nil
+    }
+
+    /// Whether a group that has forgotten the session may have executed the command, before it was merged into this one.
+    func hasExpired(_ session: OnceSession, for command: Request, isTransaction: Bool) -> Bool {
+        let expired = sessions.expiredSlots(of: session)
+        guard !expired.isEmpty else { return false }
+        var used: [HashSlot] = []
+        let kind: CommandKind = isTransaction ? .transaction : .command
+        kind.forEachCommand(of: command, database: 0, withConditions: true) { command, spec, _ in
+            spec.keys.forEachKey(of: command) { used.append(HashSlot.of(key: command[$0])) }
+        }
+        return used.isEmpty || expired.contains { used.contains(where: $0.contains) }
     }
 
     /// Opens a session; the reply is its id.

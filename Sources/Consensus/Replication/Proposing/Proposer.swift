@@ -34,7 +34,7 @@ public struct Proposer: ~Copyable {
     private var expiryIndex: LogIndex = 0
     /// The last configuration entry, likewise.
     private var configurationIndex: LogIndex = 0
-    /// The last entry that closes, reopens or splits the group, likewise.
+    /// The last entry that closes, reopens, splits or retires the group, likewise.
     private var splitIndex: LogIndex = 0
     /// Reused for the payload of an entry while it is proposed.
     private var scratch = ByteBuffer()
@@ -53,7 +53,7 @@ public struct Proposer: ~Copyable {
         guard case .appended(let index) = proposal else { return false }
         invariant(index == core.lastIndex, "a new entry is not the last one")
         if kind == .commands || kind == .expire || kind == .evict || kind == .configuration
-            || kind == .split
+            || kind == .split || kind == .retire
         {
             lastChange = index
         }
@@ -248,7 +248,7 @@ public struct Proposer: ~Copyable {
         }
     }
 
-    /// Proposes an entry that closes, reopens or splits the group, one at a time.
+    /// Proposes an entry that closes, reopens, splits or retires the group, one at a time.
     mutating func proposeSplitStep(
         _ kind: EntryKind, into group: GroupID, at slot: HashSlot, _ moment: Moment,
         _ core: inout RaftCore, _ effects: inout RaftEffects, _ state: borrowing ReplicatedState
@@ -258,13 +258,17 @@ public struct Proposer: ~Copyable {
             let time = state.logTime(at: moment)
         else { return false }
         var payload = ByteBuffer()
-        SplitPayload(time: time, group: group, slot: slot).encode(into: &payload)
+        if kind == .retire {
+            RetirePayload(time: time, child: group, term: core.term).encode(into: &payload)
+        } else {
+            SplitPayload(time: time, group: group, slot: slot).encode(into: &payload)
+        }
         guard propose(kind, payload.readable, moment, &core, &effects) else { return false }
         splitIndex = core.lastIndex
         return true
     }
 
-    /// Whether no entry is in flight that closes, reopens or splits the group, of this leader or an earlier one.
+    /// Whether no entry is in flight that closes, reopens, splits or retires the group, of this leader or an earlier one.
     func hasAppliedSplitEntries(_ core: borrowing RaftCore, _ state: borrowing ReplicatedState)
         -> Bool
     {

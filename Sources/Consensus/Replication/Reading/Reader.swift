@@ -165,7 +165,8 @@ public struct Reader: ~Copyable {
                 hasMoreToServe = true
                 return nil
             }
-            var status: ReplyStatus = state.hasSlots(upTo: item.slotsEnd) ? .complete : .moved
+            var status: ReplyStatus =
+                item.isStep || state.hasSlots(upTo: item.slotsEnd) ? .complete : .moved
             if !item.flags.contains(.abandoned), status == .complete {
                 state.context.mode = .read
                 state.context.prepare(item.flags, database: item.database)
@@ -255,6 +256,7 @@ extension ReplicatedState {
 
     /// Executes a read that waited.
     mutating func read(_ arguments: Span<UInt8>) -> WaitedRead {
+        if isRetired { return .moved }
         var decoder = ArgumentDecoder()
         swap(&decoder, &self.arguments)
         defer { swap(&decoder, &self.arguments) }

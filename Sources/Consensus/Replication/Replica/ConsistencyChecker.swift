@@ -40,7 +40,7 @@ public struct ConsistencyChecker {
     mutating func nextEntry(groups: Int, now: Instant, _ state: borrowing ReplicatedState)
         -> ByteBuffer?
     {
-        guard now >= nextAt, let slots = state.slots else { return nil }
+        guard now >= nextAt, !state.isRetired, let slots = state.slots else { return nil }
         nextAt = now + Self.interval
         let (first, last) = (Int(slots.first.raw), Int(slots.last.raw))
         if nextSlot < first || nextSlot > last { nextSlot = first }
@@ -66,7 +66,7 @@ public struct ConsistencyChecker {
 
     /// False between two passes if only consistency checks were applied since the last one began.
     func hasMoreToCheck(_ state: borrowing ReplicatedState) -> Bool {
-        guard let slots = state.slots else { return false }
+        guard !state.isRetired, let slots = state.slots else { return false }
         return isPassNeeded || nextSlot != Int(slots.first.raw)
             || state.applied > passBeganAt + entriesInPass
     }

@@ -217,7 +217,7 @@ extension Replica {
         _ request: Request, _ spec: CommandSpec, flags: LoggedCommand.Flags, database: Int,
         clock: Int64, hidesDueKeys: Bool, limit: Int, into output: inout ByteBuffer
     ) -> ReadOutcome {
-        guard hasState, !isRunningScript, state.failure == nil,
+        guard hasState, !isRunningScript, state.failure == nil, !state.isRetired,
             ReplicatedState.owns(request, spec, state.slots)
         else { return .mustWait }
         let time = state.context.keyspace.logTime

@@ -11,6 +11,7 @@ extension Replica {
     /// Begins an image of the state as it is now. Changed values are kept until the image includes them.
     public mutating func beginImage() -> StateImage {
         invariant(hasState && !isRunningScript, "an image of an incomplete state")
+        invariant(!state.isRetired, "an image without the keys that a merge needs")
         applier.loggedBytes = 0
         if isWitness { return StateImage(outlineOf: state) }
         return StateImage(of: &state)
@@ -88,6 +89,7 @@ extension Replica {
     public mutating func discardKeys(of other: inout Replica) {
         other.abandonScripts()
         other.abandonImage()
+        other.state.retirement?.discard(into: &state.context.keyspace)
         state.context.keyspace.discard(&other.state.context.keyspace)
     }
 

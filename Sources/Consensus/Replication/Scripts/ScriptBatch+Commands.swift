@@ -137,7 +137,8 @@ extension ScriptBatch {
             let session = OnceSession(request[1], state.sessionKey),
             owns(command, isTransaction: kind.isTransaction, state)
         else { return nil }
-        guard state.sessions.isNew(session, once.sequence, at: state.context.keyspace.logTime)
+        guard state.sessions.isNew(session, once.sequence, at: state.context.keyspace.logTime),
+            !state.hasExpired(session, for: command, isTransaction: kind.isTransaction)
         else { return nil }
         onceSessions.append(session)
         var task = ScriptTask(

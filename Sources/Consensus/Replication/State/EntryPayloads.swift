@@ -82,7 +82,7 @@ struct FragmentPayload: ~Escapable {
 
 /// Payload of an entry of kind `split`: `u8 version | log time | varint new group | u16 its first slot`.
 ///
-/// One of kind `closing` has the same form. Its group is not used.
+/// One of kind `closing` has the same form. Its group is the partner of a merge, and otherwise 0.
 public struct SplitPayload {
     /// The slot of a `closing` entry that reopens the group. No group can be split there.
     static let noSplit = HashSlot(0)

@@ -36,7 +36,7 @@ extension ReplicatedState {
                 "entry \(index) of \(group) has kind \(kind), format \(version): newer than this program"
             return
         }
-        if isWitness, kind != .split { return }
+        if isWitness, kind != .split, kind != .retire { return }
         do throws(DecodeError) {
             switch kind {
             // Only the entry that begins a term is empty.
@@ -61,6 +61,7 @@ extension ReplicatedState {
                 context.keyspace.closeEditLogs()
                 try applySplit(payload, &delivery)
             case .closing: try applyClosing(payload)
+            case .retire: try applyRetire(payload)
             case .affinity: try applyAffinity(payload)
             case .restored:
                 var reader = ByteReader(payload)

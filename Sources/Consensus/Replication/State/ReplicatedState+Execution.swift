@@ -36,8 +36,14 @@ extension ReplicatedState {
             try refuse(command, origin: origin)
             return .complete
         }
+        // Coordinators need the verdicts on their steps.
+        if isRetired, command.kind != .step {
+            invariant(command.kind != .effects, "a script has run in a retired group")
+            try dropFragments(of: command, from: origin)
+            return .moved
+        }
         if command.kind == .effects { return try applyRun(command, origin: origin) }
-        guard hasSlots(upTo: command.slotsEnd) else { return .moved }
+        guard isRetired || hasSlots(upTo: command.slotsEnd) else { return .moved }
         context.writer = command.flags.writer
         defer { context.writer = 0 }
         guard command.flags.contains(.large) else {
@@ -137,6 +143,7 @@ extension ReplicatedState {
 
     /// Whether the group has the slots that a command counts on: see `CommandPayload`.
     func hasSlots(upTo end: UInt16) -> Bool {
+        if isRetired { return false }
         guard end > 0, let slots else { return true }
         return slots.last.raw + 1 == end
     }

@@ -16,7 +16,9 @@ public struct ReplicatedState: ~Copyable {
     public internal(set) var slots: SlotRange?
     /// The slots that it owned before its first entry.
     let slotsAtBirth: SlotRange?
-    /// Of a witness: only `slots` and `applied` follow the log.
+    /// Set once it has given up its slots in a merge.
+    public internal(set) var retirement: Retirement?
+    /// Of a witness: only `slots`, `retirement` and `applied` follow the log.
     public var isWitness = false
     /// The group's commands that an operator has told all replicas not to execute. It is not part of a snapshot.
     public var skipList: [CommandPosition] = []
@@ -112,6 +114,8 @@ public struct ReplicatedState: ~Copyable {
     /// Clears the state before a snapshot is loaded.
     mutating func reset() {
         resetParts()
+        discardInheritance()
+        retirement = nil
         if context.keyspace.isImaging { context.keyspace.abandonImage() }
         context.keyspace.reset()
         context.allocation = AllocationBudget()

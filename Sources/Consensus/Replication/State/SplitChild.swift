@@ -49,11 +49,13 @@ extension ReplicatedState {
         delivery.splitChild = SplitChild(upper)
     }
 
-    /// Closes the group to new cross-group transactions, so that a split need not divide any; or reopens it.
+    /// Closes the group to new cross-group transactions, so that none is open at a split or merge; or reopens it.
     mutating func applyClosing(_ payload: Span<UInt8>) throws(DecodeError) {
         let split = try SplitPayload(decoding: payload)
         if split.slot == SplitPayload.noSplit { transactions.isClosed = false }
-        guard let slots, slots.first < split.slot, split.slot <= slots.last else { return }
+        guard let slots,
+            split.group != .system || slots.first < split.slot && split.slot <= slots.last
+        else { return }
         transactions.isClosed = true
         returned.includesMoved = true
     }

@@ -44,6 +44,7 @@ extension ReplicatedState {
         context.reply.limitReply(to: max(0, replyEnd - start))
         var verdict = StepVerdict.unavailable
         switch action {
+        case _ where isRetired: if action != .predict { verdict = .changed }
         case .read:
             Operation.forEach(in: body) { operation, command, spec, _ in
                 verdict = read(operation, command, spec, position)

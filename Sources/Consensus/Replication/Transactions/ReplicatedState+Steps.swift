@@ -288,6 +288,10 @@ extension ReplicatedState {
             guard let session = admit(once.session.span, once.sequence, digest: once.digest) else {
                 return
             }
+            // The step does not say which key made this group the home.
+            guard sessions.expiredSlots(of: session).isEmpty else {
+                return context.reply.error(OnceCall.expired)
+            }
             context.reply.bytes.truncate(to: start)
             sessions.record(
                 session, once.sequence, digest: once.digest,

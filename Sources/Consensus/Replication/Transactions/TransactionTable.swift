@@ -9,7 +9,7 @@ internal import Store
 /// 3. Nothing changes a locked key, not even its expiry. So a prepared write does at the commit what it did when its reply
 ///    was computed.
 /// 4. A transaction that `resolve` has aborted never begins afterwards (`fences`).
-/// 5. A group is split only while it has no parts.
+/// 5. A group is split only while it has no parts, and retires only while it has no decisions either.
 struct TransactionTable {
     /// What one transaction has in this group.
     struct Part {
@@ -52,7 +52,7 @@ struct TransactionTable {
     var decisions: [TransactionID: Decision] = [:]
     /// For each node, the newest of its transactions that `resolve` has aborted.
     private var fences: [UInt16: TransactionID] = [:]
-    /// The group is about to be split, and takes no new transactions.
+    /// The group is about to be split or merged, and takes no new transactions.
     var isClosed = false
 
     var isEmpty: Bool { parts.isEmpty && decisions.isEmpty && fences.isEmpty && !isClosed }

@@ -213,7 +213,9 @@ extension Waiters {
             state.deduplication.appendReply(
                 of: number, origin: origin, to: &state.context.reply.bytes)
         }
-        deliver(isKept ? .complete : .evicted, to: id, from: start, state, &delivery)
+        // Only a command that was not executed has an empty reply.
+        let status: ReplyStatus = state.context.reply.bytes.count > start ? .complete : .moved
+        deliver(isKept ? status : .evicted, to: id, from: start, state, &delivery)
         remove(id)
         return true
     }
@@ -446,7 +448,7 @@ extension ReplicatedState {
             throw .invalid("waiter's command")
         }
         // Its node must learn that another group has the keys.
-        guard Self.owns(request, spec, slots) else { return true }
+        guard !isRetired, Self.owns(request, spec, slots) else { return true }
         _ = spec.run(&context, request)
         context.reply.bytes.truncate(to: start)
         lastIDs = context.attempt?.lastIDs ?? []

@@ -8,7 +8,7 @@ public import Tiering
 /// slices. A speculative execution keeps a copy of each part in `Extensions` for the rollback, so these must have value
 /// semantics, and large ones must share most of their storage with a copy.
 public protocol StatePart {
-    /// The part of a group in a backup.
+    /// The part of a group in a backup or a merge.
     typealias Source = (slots: SlotRange, part: Self)
 
     init()
@@ -30,6 +30,8 @@ public protocol StatePart {
     mutating func split(at slot: HashSlot) -> Self
     /// The part of a group that is restored from a backup, given those of all groups in the backup.
     static func merging(_ sources: [Source], into slots: SlotRange) -> Self
+    /// The part of a group that is merged from two adjacent ones while they serve. By default as for a backup.
+    static func joining(_ lower: Source, _ upper: Source) -> Self
 
     /// Hashes everything that replicas must agree on. By default, the head.
     func feed(into hash: inout StateHash)
@@ -76,6 +78,10 @@ extension StatePart {
     public func makeBodyWriter() -> BodyWriter? { nil }
     public var isLoading: Bool { false }
     public mutating func loadBody(_ bytes: Span<UInt8>) throws(DecodeError) -> Int { 0 }
+
+    public static func joining(_ lower: Source, _ upper: Source) -> Self {
+        merging([lower, upper], into: SlotRange(lower.slots.first, upper.slots.last))
+    }
 
     public func feed(into hash: inout StateHash) {
         var head = ByteBuffer()

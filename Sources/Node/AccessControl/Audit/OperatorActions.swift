@@ -71,7 +71,7 @@ public enum OperatorActions {
         case .access(.setUser): (event, words) = ("users-changed", arguments[2...2])
         case .access(.deleteUsers), .access(.load):
             (event, words) = ("users-changed", arguments[2...])
-        case .meet, .forget, .drain, .split, .transfer, .failover:
+        case .meet, .forget, .drain, .split, .merge, .transfer, .failover:
             (event, words) = ("change-requested", arguments[1...])
         default: return
         }

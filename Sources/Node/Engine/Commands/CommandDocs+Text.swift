@@ -439,6 +439,7 @@ extension CommandDocs {
         skein.largest cursor: Lists the largest keys of one page of a scan.
         skein.meet host port [cluster-port]: Adds a node to the cluster.
         skein.metrics [seconds]: Returns this node's load over the last minutes or hours.
+        skein.merge group other: Merges two adjacent groups into a new one.
         skein.nodes: Lists the nodes.
         skein.range first last [LIMIT limit] [REV]: Lists keys in the order of their names.
         skein.ready: Succeeds if clients should use this node.

@@ -21,6 +21,7 @@ extension Groups {
     ) throws(DecodeError) {
         var whole = ByteReader(body)
         guard replicas.contains(group) else {
+            if kind == .raft { hear(ofAbsent: group, context) }
             guard kind == .forward || kind == .forwardRead else { return }
             let header = try ForwardHeader(from: &whole)
             return refuse(header, of: peer, &peers, context)

@@ -35,7 +35,14 @@ extension Groups {
         by map: ClusterMap, _ peers: inout Peers, _ context: inout NodeContext
     ) {
         splits.mustArrange = false
-        for group in map.groups {
+        merges.prune(by: map)
+        removeRemains(by: map)
+        for group in map.allGroups {
+            if let merge = group.merge {
+                arrange(merged: group, merge, &peers, &context)
+                context.reconcile(at: context.now.boot)
+                continue
+            }
             let number = GroupID(group.id)
             // The map may be older than the group's log in this directory. Only the replica can tell whether the log is
             // still needed.
@@ -64,7 +71,7 @@ extension Groups {
     }
 
     /// Compares the groups that this node leads with the map, and takes the next step for each: changes its members,
-    /// splits it, or reports its voters. Returns whether there is more to do.
+    /// splits or merges it, or reports its voters. Returns whether there is more to do.
     public mutating func reconcile(
         with map: ClusterMap, _ peers: borrowing Peers, _ context: inout NodeContext
     ) -> Bool {
@@ -74,6 +81,7 @@ extension Groups {
         }
         if considerSplits(map, peers, &context) { isPending = true }
         if reportVoters(map, context) { isPending = true }
+        if considerMerges(map, peers, &context) { isPending = true }
         return isPending
     }
 
@@ -158,12 +166,13 @@ extension Groups {
         _ group: GroupID, _ peers: inout Peers, _ context: inout NodeContext
     ) {
         invariant(group != .system, "a cluster without the system group")
-        if replicas.contains(group) {
-            removeReplica(
-                group, after: replicas[group].core.lastIndex,
-                term: replicas[group].core.log.lastTerm, &peers, &context)
-        }
-
+        guard replicas.contains(group) else { return }
+        removeFilesLater(of: group)
+        removeReplica(
+            group, after: replicas[group].core.lastIndex,
+            term: replicas[group].core.log.lastTerm, &peers, &context)
+        // The groups that have its slots now may have waited for it.
+        if context.map?.isDropped(group.raw) == true { splits.mustArrange = true }
     }
 
     /// Removes from `leaving`, and returns, the groups whose replicas can be dropped: the leader has reported a
@@ -234,6 +243,8 @@ extension Groups {
         memberChanges.remove(group)
         snapshots.remove(group)
         splits.isGone(group)
+        merges.retirements[group] = nil
+        meters[group] = nil
     }
 
     /// - Parameters:

@@ -36,7 +36,7 @@ extension Groups {
     mutating func changeMembers(
         _ group: GroupID, _ map: ClusterMap, _ peers: borrowing Peers, _ context: inout NodeContext
     ) -> Bool {
-        guard replicas[group].isLeader else { return false }
+        guard replicas[group].isLeader, !map.isDropped(group.raw) else { return false }
         let members = replicas[group].core.members
         let (wanted, learners) = wantedMembers(of: group, map)
         if memberChanges[group].wanted != wanted {

@@ -27,7 +27,7 @@ extension Groups {
             guard replicas.contains(group) else {
                 // A group that does not belong here needs no entries. A group that is still to be split off does need
                 // them.
-                let place = context.map?.group(group.raw)
+                let place = context.map?.group(group.raw) ?? context.map?.retiredGroup(group.raw)
                 let isAwaited = place.map { awaitsSplit($0) } ?? false
                 if group == .system || context.map == nil || isAwaited { remaining.append(group) }
                 continue

@@ -25,7 +25,7 @@ extension Groups {
     private static let lagMax: LogIndex = 1000
 
     /// A request to the system group may get lost, and is repeated no more often than this.
-    private static let submitInterval = Interval.milliseconds(20)
+    static let submitInterval = Interval.milliseconds(20)
 
     /// The longest pause between two attempts at an automatic split.
     private static let backoffMax = Interval.seconds(600)
@@ -52,7 +52,7 @@ extension Groups {
 
     /// How long a closed group waits for its locks to be released, and then again for the map. Cross-group transactions
     /// retry meanwhile, so both together stay below their own timeout.
-    private func drainTimeout(_ context: borrowing NodeContext) -> Interval {
+    func drainTimeout(_ context: borrowing NodeContext) -> Interval {
         max(
             Interval(nanoseconds: context.configuration.requestTimeout.nanoseconds / 4),
             context.configuration.electionTimeout)
@@ -60,7 +60,7 @@ extension Groups {
 
     /// Whether the entries that the group's leader has just applied call for `considerSplits`.
     func isSplitStepDue(_ group: GroupID) -> Bool {
-        replicas[group].isClosedForSplit
+        replicas[group].isClosedForSplit && !replicas[group].state.isRetired
             && (replicas[group].isDrained || splits.closedSince[group] == nil)
     }
 
@@ -73,6 +73,7 @@ extension Groups {
         for group in replicas.ids.data
         where replicas[group].isLeader
             && (replicas[group].isClosedForSplit || splits.requests[group] != nil)
+            && !replicas[group].state.isRetired && !map.isMerging(group.raw)
         {
             isPending = true
             if replicas[group].isClosedForSplit {
@@ -81,7 +82,7 @@ extension Groups {
                 beginSplit(group, map, peers, context)
             }
         }
-        for child in map.groups {
+        for child in map.groups where child.merge == nil {
             guard let parent = child.parent.map({ GroupID($0) }), replicas.contains(parent),
                 replicas[parent].isLeader
             else { continue }
@@ -225,17 +226,31 @@ extension Groups {
             invariantFailed("the entry that split \(parent) is gone")
         }
         // The map may be older than the split.
-        let known = context.map?.group(child.raw)
-        let isHeld = known.map { context.map?.isHeld($0, by: context.id.raw) ?? true } ?? true
-        var isUnknown = false
+        let isHeld = context.map?.placement(of: child.raw)?.names(context.id.raw) ?? true
         guard isHeld, !replicas.contains(child), !snapshots.hasListed(child),
-            var restored = recovered.takeBirth(
-                of: child, after: index, term: term, isUnknown: &isUnknown)
+            context.map?.isDropped(child.raw) != true,
+            let restored = beginLog(of: child, after: index, term: term, context)
         else {
             replicas[parent].discard(splitChild)
             splits.mustArrange = true
             return
         }
+        let founders =
+            context.map?.placement(of: child.raw)?.founders.map { NodeID($0) }
+            ?? replicas[parent].core.members(asOf: index)?.voters ?? context.cluster.founders
+        addChild(splitChild.take(), of: parent, founders: founders, restored: restored, &context)
+        context.log(.notice, "group-created group=\(child) from=\(parent) after=\(index)")
+    }
+
+    /// The log of a group that a split or merge creates; nil if the group has a history of its own here.
+    mutating func beginLog(
+        of child: GroupID, after index: LogIndex, term: Term, _ context: borrowing NodeContext
+    ) -> RestoredGroup? {
+        var isUnknown = false
+        guard
+            var restored = recovered.takeBirth(
+                of: child, after: index, term: term, isUnknown: &isUnknown)
+        else { return nil }
         if isUnknown {
             wal.begin(child, after: index, term: term)
             // An earlier process may have promised something before its record was durable.
@@ -247,16 +262,21 @@ extension Groups {
                 wal.write(NodeRecord.distrusted(groupsUnderRepair.map(\.raw)))
             }
         }
-        let founders =
-            context.map?.placement(of: child.raw)?.founders.map { NodeID($0) }
-            ?? replicas[parent].core.members(asOf: index)?.voters ?? context.cluster.founders
+        return restored
+    }
+
+    /// Registers the replica of such a group, and requests its first snapshot.
+    mutating func addChild(
+        _ state: consuming ReplicatedState, of parent: GroupID, founders: [NodeID],
+        restored: consuming RestoredGroup, _ context: inout NodeContext
+    ) {
+        let child = state.group
         let core = core(of: child, founders: founders, restored: restored, &context)
-        add(core, splitChild.take(), &context)
+        add(core, state, &context)
         snapshots.add(child, [], isInherited: false)
         snapshots.want(child)
         splits.begin(child, from: parent)
         if replicas[parent].isLeader { replicas[child].core.campaignSoon(now: context.now.boot) }
-        context.log(.notice, "group-created group=\(child) from=\(parent) after=\(index)")
     }
 
     /// Whether a local replica will split off the group once it has applied enough of its log. Until then the new group
@@ -276,7 +296,7 @@ extension Groups {
     ) -> Bool {
         guard let placement = map.placement(of: group.raw), !replicas[group].lacksState,
             let slots = replicas[group].state.slots,
-            map.groups.contains(where: {
+            map.allGroups.contains(where: {
                 $0.id > group.raw && slots.contains($0.slots.first)
                     && map.isHeld($0, by: context.id.raw)
                     && !replicas.contains(GroupID($0.id))
@@ -294,7 +314,7 @@ extension Groups {
         else {
             return true
         }
-        return map.groups.contains {
+        return map.allGroups.contains {
             !replicas.contains(GroupID($0.id))
                 && (map.isHeld($0, by: context.id.raw)
                     || recovered.holdsEntries(of: GroupID($0.id)))

@@ -71,6 +71,19 @@ struct RecoveredDirectory {
         departures[group] = departure
     }
 
+    /// Forgets groups that will never get a replica. Returns where the logs end of those that still have entries.
+    mutating func takeLogs(where isDropped: (GroupID) -> Bool) -> [(GroupID, Departure)] {
+        departures = departures.filter { !isDropped($0.key) }
+        defer { groups.removeAll { isDropped($0.group) } }
+        return groups.filter { isDropped($0.group) && $0.lastIndex >= $0.firstIndex }.map {
+            let term = $0.termStarts.last?.term ?? $0.precedingTerm
+            return (
+                $0.group,
+                Departure(term: $0.term, vote: $0.vote, index: $0.lastIndex, indexTerm: term)
+            )
+        }
+    }
+
     /// Whether the log holds entries of a group that no replica has claimed yet.
     func holdsEntries(of group: GroupID) -> Bool {
         groups.contains { $0.group == group && $0.lastIndex >= $0.firstIndex }

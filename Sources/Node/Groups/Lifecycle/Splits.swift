@@ -44,7 +44,10 @@ struct Splits {
     mutating func isSaved(_ child: GroupID) { unsaved[child] = nil }
 
     /// The node has no replica of the group any more.
-    mutating func isGone(_ group: GroupID) { unsaved[group] = nil }
+    mutating func isGone(_ group: GroupID) {
+        unsaved[group] = nil
+        backoffs[group] = nil
+    }
 
     /// Whether the group's log is needed up to a split, so that no snapshot may take its place.
     func needLog(of group: GroupID) -> Bool {

@@ -38,7 +38,7 @@ extension Groups {
     private mutating func measure(_ group: GroupID, _ context: inout NodeContext) -> LoadReport? {
         let term = replicas[group].core.term
         // A leader that still applies old entries does not know the size yet.
-        guard let slots = replicas[group].state.slots,
+        guard let slots = replicas[group].state.slots, !replicas[group].state.isRetired,
             replicas[group].core.log.term(at: replicas[group].state.applied) == term
         else { return nil }
         var meter: LoadMeter

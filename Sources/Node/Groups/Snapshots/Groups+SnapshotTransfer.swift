@@ -377,6 +377,7 @@ extension Groups {
     ) -> Bool {
         let uncovered = max(first, snapshots.groups[group].newestIndex + 1)
         guard context.capacity.onDisk == .ample, replicas[group].core.committedInTerm,
+            !replicas[group].state.isRetired,
             isSnapshotCheaper(
                 than: uncovered, upTo: replicas[group].state.applied, of: group, for: peer, peers,
                 context)

@@ -116,7 +116,9 @@ extension Groups {
 
     private func isDue(_ group: GroupID, _ context: borrowing NodeContext) -> Bool {
         let newest = snapshots.groups[group].newestIndex
-        guard replicas[group].state.applied > newest else { return false }
+        guard replicas[group].state.applied > newest, !replicas[group].state.isRetired else {
+            return false
+        }
         if replicas[group].applier.loggedBytes >= context.walBytesMax / 3 { return true }
         // Its first snapshot has failed. Until it has one, its parent can neither write nor receive any.
         if splits.unsaved[group] != nil, context.capacity.onDisk == .ample { return true }
@@ -136,6 +138,11 @@ extension Groups {
     private mutating func considerSnapshot(
         _ group: GroupID, _ peers: inout Peers, _ context: inout NodeContext
     ) {
+        if replicas[group].state.isRetired {
+            // Its keys have left. Only its log and its older snapshots can bring them back.
+            if snapshots.groups[group].isWanted { releasePermit(of: group, &peers, context) }
+            return
+        }
         if !snapshots.groups[group].isWanted, isDue(group, context) { snapshots.want(group) }
         guard snapshots.groups[group].isWanted, snapshots.taking == nil,
             context.now.boot >= snapshots.groups[group].retryAt, context.map != nil,

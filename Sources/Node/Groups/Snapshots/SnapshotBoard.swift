@@ -89,6 +89,14 @@ public struct SnapshotBoard: ~Copyable {
         listed.removeAll { $0.id.group == group }
     }
 
+    /// Forgets the group's files, and returns them for the caller to remove.
+    mutating func takeFiles(of group: GroupID) -> [SnapshotID] {
+        defer { listed.removeAll { $0.id.group == group } }
+        guard groups.contains(group) else { return listed.map(\.id).filter { $0.group == group } }
+        let durable = exchange(&groups[group].durable, with: []).map(\.id)
+        return durable + exchange(&groups[group].unread, with: [])
+    }
+
     /// Whether the directory held snapshots of the group at the start, which are still there.
     func hasListed(_ group: GroupID) -> Bool { listed.contains { $0.id.group == group } }
 

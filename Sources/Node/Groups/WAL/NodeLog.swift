@@ -56,12 +56,19 @@ public struct NodeLog: ~Copyable {
             append(range, of: replica, scratch: &scratch)
             // Genesis and membership changes must survive in every `appendfsync` mode.
             if group == .system || range.contains(replica.core.members.since) { requireSync() }
+            // If it were lost and logged again, nodes could build the merged group from different keys.
+            for index in range where Self.retires(at: index, replica.core.log) { requireSync() }
         case .start(let index, let term, let keepingRest):
             writer.start(group: group, after: index, term: term, keepingRest: keepingRest)
             if let members = replica.core.members(asOf: index), members.since > 0 {
                 write(NodeRecord.members(group: group.raw, members.encoded))
             }
         }
+    }
+
+    private static func retires(at index: LogIndex, _ log: borrowing RaftLog) -> Bool {
+        guard let entry = log.entry(at: index) else { return false }
+        return entry.kindRaw == EntryKind.retire.rawValue
     }
 
     private mutating func append(
@@ -166,6 +173,11 @@ public struct NodeLog: ~Copyable {
         writer.hardState(group: group, term: departure.term, vote: departure.vote)
         writer.start(
             group: group, after: departure.index, term: departure.indexTerm, keepingRest: false)
+    }
+
+    /// The group is gone for good, so the record of its members need not be carried along.
+    mutating func forgetMembers(of group: GroupID) {
+        NodeRecord.members(group: group.raw, []).erase(from: &writer)
     }
 
     // MARK: For the host

@@ -15,7 +15,8 @@ public struct EventLog {
 
     private static let notices: Set<Substring> = [
         "start", "shutdown", "genesis", "joined", "leader", "place", "replica-removed",
-        "group-split", "node-added", "node-removed", "node-reachable", "groups-available",
+        "group-split", "group-merged", "node-added", "node-removed", "node-reachable",
+        "groups-available",
         "cluster-version", "flush-requested", "flushed", "setting-changed", "users-changed",
         "change-requested", "credentials-reloaded", "repaired", "store-has-space", "store-resumed",
         "log-disk-recovered", "disk-reserve-restored", "clock-agrees", "wall-clock-corrected",

@@ -72,6 +72,9 @@ public enum NodeRecord: Equatable, Sendable {
         wal.identity(bytes.readable, replacing: replacing)
     }
 
+    /// Removes the record of this one's class from the WAL.
+    public func erase(from wal: inout WALWriter) { wal.identity(Span(), replacing: replacing) }
+
     public func encode() -> ByteBuffer {
         var bytes = ByteBuffer()
         bytes.append(Self.version)

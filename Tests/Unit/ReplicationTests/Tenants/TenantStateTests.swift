@@ -100,6 +100,37 @@ import Tiering
         #expect(upper.tenant.keyCount == 25)
     }
 
+    @Test func `a merge brings tenants together, whatever follows the retire entries`() throws {
+        var hashes: [UInt64] = []
+        for isLate in [false, true] {
+            let lower = filled()
+            let bytes = lower.table.byteCount
+            let child = lower.apply(.split) {
+                SplitPayload(time: LogTime(time: 0), group: GroupID(2), slot: HashSlot(8192))
+                    .encode(into: &$0)
+            }
+            var retirements: [Retirement] = []
+            for parent in [lower, TenantGroup(try #require(child).take())] {
+                parent.apply(.retire) {
+                    RetirePayload(time: LogTime(time: 0), child: GroupID(3), term: 1).encode(
+                        into: &$0)
+                }
+                if isLate {
+                    parent.apply(.noop)
+                    parent.wait(60_000)
+                }
+                #expect(parent.table.all.isEmpty)
+                if let retirement = parent.state.retirement { retirements.append(retirement) }
+            }
+            try #require(retirements.count == 2)
+            let merged = TenantGroup(retirements[0].join(retirements[1]))
+            #expect(merged.table.all.map { $0.name.span.text } == ["a", "b", "c", "t"])
+            #expect(merged.table.byteCount == bytes && merged.tenant.leaseCount == 1)
+            hashes.append(merged.hash)
+        }
+        #expect(hashes[0] == hashes[1])
+    }
+
     @Test func `the consistency check finds another value`() {
         let digests = ["1", "1", "2"].map {
             let group = filled()

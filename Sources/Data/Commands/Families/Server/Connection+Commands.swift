@@ -194,6 +194,9 @@ enum Connection {
             "skein.split", arity: -2, [.admin, .noAsyncLoading, .stale, .noMulti],
             scope: .node(.split)),
         CommandSpec(
+            "skein.merge", arity: 3, [.admin, .noAsyncLoading, .stale, .noMulti],
+            scope: .node(.merge)),
+        CommandSpec(
             "skein.drain", arity: -2, [.admin, .noAsyncLoading, .stale, .noMulti],
             scope: .node(.drain)),
         CommandSpec(

@@ -145,7 +145,11 @@ enum ClusterReport {
                     numbers: [("group", Int(group)), ("bytes", load.bytes), ("rate", load.rate)]))
         }
         for group in map.groups {
-            if let parent = group.parent { add("split", parent, from: [], to: [], "under-way") }
+            if map.isMerging(group.id) {
+                add("merge", group.id, from: [], to: [], "under-way")
+            } else if let parent = group.parent {
+                add("split", parent, from: [], to: [], "under-way")
+            }
             let placement = group.placement
             guard placement.isMoving else { continue }
             add(
@@ -180,7 +184,10 @@ enum ClusterReport {
             let isMoving = group.placement.isMoving
             let state =
                 group.parent != nil
-                ? "new" : map.isSplitting(group.id) ? "splitting" : isMoving ? "moving" : "settled"
+                ? "new"
+                : map.isMerging(group.id)
+                    ? "merging"
+                    : map.isSplitting(group.id) ? "splitting" : isMoving ? "moving" : "settled"
             let nodes = group.placement.voters
             let load = engine.context.cluster.loads[group.id]?.load ?? GroupLoad()
             let seen = health.groups[GroupID(group.id)]

@@ -391,6 +391,7 @@ enum InfoReport {
             "raft_witness:\(engine.context.configuration.witness ? 1 : 0)",
             "raft_groups:\(engine.groups.replicas.ids.count)",
             "raft_groups_active:\(engine.groups.replicas.active.count)",
+            "raft_groups_retired:\(engine.context.map?.retiredGroups.count ?? 0)",
             "raft_num_nodes:\(engine.membership.members.count { !$0.isLeaving })",
             "raft_health:\(health.verdict.rawValue)",
             "raft_unavailable_groups:\(health.cluster.unavailableCount)",

@@ -1,0 +1,77 @@
+internal import Bytes
+internal import Cluster
+internal import Configuration
+internal import NodeCore
+internal import PeerProtocol
+internal import Peers
+internal import Raft
+internal import Replication
+internal import Snapshot
+
+/// The end of a merge: the system group's leader drops the parents from the map, and each node then deletes them.
+extension Groups {
+    /// How long the parents wait for a voter's snapshot at most. Their logs pin the WAL meanwhile.
+    private static let saveTimeout = Interval.seconds(600)
+
+    /// Asks to drop the parents, as the system group's leader.
+    mutating func considerEnding(
+        _ child: ClusterMap.Group, _ merge: ClusterMap.Merge, _ map: ClusterMap,
+        _ peers: borrowing Peers,
+        _ context: inout NodeContext
+    ) {
+        guard child.parent == nil else { return }
+        let group = GroupID(child.id)
+        // Both parents have retired by now. Each command that they have executed times out before they go.
+        let age = merges.age(of: group, now: context.now.boot)
+        let voters = child.placement.voters
+        guard replicas[.system].isLeader, age >= context.configuration.requestTimeout,
+            2 * merge.savedOn.count > voters.count
+        else { return }
+        var isUrgent = age >= Self.saveTimeout || wal.heldBytes / 2 > context.walBytesMax
+        for node in voters where space(on: node, peers, context) ?? .ample != .ample {
+            isUrgent = true
+        }
+        // A witness can help a node that is behind only while it has the parents' logs.
+        let needsWitness = 2 * merge.savedOn.count { !map.isWitness($0) } <= voters.count
+        for node in voters where !merge.savedOn.contains(node) {
+            if map.member(node).map({ $0.isAway || $0.isLeaving }) ?? true { continue }
+            let isDown = peers.isUnlinked(NodeID(node), for: EngineLimits.linkTimeout, context)
+            guard needsWitness ? isDown && isUrgent : isDown || isUrgent else { return }
+        }
+        if merges.ending.insert(group).inserted {
+            context.log(
+                needsWitness ? .warning : .notice,
+                "merge-ended group=\(group) saved=\(merge.savedOn.count) voters=\(voters.count)")
+        }
+        events.append(.request(.changeNodes(.endMerge(group: child.id))))
+    }
+
+    /// Deletes what the directory has of dropped groups that have no replica, as after a crash during their removal.
+    mutating func removeRemains(by map: ClusterMap) {
+        for (group, end) in recovered.takeLogs(where: { map.isDropped($0.raw) }) {
+            wal.release(group, end)
+            wal.forgetMembers(of: group)
+        }
+        for group in snapshots.listed.map(\.id.group)
+        where map.isDropped(group.raw) && !replicas.contains(group) {
+            removeFilesLater(of: group)
+        }
+    }
+
+    /// Removes a dropped group's snapshots once the map that drops it is durable here. A start with an older map would
+    /// take their absence for damage.
+    mutating func removeFilesLater(of group: GroupID) {
+        // This also makes sure that the batch is written.
+        wal.forgetMembers(of: group)
+        for id in snapshots.takeFiles(of: group) {
+            merges.obsoleteFiles.append((id, wal.openBatch))
+        }
+    }
+
+    mutating func removeObsoleteFiles() {
+        while let file = merges.obsoleteFiles.first, file.batch <= wal.durableBatch {
+            snapshots.ask(.remove(file.id))
+            merges.obsoleteFiles.removeFirst()
+        }
+    }
+}
