@@ -43,6 +43,7 @@ public final class Retirement {
     public let term: Term
     private let slots: SlotRange
     private let sessionKey: SipHash
+    private let journal: DirtyKeyJournal?
     private var keyspace: Keyspace
     /// Empty once the inheritance is handed on or discarded.
     private var parts: [any StatePart]
@@ -54,6 +55,7 @@ public final class Retirement {
         slots = state.slots ?? .all
         sessionKey = state.sessionKey
         parts = state.parts
+        journal = state.context.journal
         keyspace = state.context.keyspace.takeKeys()
         for part in state.context.keyspace.extensions.parts {
             keyspace.replace(part)
@@ -85,6 +87,8 @@ public final class Retirement {
             state.replace(joining(own, other, of: upper.slots))
         }
         state.applied = max(index, upper.index)
+        state.context.journal = DirtyKeyJournal(
+            joining: journal, upper.journal, after: state.applied)
         dropParts()
         upper.dropParts()
         return state
