@@ -1,5 +1,5 @@
 internal import Clients
-internal import Cluster
+public import Cluster
 internal import Commands
 internal import Groups
 internal import Membership
@@ -19,6 +19,9 @@ extension Engine {
 
     /// The cluster's id as `master_replid` of INFO shows it; nil without a cluster.
     public var replicationID: String? { membership.map.map(PublicID.replicationID) }
+
+    /// The cluster map, as far as this node knows it; nil without a cluster.
+    public var clusterMap: ClusterMap? { membership.map }
 
     /// The map's change counters: for its nodes, and for everything else.
     public var mapEpochs: (nodes: UInt64, rest: UInt64) {
@@ -113,6 +116,8 @@ extension Engine {
         public var hasCommittedInTerm: Bool
         /// The slots that its state owns; nil in the system group, and before anything is applied.
         public var slots: ClosedRange<UInt16>?
+        /// It has given up these slots in a merge.
+        public var isRetired: Bool
         /// The bytes of memory that its keys take, with garbage.
         public var keyBytes: Int
         /// The last entry that evicts keys and that it has proposed as the current leader; 0 if there is none.
@@ -145,6 +150,7 @@ extension Engine {
                 hasCommittedInTerm: groups.replicas[group].core.committedInTerm,
                 slots: groups.replicas[group].state.applied == 0
                     ? nil : groups.replicas[group].state.slots.map { $0.first.raw...$0.last.raw },
+                isRetired: groups.replicas[group].state.isRetired,
                 keyBytes: groups.replicas[group].state.context.keyspace.memoryBytes,
                 lastEviction: groups.replicas[group].evictor.proposedIndex)
         }

@@ -11,7 +11,8 @@ extension Scenario {
         + blockingScenarios + messageScenarios + splitScenarios + balanceScenarios
         + moveScenarios + placementScenarios + automaticSplitScenarios + witnessScenarios
         + transactionScenarios + quiescenceScenarios + splitOutageScenarios + affinityScenarios
-        + importScenarios + applyScenarios
+        + importScenarios + applyScenarios + mergeScenarios + mergeStorageScenarios
+        + mergeStepScenarios
         + unloggedReadScenarios + trackingScenarios + changeScenarios + evictionScenarios
         + tieringScenarios + pairScenarios + etcdScenarios
 }

@@ -14,6 +14,7 @@ extension Scenario {
             pair("failover", "leaders die and stay away", killLeaders),
             pair("partition", "nodes are cut off, alone and in pairs", cutNodesOff),
             pair("split", "groups are split", splitGroups),
+            pair("merge", "groups are merged, split and merged again", mergeGroups),
             pair("move", "a node is drained, and used again", moveReplicas),
             pair("full-memory", "memory is full, with and without eviction", fillMemory),
             pair("settings", "cluster-wide settings change", changeSettings),
@@ -110,6 +111,12 @@ extension Scenario {
             try stage.wait("the new group") { stage.leader(of: 2 + group) != nil }
             stage.pass(.seconds(1))
         }
+    }
+
+    private static func mergeGroups(_ stage: Stage) throws(ScenarioError) {
+        let child = try stage.merge(1, 2)
+        try stage.awaitMergesEnd()
+        try stage.merge(child, try stage.halve(child))
     }
 
     private static func moveReplicas(_ stage: Stage) throws(ScenarioError) {

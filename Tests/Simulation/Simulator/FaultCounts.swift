@@ -39,6 +39,9 @@ public enum Fault: Int, CaseIterable, Sendable, Comparable {
     case invalidated
     /// A group was split in two.
     case groupSplit
+    /// `groupsMerged`: two groups became one. `mergedUnasked`: they did so without an operator's request.
+    /// `parentDropped`: a node deleted its replica of one of the two.
+    case groupsMerged, mergedUnasked, parentDropped
     /// A node dropped a replica that others hold now.
     case replicaDropped
     /// At first only a majority was healed, with the other

@@ -77,7 +77,7 @@ extension Simulation {
         }
         nodes[number].gap = nil
         guard !gap.isOfMajority, !checker.hasLost else { return }
-        for group in gap.committed.keys.sorted() {
+        for group in gap.committed.keys.sorted() where !isMerged(group) {
             let reached = readings.first { $0.group == group }?.commit ?? 0
             let wanted = gap.committed[group] ?? 0
             guard reached < wanted else { continue }

@@ -101,6 +101,7 @@ extension Simulation {
     /// A new cluster begins: the state of the old one's replicas says nothing about it.
     func forgetReplicas() {
         checker = ReplicaChecker()
+        map = nil
         evictionChecker = EvictionChecker()
     }
 
@@ -151,8 +152,10 @@ extension Simulation {
             return
         }
         let outbound = process.endTurn(now: node.clock.reading(at: now))
-        inspect(
-            process, on: node, hasSplit: outbound.lines.contains { $0.hasPrefix("group-created") })
+        let hasNewGroup = outbound.lines.contains {
+            $0.hasPrefix("group-created") || $0.hasPrefix("group-merged")
+        }
+        inspect(process, on: node, hasNewGroup: hasNewGroup)
         carryOut(outbound, of: process, on: node)
     }
 
@@ -164,6 +167,7 @@ extension Simulation {
                 for workload in workloads { workload.clocksStarted(at: now) }
             }
             node.note("\(now) \(line)")
+            node.eventCounts[String(line.prefix { $0 != " " }), default: 0] += 1
             if line.hasPrefix("node-declared-dead") { counts.add(.givenUp) }
             if line.contains("snapshot-damaged") { counts.add(.snapshotDamaged) }
             if line.contains("state-lost") {
@@ -387,13 +391,14 @@ extension Simulation {
 
     // Checks after a turn
 
-    private func inspect(_ process: SimulatedProcess, on node: SimulatedNode, hasSplit: Bool) {
+    private func inspect(_ process: SimulatedProcess, on node: SimulatedNode, hasNewGroup: Bool) {
         process.turns += 1
         if process.isMember { node.raftID = process.nodeID }
         let epochs = process.mapEpochs
         if epochs.nodes < process.seenEpochs.nodes || epochs.rest < process.seenEpochs.rest {
             fail("map", "node \(node.number) went from \(process.seenEpochs) back to \(epochs)")
         }
+        if epochs != process.seenEpochs || map == nil, let known = process.map { noteMap(known) }
         process.seenEpochs = epochs
         // After a loss of entries, the commit index may have gone back.
         if options.eviction != .noEviction, !checker.hasLost,
@@ -403,8 +408,9 @@ extension Simulation {
             fail("eviction", problem)
         }
         // With hundreds of groups, checking all of them costs more than the turn itself.
-        guard process.turns % (1 + groupCount / 16) == 0 || hasSplit else { return }
-        let hashesNow = process.turns % hashEvery == 0 || phase == .settling
+        guard process.turns % (1 + groupCount / 16) == 0 || hasNewGroup else { return }
+        // All replicas of a new group must begin with the same state.
+        let hashesNow = process.turns % hashEvery == 0 || phase == .settling || hasNewGroup
         let readings = process.readings()
         checkHomes(readings)
         // Walking all entries in memory is slow when logs are long, so do it less often then.
@@ -420,15 +426,11 @@ extension Simulation {
         watchVersions(process, of: node.number)
         let held = readings.map(\.group)
         for group in held == process.groups ? [] : process.groups where !held.contains(group) {
-            counts.add(.replicaDropped)
+            counts.add(isMerged(group) ? .parentDropped : .replicaDropped)
             checker.dropped(node: node.number, life: node.life, group: group)
             process.hashedUpTo[group] = nil
         }
         process.groups = held
-        if let last = process.groups.last, last > UInt32(groupCount) {
-            counts.add(.groupSplit, Int(last) - groupCount)
-            groupCount = Int(last)
-        }
         for reading in readings {
             if reading.isLeader {
                 checker.leads(
@@ -476,7 +478,7 @@ extension Simulation {
                 applied[reading.group] = reading.applied
             }
         }
-        return applied.count == groupCount + 1
+        return Set(applied.keys) == Set([0] + liveGroups)
     }
 
     /// The final comparison: the states of all replicas of every group at the same index.

@@ -1,4 +1,5 @@
 public import Bytes
+internal import Cluster
 internal import Tiering
 
 /// A simulated cluster with its clients and faults, in one thread and driven by one seed.
@@ -63,8 +64,8 @@ public final class Simulation {
     /// The options were drawn from the seed, so the
     /// faults that they enable must occur in some runs.
     private(set) var isRandom = false
-    /// Groups that hold keys. Some may have been split off others.
-    var groupCount: Int
+    /// The newest map that any node has had; nil until the cluster is founded.
+    var map: ClusterMap?
     /// The cluster version has risen on some node.
     var hasRaisedVersion = false
     /// The preconditions that a scenario has met; see `Stage.met`.
@@ -109,7 +110,6 @@ public final class Simulation {
         self.seed = seed
         let options = given ?? SwarmOptions(seed: seed)
         self.options = options
-        groupCount = options.groups
         repairCut = options.disk.repairCut
         trace = Trace()
         trace.sink = sink

@@ -25,7 +25,7 @@ struct SkeinSim: ParsableCommand {
     @Option(help: "Play so many seeds, one after the other.")
     var seeds: Int?
 
-    @Option(help: "Play one named scenario, or 'all'.")
+    @Option(help: "Play one named scenario, those that match 'PREFIX*', or 'all'.")
     var scenario: String?
 
     @Option(
@@ -247,7 +247,10 @@ struct Session {
 
     /// - Parameter isPart: seeds follow, and the totals include both.
     mutating func play(scenarios name: String, isPart: Bool = false) throws {
-        let chosen = name == "all" ? Scenario.all : Scenario.all.filter { $0.name == name }
+        let chosen = Scenario.all.filter {
+            name == "all"
+                || (name.last == "*" ? $0.name.hasPrefix(name.dropLast()) : $0.name == name)
+        }
         guard !chosen.isEmpty else {
             throw ValidationError("no scenario is called \(name); --list shows them")
         }

@@ -2,11 +2,18 @@
 struct HomeChecker {
     private var homes: [UInt32: (applied: UInt64, slots: ClosedRange<UInt16>)] = [:]
 
-    /// Takes the replicas of one node. A split must first be seen on a node that has just applied it.
+    /// Groups that have given up their slots in a merge. Their child may have none before that.
+    private var retired: Set<UInt32> = []
+
+    /// Takes the replicas of one node. A split or merge must first be seen on a node that has just applied it.
     /// - Returns: what is wrong, if a slot has two homes now.
     mutating func note(_ readings: [ReplicaReading]) -> String? {
         var hasChanged = false
-        for reading in readings {
+        for reading in readings where !retired.contains(reading.group) {
+            if reading.isRetired {
+                retired.insert(reading.group)
+                homes[reading.group] = nil
+            }
             let known = homes[reading.group]
             guard let slots = reading.slots, reading.applied > known?.applied ?? 0 else { continue }
             homes[reading.group] = (reading.applied, slots)

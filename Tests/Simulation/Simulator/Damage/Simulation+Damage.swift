@@ -129,7 +129,7 @@ extension Simulation {
             nodes[number].damage?.cut[group] = nil
             let wanted = cut[group] ?? 0
             let reached = reading?.lastIndex ?? 0
-            guard reached < wanted else { continue }
+            guard reached < wanted, map?.isDropped(group) != true else { continue }
             fail(
                 "repair",
                 "node \(number) trusts its log of group \(group) up to \(reached), but \(wanted) was committed when it was cut"

@@ -1,5 +1,6 @@
 internal import Bytes
 internal import DequeModule
+internal import Raft
 internal import Snapshot
 internal import WAL
 
@@ -24,6 +25,8 @@ final class VirtualSnapshots: SnapshotFiles {
     var changesLeft = Int.max
     /// Snapshots that the system currently refuses to read. Their bytes are intact.
     var refused: Set<SnapshotID> = []
+    /// Groups whose snapshots fail when they are to get their names.
+    var unwritableGroups: Set<UInt32> = []
 
     /// The executor of a new process, which has no open files.
     func newExecutor() -> SnapshotExecutor<VirtualSnapshots> {
@@ -121,6 +124,9 @@ final class VirtualSnapshots: SnapshotFiles {
 
     func rename(_ name: String, to other: String) throws(SnapshotFileError) {
         try change()
+        if let id = SnapshotID(fileName: other), unwritableGroups.contains(id.group.raw) {
+            throw SnapshotFileError("Input/output error")
+        }
         guard let file = files.removeValue(forKey: name) else {
             throw SnapshotFileError("cannot rename \(name): no such file")
         }

@@ -3,7 +3,7 @@ internal import Cluster
 internal import Configuration
 internal import NodeCore
 
-/// Short runs of `EtcdWorkload`, each with crashes, partitions, splits, moves, snapshots and tiering.
+/// Short runs of `EtcdWorkload`, each with crashes, partitions, splits, merges, moves, snapshots and tiering.
 public struct EtcdSuite {
     private struct Row {
         let what: String
@@ -68,6 +68,7 @@ public struct EtcdSuite {
         options.tiering.chance = 0.75
         options.faults.disasters = [
             .killLeader, .powerCut, .partition, .isolateLeader, .split, .split, .drain, .drain,
+            .merge, .merge,
             random.pick([.powerCutEverywhere, .pauseLeader, .shutdown, .cutOneWay]),
         ]
         options.faults.meanInterval = .milliseconds(700)
@@ -84,7 +85,8 @@ public struct EtcdSuite {
         let faults: [(what: String, times: Int)] = [
             ("crashes", sum(.leaderKilled, .processKilled, .powerCut)),
             ("partitions", sum(.partition, .leaderIsolated, .oneWayCut)),
-            ("splits", sum(.groupSplit)), ("tenants split off", moved),
+            ("splits", sum(.groupSplit)), ("merges", sum(.groupsMerged)),
+            ("tenants in new groups", moved),
             ("replicas moved", sum(.replicaDropped)),
             ("snapshots written", report.snapshotsWritten),
             ("snapshots installed", report.snapshotsInstalled), ("cold loads", sum(.coldLoad)),

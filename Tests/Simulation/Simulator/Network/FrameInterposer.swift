@@ -23,11 +23,17 @@ enum StashedFrames {
     case kinds(Set<PeerFrameKind>)
     /// Of the Raft messages only the appends; votes pass.
     case appends
+    /// The Raft messages of these groups.
+    case groups(Set<UInt32>)
 
     func contain(_ frame: borrowing PeerFrame) -> Bool {
         switch self {
         case .none: return false
         case .kinds(let kinds): return kinds.contains(frame.kind)
+        case .groups(let groups):
+            var reader = ByteReader(frame.body)
+            guard frame.kind == .raft, let group = try? reader.readVarint() else { return false }
+            return groups.contains(UInt32(group))
         case .appends:
             guard frame.kind == .raft else { return false }
             var reader = ByteReader(frame.body)

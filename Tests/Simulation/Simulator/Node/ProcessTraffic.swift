@@ -103,6 +103,8 @@ struct ReplicaReading {
     var hasCommittedInTerm = false
     /// The slots whose keys it has.
     var slots: ClosedRange<UInt16>?
+    /// It has given up its slots in a merge.
+    var isRetired = false
     var keyBytes = 0
     /// The last eviction that it has proposed as the current leader; 0 if there is none.
     var lastEviction: UInt64 = 0

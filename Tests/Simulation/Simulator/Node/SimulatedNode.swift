@@ -33,7 +33,7 @@ final class SimulatedNode {
     var electorates: [[Int]] = []
     /// Set when a bit of its files was flipped, until no damage is left; see `Simulation+Damage`.
     var damage: NodeDamage?
-    /// Groups of which it has dropped a replica.
+    /// Groups of which it has dropped a replica, or the parent whose log was its only copy.
     var dropped: Set<UInt32> = []
     /// The number of processes started on this machine so far.
     var life = 0
@@ -41,6 +41,8 @@ final class SimulatedNode {
     var refusal: String?
     /// The latest lines of the diagnostic log, oldest first.
     var lines: [String] = []
+    /// How often its processes have logged each event, by the first word of the line.
+    var eventCounts: [String: Int] = [:]
 
     /// The whole process is paused until then (SIGSTOP, or a suspended VM).
     var pausedUntil = Moment.zero

@@ -1,4 +1,5 @@
 internal import Bytes
+internal import Cluster
 internal import Configuration
 internal import DequeModule
 internal import Engine
@@ -363,7 +364,8 @@ final class SimulatedProcess {
                 commit: $0.commit, applied: $0.applied, firstIndex: $0.firstIndex,
                 lastIndex: $0.lastIndex,
                 appliedTerm: $0.appliedTerm, hasCommittedInTerm: $0.hasCommittedInTerm,
-                slots: $0.slots, keyBytes: $0.keyBytes, lastEviction: $0.lastEviction)
+                slots: $0.isRetired ? nil : $0.slots, isRetired: $0.isRetired,
+                keyBytes: $0.keyBytes, lastEviction: $0.lastEviction)
         }
     }
 
@@ -377,8 +379,10 @@ final class SimulatedProcess {
     /// Whether it knows the cluster and has the replicas that belong to it.
     var hasItsGroups: Bool { engine.hasItsGroups }
 
+    var map: ClusterMap? { engine.clusterMap }
     var placements: [String] { engine.placements }
     var unfinishedWork: [String] { engine.unfinishedWork }
+    var keyBytes: Int { engine.keyBytes }
     var keyBytesMax: Int { engine.keyBytesMax }
     var mapEpochs: (nodes: UInt64, rest: UInt64) { engine.mapEpochs }
     var activeGroups: Int { engine.activeGroups }

@@ -14,14 +14,14 @@ public struct FaultOptions: Equatable, Sendable {
         case shutdown
         case fullDisk, bitRot
         case join, forget, wipe
-        case replicate, split, drain, longAbsence
+        case replicate, split, merge, drain, longAbsence
 
         /// The disasters that a run draws one by one. The others
         /// are drawn later, so that old seeds keep their runs.
         static let common: [Disaster] = allCases.filter {
             ![
                 .fullDisk, .bitRot, .join, .forget, .wipe, .cutPair, .cutOneWay, .cutGraph,
-                .wallJumpEverywhere, .replicate, .split, .drain, .longAbsence,
+                .wallJumpEverywhere, .replicate, .split, .merge, .drain, .longAbsence,
             ]
             .contains($0)
         }
@@ -86,6 +86,7 @@ extension FaultOptions.Disaster {
         case .wipe: [.wipe]
         case .replicate: [.replicated]
         case .split: [.groupSplit]
+        case .merge: [.groupsMerged]
         case .drain: [.drained]
         case .longAbsence: [.givenUp]
         }

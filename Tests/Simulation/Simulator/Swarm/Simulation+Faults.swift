@@ -61,6 +61,7 @@ extension Simulation {
         case .wipe: loseDirectory(downtime)
         case .replicate: changeReplication()
         case .split: splitGroup()
+        case .merge: mergeGroups()
         case .drain: drain(node)
         case .longAbsence:
             kill(node, powerCut: true, .seconds(3 * Int64(options.replaceAfterSeconds)))

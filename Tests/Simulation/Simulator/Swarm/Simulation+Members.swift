@@ -10,6 +10,8 @@ struct Operations: CustomStringConvertible {
     var wiped: Int?
     /// The id of the node that was drained last. It may stay so.
     var drained: Int?
+    /// The groups that the operator has asked to merge.
+    var merged: Set<UInt32> = []
 
     var areOver: Bool { joining == nil && leaving == nil && wiped == nil }
 
@@ -92,12 +94,6 @@ extension Simulation {
         counts.add(.drained)
         operations.drained = nodes[node].raftID
         operate("SKEIN.DRAIN \(nodes[node].raftID)")
-    }
-
-    /// The operator wants more groups.
-    func splitGroup() {
-        guard groupCount < max(12, options.groups + 8) else { return }
-        operate("SKEIN.SPLIT \(faultRandom.integer(1...groupCount))")
     }
 
     func operatorActs() {

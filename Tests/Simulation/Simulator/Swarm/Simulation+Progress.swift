@@ -76,13 +76,14 @@ extension Simulation {
         return foundSoFar.isEmpty
     }
 
-    /// Waits until no snapshot or split is pending. `compareReplicas` demands the same of moves.
+    /// Waits until no snapshot, split or merge is pending. `compareReplicas` demands the same of moves.
     /// - Returns: false if a violation was found.
     func demandFinishedWork() -> Bool {
         func unfinished() -> [String] {
-            presentNodes.flatMap { number in
-                (nodes[number].process?.unfinishedWork ?? []).map { "n\(number): \($0)" }
-            }
+            unfinishedMerges
+                + presentNodes.flatMap { number in
+                    (nodes[number].process?.unfinishedWork ?? []).map { "n\(number): \($0)" }
+                }
         }
         // A snapshot that has failed is tried again after 30 seconds.
         let bound = options.healing + .seconds(30)
@@ -170,7 +171,7 @@ extension Simulation {
         }
     }
 
-    /// Whether every group has a leader, and every slot a home in one of these. A node that is joining may lead before the operator has
+    /// Whether the system group has a leader, and every slot a home in a group with one. A node that is joining may lead before the operator has
     /// noticed that it is a member.
     private func isLed(without others: [Int]) -> Bool {
         let readings = nodeNumbers.compactMap { number -> [ReplicaReading]? in
@@ -178,14 +179,12 @@ extension Simulation {
             guard let process, process.isMember else { return nil }
             return process.readings().filter { hasKeys(number, of: $0.group) }
         }
-        var slots = 0
-        for group in 0...UInt32(groupCount) {
-            let here = readings.compactMap { $0.first { $0.group == group } }
+        let leaders = Dictionary(grouping: readings.joined(), by: \.group).compactMapValues {
+            here in
             let newest = here.map(\.term).max() ?? 0
-            guard let leader = here.first(where: { $0.hasCommittedInTerm && $0.term == newest })
-            else { return false }
-            slots += leader.slots?.count ?? 0
+            return here.first { $0.hasCommittedInTerm && $0.term == newest }
         }
-        return slots == HashSlot.count
+        let slots = leaders.values.reduce(0) { $0 + ($1.slots?.count ?? 0) }
+        return leaders[0] != nil && slots == HashSlot.count
     }
 }

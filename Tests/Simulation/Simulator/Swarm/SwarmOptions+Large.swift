@@ -1,7 +1,7 @@
 internal import Bytes
 
 extension SwarmOptions {
-    /// The options of a seed for a large cluster. Besides the seed's faults, groups split, and nodes join, leave, are drained
+    /// The options of a seed for a large cluster. Besides the seed's faults, groups split and merge, and nodes join, leave, are drained
     /// and are given up, while clients make transfers between groups.
     ///
     /// - Parameters:
@@ -21,7 +21,9 @@ extension SwarmOptions {
         // That would move a replica of every group, and take most of the run's time.
         faults.disasters.removeAll { $0 == .replicate }
         for _ in 0...faults.disasters.count / 8 {
-            faults.disasters += [.join, .forget, .wipe, .split, .split, .drain, .longAbsence]
+            faults.disasters += [
+                .join, .forget, .wipe, .split, .split, .merge, .merge, .drain, .longAbsence,
+            ]
         }
         faults.meanInterval = min(faults.meanInterval, .seconds(1))
         spansGroups = true

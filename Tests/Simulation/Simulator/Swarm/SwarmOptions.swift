@@ -17,6 +17,8 @@ public struct SwarmOptions: Sendable {
     public var replicationFactor = 7
     /// `split-size`, with `auto-split` and its other limits to match; 0: groups do not split by themselves.
     public var splitSize = 0
+    /// `auto-merge`, which needs a `splitSize`.
+    public var autoMerge = false
     /// `node-replace-after`; 0: never.
     public var replaceAfterSeconds = 0
     public var clients = 4
@@ -194,6 +196,18 @@ public struct SwarmOptions: Sendable {
         if later.happens(0.5) { workloads.append(.changes) }
         if later.happens(0.3) { workloads.append(.etcd) }
         tiering = TieringOptions(seed: seed, hasFaults: !faults.disasters.isEmpty)
+        drawMerges(&later)
+    }
+
+    /// As with splits, no entries may be lost.
+    private mutating func drawMerges(_ random: inout SeededGenerator) {
+        guard disk.mode == .always else { return }
+        if !faults.disasters.isEmpty, random.happens(0.5) {
+            faults.disasters += Array(repeating: .merge, count: 1 + faults.disasters.count / 3)
+        }
+        autoMerge = random.happens(0.4)
+        // Groups of this size are small enough to merge.
+        if autoMerge, splitSize == 0 { splitSize = 1 << 20 }
     }
 
     func zone(of node: Int) -> String { node <= zones.count ? zones[node - 1] : "" }
@@ -286,6 +300,7 @@ public struct SwarmOptions: Sendable {
         ask(.healedCore, if: nodes > 2)
         ask(.replicaDropped, if: replicationFactor < nodes)
         ask(.groupSplit, if: splitSize > 0)
+        ask(.mergedUnasked, if: autoMerge)
         ask(.upgraded, if: mixesVersions)
         ask(.versionsMixed, if: mixesVersions && isCluster)
         ask(.versionRaised, if: mixesVersions)
@@ -307,7 +322,8 @@ public struct SwarmOptions: Sendable {
         // A node may lose its directory only if a majority of the others has all data.
         spares = 0
         splitSize = 0
-        faults.disasters.removeAll { [.join, .forget, .wipe, .split].contains($0) }
+        autoMerge = false
+        faults.disasters.removeAll { [.join, .forget, .wipe, .split, .merge].contains($0) }
         // The same rule as in `init(seed:)`: one truncated log and two logs without their unsynced
         // entries are more than five nodes survive.
         if mode != .always { faults.disasters.removeAll { $0 == .bitRot } }
@@ -354,7 +370,7 @@ public struct SwarmOptions: Sendable {
 
     private var placeSummary: String {
         let list = witnesses.map { "\($0)" }.joined(separator: ",")
-        return (list.isEmpty ? "" : "witnesses=\(list) ")
+        return (autoMerge ? "auto-merge " : "") + (list.isEmpty ? "" : "witnesses=\(list) ")
             + (zones.isEmpty ? "" : "zones=\(zones.joined()) ")
     }
 

@@ -1,0 +1,77 @@
+internal import Bytes
+internal import Cluster
+internal import Raft
+internal import Snapshot
+
+/// Groups come and go: the operator's splits and merges, and what must be left of them in the end.
+extension Simulation {
+    /// The groups that have slots in the newest map, in the order of their slots.
+    var liveGroups: [UInt32] { map?.groups.map(\.id) ?? Array(1...UInt32(options.groups)) }
+
+    var groupCount: Int { map?.groups.count ?? options.groups }
+
+    /// Whether the newest map has given the group's slots to the child of a merge.
+    func isMerged(_ group: UInt32) -> Bool {
+        guard let map, group != 0 else { return false }
+        return map.isDropped(group) || map.retiredGroup(group) != nil
+    }
+
+    /// Takes a node's map if it is the newest, and counts the splits and merges that it brings.
+    func noteMap(_ next: ClusterMap) {
+        let last = map ?? next
+        guard (next.epoch, next.revision) >= (last.epoch, last.revision) else { return }
+        map = next
+        for child in last.groups where next.group(child.id)?.merge == nil {
+            noteEnd(ofMergeInto: child, next)
+        }
+        for group in next.groups where group.id > last.lastGroup {
+            counts.add(group.merge == nil ? .groupSplit : .groupsMerged)
+            if let merge = group.merge, operations.merged.isDisjoint(with: merge.parents.map(\.id))
+            {
+                counts.add(.mergedUnasked)
+            }
+        }
+    }
+
+    /// A voter for which the merge has not waited may start without the groups that came from the parents' logs.
+    private func noteEnd(ofMergeInto child: ClusterMap.Group, _ next: ClusterMap) {
+        guard let merge = child.merge else { return }
+        let descendants = next.allGroups.filter { group in
+            merge.parents.contains { $0.slotsAtBirth.contains(group.slots.first) }
+        }
+        for node in nodes where !merge.savedOn.contains(UInt16(node.raftID)) {
+            node.dropped.formUnion(descendants.map(\.id))
+        }
+    }
+
+    /// The operator wants more groups.
+    func splitGroup() {
+        guard groupCount < max(12, options.groups + 8) else { return }
+        operate("SKEIN.SPLIT \(faultRandom.pick(liveGroups))")
+    }
+
+    /// The operator wants fewer groups. The last one is split instead, so that there is something to merge next time.
+    func mergeGroups() {
+        guard groupCount > 1 else { return splitGroup() }
+        let lower = faultRandom.integer(0...groupCount - 2)
+        let pair = liveGroups[lower...lower + 1].shuffled(using: &faultRandom)
+        operations.merged.formUnion(pair)
+        operate("SKEIN.MERGE \(pair[0]) \(pair[1])")
+    }
+
+    /// The merges in progress, and the replicas and files that running members still have of parents, in words.
+    var unfinishedMerges: [String] {
+        var work = (map?.groups ?? []).compactMap { group in
+            group.partner.map { "g\(group.id) is to merge with g\($0)" }
+                ?? group.merge.map { "g\(group.id) is saved on \($0.savedOn)" }
+        }
+        for number in presentNodes {
+            guard let process = nodes[number].process else { continue }
+            work += process.readings().map(\.group).filter(isMerged).map { "n\(number) has g\($0)" }
+            work += nodes[number].snapshots.ids.filter { isMerged($0.group.raw) }.map {
+                "n\(number) has \($0.fileName)"
+            }
+        }
+        return work
+    }
+}
