@@ -12,7 +12,7 @@ extension Scenario {
         + moveScenarios + placementScenarios + automaticSplitScenarios + witnessScenarios
         + transactionScenarios + quiescenceScenarios + splitOutageScenarios + affinityScenarios
         + importScenarios + applyScenarios + mergeScenarios + mergeStorageScenarios
-        + mergeStepScenarios
+        + mergeStepScenarios + mergeClientScenarios + mergeLateClientScenarios
         + unloggedReadScenarios + trackingScenarios + changeScenarios + evictionScenarios
         + tieringScenarios + pairScenarios + etcdScenarios
 }

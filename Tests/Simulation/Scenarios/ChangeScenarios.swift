@@ -22,7 +22,7 @@ extension Scenario {
         return options
     }
 
-    private static func catchUp(_ follower: inout ChangesFollower, at node: Int, _ stage: Stage)
+    static func catchUp(_ follower: inout ChangesFollower, at node: Int, _ stage: Stage)
         throws(ScenarioError)
     {
         while follower.take(try stage.call(3, to: node, follower.command(count: 3))) > 0 {}

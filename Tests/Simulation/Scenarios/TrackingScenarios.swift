@@ -24,6 +24,10 @@ extension Scenario {
             "tracking-own-write",
             "a client hears of its own write before the node's replica has applied it",
             options: withoutStalenessBound, play: ownWrite),
+        Scenario(
+            "merge-client-tracking",
+            "a merge invalidates the keys that were written around it, and no others",
+            options: withoutStalenessBound, play: cacheAcrossMerge),
     ]
 
     /// So that the bound does not hide a missing invalidation.
@@ -87,6 +91,20 @@ extension Scenario {
             try stage.expect(
                 [nil, written.number].contains(cache(stage).values[key]), "a stale value is cached")
         }
+    }
+
+    private static func cacheAcrossMerge(_ stage: Stage) throws(ScenarioError) {
+        let node = follower(stage)
+        let written = (0..<200).map { key("w\($0)", in: $0 % 4) }
+        try beginTracking(at: node, stage)
+        try fetch(keys + written, stage)
+        try stage.connect(1, to: stage.others(than: node)[0])
+        stage.requestMerge(1, 2)
+        for name in written { try stage.call(1, ClientCommand("INCR", name)) }
+        stage.met("merges amid writes", times: stage.leader(of: 5) == nil ? 0 : 1)
+        stage.pass(.seconds(1))
+        let cached = cache(stage).values.keys.sorted()
+        try stage.expect(cached == keys.sorted(), "these keys are cached: \(cached)")
     }
 
     private static func gapInChanges(_ stage: Stage) throws(ScenarioError) {

@@ -74,6 +74,23 @@ def export_while_groups_split_and_move(site):
 
 
 @trial
+def export_while_groups_merge(site):
+    """The replica does not even resynchronize."""
+    skein, replica = site.skein(3, "initial-groups 2", "auto-split no"), site.redis("redis7")
+    fill(skein.base, count=1000)
+    theirs = site.client(replica.port)
+    theirs("REPLICAOF", "127.0.0.1", skein.base)
+    wait_until_sent(site.client(skein.base))
+    stream = theirs.info("replication")["master_replid"]
+    load = Load(site, skein.base)
+    run(TOOL, "group", "merge", 1, 2, "-p", skein.base)
+    load.write_more(500)
+    load.stop()
+    wait_until_equal(lambda: contents(skein.base), lambda: contents(replica.port))
+    same(theirs.info("replication")["master_replid"], stream)
+
+
+@trial
 def export_while_keys_are_evicted(site):
     skein, replica = site.skein(1, "initial-groups 2", "maxmemory 3mb", "maxmemory-policy allkeys-lru"), site.redis("redis7")
     ours = site.client(skein.base)

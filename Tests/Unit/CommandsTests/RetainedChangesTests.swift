@@ -1,4 +1,5 @@
 import Bytes
+import Cluster
 import Testing
 
 @testable import Commands
@@ -77,6 +78,63 @@ import Testing
         for (number, start) in zip(100..., starts) {
             #expect(keys("p\(number):", after: start) == ["p\(number):k"])
         }
+    }
+
+    // `b` is in the lower half of the slots, and `a` in the upper one.
+    private let halves = SlotRange.even(groups: 2)
+
+    /// Makes `changes` the child of two groups that have recorded so many changes.
+    private mutating func merge(lower: Int, upper: Int?, bytes: Int = 1 << 20) {
+        _ = retain("", bytes: bytes)
+        for _ in 0..<lower { set("b") }
+        let first = exchange(&changes, with: RetainedChanges())
+        if upper != nil { _ = retain("", bytes: bytes) }
+        for _ in 0..<(upper ?? 0) { set("a") }
+        changes = .joining((halves[0], first), (halves[1], changes))
+    }
+
+    /// The number of changes in one half; nil for a gap.
+    private func count(in half: Int, after start: UInt64) -> Int? {
+        let slots = halves[half]
+        guard changes.historyCompleteUntil(Span(), in: 0, slots: slots, after: start) != nil else {
+            return nil
+        }
+        var (count, position) = (0, start)
+        while position < changes.revision {
+            position = changes.readHistory(Span(), in: 0, slots: slots, after: position) { _ in
+                count += 1
+                return true
+            }
+        }
+        return count
+    }
+
+    @Test mutating func `a position means the revisions of its own parent`() {
+        merge(lower: 10, upper: 3)
+        let birth = changes.revision
+        set("a")
+        #expect(count(in: 0, after: 3) == 8)
+        #expect(count(in: 1, after: 3) == 2)
+        #expect(count(in: 1, after: 8) == nil)
+        #expect(changes.border(in: .all, after: 3) == 8192)
+        #expect(changes.border(in: .all, after: birth) == nil)
+    }
+
+    @Test mutating func `a parent that recorded nothing leaves a gap in its slots alone`() {
+        merge(lower: 2, upper: nil)
+        #expect(count(in: 0, after: 1) == 2)
+        #expect(count(in: 1, after: 1) == nil)
+    }
+
+    @Test mutating func `inherited records are dropped by size and by age`() {
+        merge(lower: 6000, upper: 6000, bytes: 100_000)
+        #expect(changes.byteCount <= 100_000)
+        #expect((0...1).map { count(in: $0, after: 1) } == [nil, nil])
+        #expect((0...1).map { count(in: $0, after: 5001) } == [1000, 1000])
+        _ = retain("", now: 1000)
+        changes.expire(now: 1300)
+        #expect(changes.byteCount == 0)
+        #expect(count(in: 0, after: 5001) == nil)
     }
 
     @Test mutating func `a snapshot has all of it`() throws {

@@ -123,7 +123,10 @@ import Testing
                 && nodes.components(of: " master ") + nodes.components(of: "myself,master ") == 3)
     }
 
-    @Test func `scans of all masters miss no key while a group is split and changes its master`()
+    @Test(arguments: [("SKEIN.SPLIT 3", [3, 4]), ("SKEIN.MERGE 2 3", [4])])
+    func `scans of all masters miss no key while new groups get another master`(
+        change: String, groups: [Int]
+    )
         throws
     {
         let cluster = try Self.formed(groups: 3)
@@ -147,8 +150,9 @@ import Testing
         }
         var (slow, fast) = (scan(0, from: "0"), scan(1, from: "0"))
         while fast != "0" { fast = scan(1, from: fast) }
-        _ = cluster.ask("SKEIN.SPLIT 3\r\n", ordinary)
-        for group in [3, 4] { lead(group, by: 1) }
+        _ = cluster.ask(change + "\r\n", ordinary)
+        #expect(cluster.run { cluster.leader(4) != nil })
+        for group in groups { lead(group, by: 1) }
         while slow != "0" { slow = scan(0, from: slow) }
         #expect(found.count == 300)
     }
