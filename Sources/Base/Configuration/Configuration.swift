@@ -151,9 +151,8 @@ public struct Configuration: Sendable, Equatable {
     /// `cluster-version-hold`: whether this node, as leader, keeps the cluster's version although
     /// all members support a newer one.
     public var clusterVersionHold = false
-    /// `follower-reads`: whether a follower executes its clients' reads itself, even without
-    /// READONLY.
-    public var followerReads = false
+    /// `follower-reads`: when followers execute the reads of this node's clients, even without READONLY.
+    public var followerReads = FollowerReads.auto
     /// `request-timeout`: how long a command waits for a leader or a majority.
     public var requestTimeout = Interval.milliseconds(4000)
     /// `queue-wait-limit`: a command is refused if it would have to wait longer than this for
@@ -243,6 +242,11 @@ public enum DebugAccess: String, CaseIterable, Sendable {
 /// does not wait for the replies: those for the same group, or all.
 public enum PipelineOrder: String, CaseIterable, Sendable {
     case group, strict
+}
+
+/// When followers execute linearizable reads: while their leader is busy, always, or never.
+public enum FollowerReads: String, CaseIterable, Sendable {
+    case auto, yes, no
 }
 
 /// What `cluster-announce-ip` and its relatives say; empty or 0 where they say nothing.

@@ -222,7 +222,7 @@ extension Directive {
         .integer("clock-drift-limit", \.clockDriftLimit, 1...50, .atStart),
         .flag("cluster-version-hold", \.clusterVersionHold, .atRunTime),
         .flag("read-lease", \.readLease, .atStart),
-        .flag("follower-reads", \.followerReads, .atRunTime),
+        .choice("follower-reads", \.followerReads, .atRunTime),
         .milliseconds("request-timeout", \.requestTimeout, 1...3_600_000, .atRunTime),
         .milliseconds("queue-wait-limit", \.queueWaitLimit, 0...3_600_000, .atRunTime),
         // The older name is from before Redis 7.

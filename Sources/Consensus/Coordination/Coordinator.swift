@@ -72,8 +72,8 @@ public final class Coordinator {
     public enum Effect {
         /// Log a step. One that `locks` had better not wait for a leader, because other keys stay locked meanwhile.
         case step([UInt8], GroupID, round: UInt32, locks: Bool)
-        /// Have the leader execute a `ReadStep`.
-        case read([UInt8], GroupID, round: UInt32)
+        /// Have the leader execute a `ReadStep`, or another node's replica if it `suitsFollower`.
+        case read([UInt8], GroupID, round: UInt32, suitsFollower: Bool)
         /// Log a command as an ordinary write.
         case pop([[UInt8]], GroupID, round: UInt32, database: Int, RESPVersion)
         /// Wait until a blocking command would get something.
@@ -224,9 +224,9 @@ public final class Coordinator {
             guard !due.isEmpty || readSteps.hasWork else { break }
             for each in exchange(&due, with: []) { each() }
             readSteps.continueRounds()
-            readSteps.flush(local) { group, bytes in
+            readSteps.flush(local) { group, bytes, suitsFollower in
                 let round = nextRound()
-                outbox.append(.read(bytes, group, round: round))
+                outbox.append(.read(bytes, group, round: round, suitsFollower: suitsFollower))
                 return round
             }
         }

@@ -55,9 +55,9 @@ public enum PeerFrameKind: UInt8, Sendable {
     /// The receiver's state differs from the majority's, according to the consistency check at an index.
     case diverged = 15
     /// A follower asks up to which index it must have applied the log before it may serve the
-    /// reads that have arrived.
+    /// reads that have arrived: the group and a `ReadIndexFrame`, for each group that asks in a turn.
     case readIndex = 16
-    /// The leader's reply to `readIndex`.
+    /// The leader's replies to `readIndex`, likewise for several groups.
     case readIndexReply = 17
     /// The cluster map. Sent to a new member that does not know it yet, and to every peer when a
     /// link begins.
@@ -91,6 +91,10 @@ public enum PeerFrameKind: UInt8, Sendable {
     /// A command about the receiver itself, and a piece of its reply; see `Inquiries`.
     case inquiry = 34
     case inquiryReply = 35
+    /// Reads for a follower, from a node without a replica; otherwise like `forwardRead`.
+    case partnerRead = 40
+    /// To a leader, the accesses of a follower's reads: `varint group | (u8 block | u32 count) ...`.
+    case followerAccesses = 41
 }
 
 /// Sizes of the peer protocol.

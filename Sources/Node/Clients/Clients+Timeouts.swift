@@ -95,11 +95,14 @@ extension Clients {
         resendMoved(&router, &context)
     }
 
-    /// Fails the reads that were queued for a dropped replica. There are few, since its removal began a while ago.
+    /// Recalls the reads that were queued for a dropped replica, and fails those that only it could serve. There are few,
+    /// since its removal began a while ago.
     public mutating func replicaDropped(
         _ group: GroupID, _ router: inout Router, _ context: inout NodeContext
     ) {
-        for item in router.routes[group].takeReplicaReads() {
+        router.recallReads(group, &context)
+        noteRequeued(&router)
+        for item in router.routes[group].takeReplicaReads(now: context.now.boot) {
             timeOut(item, of: group, Self.droppedError, &router, &context)
         }
     }

@@ -42,6 +42,19 @@ extension Engine {
     /// Bytes of all keys on this node, including garbage that is not freed yet.
     public var keyBytes: Int { groups.keyBytes() }
 
+    /// The accesses that count for a group's load, as far as this node's replica knows of them.
+    public func accesses(of group: GroupID) -> Int {
+        SlotRange.all.blocks.reduce(0) {
+            $0 + Int(groups.replicas[group].state.context.keyspace.accesses(inBlock: $1))
+        }
+    }
+
+    /// The reads that went to this node's own followers and to its partners, and those that it has recalled.
+    public var followerReadCounts: (own: Int, partner: Int, recalled: Int) {
+        let counts = context.diagnostics.counts
+        return (counts[.followerReads], counts[.partnerReads], counts[.recalledReads])
+    }
+
     /// The bytes of keys beyond which this node has them evicted, or refuses new data; 0 for no limit.
     public var keyBytesMax: Int { context.keyBytesMax }
 

@@ -106,6 +106,17 @@ extension Engine {
             if let session = try inquiries.receive(frame.body, from: peer) {
                 clients.wake(session)
             }
+        case .readIndex, .readIndexReply:
+            guard let peer = try peers.sender(over: index, &context),
+                context.cluster.muteReason == nil
+            else { return }
+            if frame.kind == .readIndex {
+                try groups.receiveIndexRequests(frame.body, from: peer, &peers, context)
+            } else if try groups.receiveIndexes(frame.body) {
+                // See `currentMap`.
+                clients.wakeBlocked()
+            }
+            return
         case .loads:
             guard try peers.sender(over: index, &context) != nil else { return }
             var reader = ByteReader(frame.body)
@@ -137,7 +148,8 @@ extension Engine {
         case .readReply:
             let stream = try reader.readVarint()
             try receiveReplies(
-                &reader, of: group, queue: .reads, stream: stream, from: peer, over: link)
+                &reader, of: group, queue: router.routes[group].queue(ofReadStream: stream),
+                stream: stream, from: peer, over: link)
         case .fragmentApplied:
             let header = try FragmentHeader(from: &reader)
             router.fragmentApplied(group, command: header.command, upTo: header.offset, context)
@@ -156,8 +168,6 @@ extension Engine {
         default:
             try groups.receive(frame.kind, frame.body, of: group, from: peer, &peers, &context)
             handleGroupEvents()
-            // See `currentMap`.
-            if frame.kind == .readIndexReply, group == .system { clients.wakeBlocked() }
         }
     }
 

@@ -11,7 +11,7 @@ internal import Routing
 /// Delivers replies to their origins: from this node's replicas to its clients and peers, and from peers to its
 /// clients.
 extension Engine {
-    /// Delivers a replica's replies to this node's sessions and, if it leads, to the other origins.
+    /// Delivers a replica's replies to this node's sessions and, if it leads or is their partner, to the other origins.
     mutating func distributeReplies(of group: GroupID) {
         var replies = ReplyBatch()
         swap(&replies, &spareReplies)
@@ -26,7 +26,7 @@ extension Engine {
             invariant(start >= 0, "a reply's bytes went with the one before it")
             if reply.origin != own {
                 context.diagnostics.commands.stepForOthers()
-                guard isLeader else { continue }
+                guard isLeader || reply.queue == .followerReads else { continue }
             }
             if reply.count >= EngineLimits.movedReplyBytes, reply.status == .complete {
                 var long = replies.bytes.takeOut(start..<end)

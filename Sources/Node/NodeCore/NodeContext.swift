@@ -210,6 +210,9 @@ public struct NodeContext: ~Copyable {
         }
     }
 
+    /// Whether the eviction policy is LRU or LFU.
+    public var evictsByUsage: Bool { usageTracking != .seconds }
+
     // MARK: Addresses
 
     /// The address that this node announces for redirects; empty if it has no redirect port.

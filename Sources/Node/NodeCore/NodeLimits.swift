@@ -51,6 +51,8 @@ public struct NodeLimits: Equatable, Sendable {
     /// The freed bytes that trigger a defragmentation, and the heap blocks that it visits per turn.
     public var defragmentBytes = EngineLimits.defragmentBytes
     public var defragmentSteps = EngineLimits.defragmentStepsPerTurn
+    /// A leader counts as busy once this many more reads have had to queue for it than have not: see `ReadPressure`.
+    public var busyReads = 64
 
     public init() {}
 
@@ -86,7 +88,7 @@ public struct NodeLimits: Equatable, Sendable {
             ("inflight", inflightBytes), ("uncommitted", uncommittedBytes),
             ("chunk", logChunkBytes), ("names", namesAtOnce),
             ("size", slightBytes), ("rate", slightRate),
-            ("holes", defragmentBytes), ("steps", defragmentSteps),
+            ("holes", defragmentBytes), ("steps", defragmentSteps), ("busy", busyReads),
         ]
     }
 

@@ -41,6 +41,9 @@ public struct PeerLink: ~Copyable {
     var messages = FrameWriter()
     /// The reply frame at the end of `client` that still accepts replies.
     private var openReply: ReplyFrameHead?
+    /// The bodies of this turn's `readIndex` and `readIndexReply` frames.
+    private var indexRequests = ByteBuffer()
+    private var indexReplies = ByteBuffer()
     /// Bytes that the host has queued and not yet written.
     private(set) var queuedInHost = 0
     public private(set) var isClosing = false
@@ -132,10 +135,40 @@ public struct PeerLink: ~Copyable {
         openReply = nil
     }
 
+    /// Adds a request to this turn's `readIndex` frame.
+    mutating func add(_ request: ReadIndexFrame, of group: GroupID) {
+        indexRequests.append(varint: UInt64(group.raw))
+        request.encode(into: &indexRequests)
+        if indexRequests.count > PeerLimits.bodyBytesMax / 2 { closeIndexFrames() }
+    }
+
+    /// Adds a reply to this turn's `readIndexReply` frame.
+    mutating func add(_ reply: ReadIndexReplyFrame, of group: GroupID) {
+        indexReplies.append(varint: UInt64(group.raw))
+        reply.encode(into: &indexReplies)
+        if indexReplies.count > PeerLimits.bodyBytesMax / 2 { closeIndexFrames() }
+    }
+
+    private mutating func closeIndexFrames() {
+        closeReplies()
+        Self.frame(&indexRequests, as: .readIndex, into: &client)
+        Self.frame(&indexReplies, as: .readIndexReply, into: &client)
+    }
+
+    private static func frame(
+        _ body: inout ByteBuffer, as kind: PeerFrameKind, into writer: inout FrameWriter
+    ) {
+        guard !body.isEmpty else { return }
+        writer.open(kind)
+        writer.bytes.append(body.readable)
+        writer.close()
+        body.removeAll(keepingCapacityUpTo: PeerLimits.frameBytesMax)
+    }
+
     /// Moves client frames, then pub/sub messages, then fragments and pieces of large replies, into the output as far
     /// as the windows allow.
     mutating func fillWindow() {
-        closeReplies()
+        closeIndexFrames()
         Self.move(
             &client.bytes, to: &output.bytes, upTo: PeerLimits.clientWindowBytes - queuedInHost)
         Self.move(
@@ -156,6 +189,11 @@ public struct PeerLink: ~Copyable {
     private static func move(
         _ source: inout ByteBuffer, to target: inout ByteBuffer, upTo limit: Int
     ) {
+        // Usually all fit, and none has to be parsed.
+        if !source.isEmpty, target.count + source.count <= limit {
+            target.append(source.readable)
+            source.consume(source.count)
+        }
         while target.count < limit, !source.isEmpty {
             guard let length = try? PeerFrame(in: source.readable)?.length else {
                 invariantFailed("an own frame cannot be read")

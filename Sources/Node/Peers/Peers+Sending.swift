@@ -15,6 +15,20 @@ extension Peers {
         links.markFlushing(index)
     }
 
+    /// Asks a leader for its read index. A turn's requests to one peer share a frame.
+    public mutating func send(_ request: ReadIndexFrame, of group: GroupID, to peer: NodeID) {
+        guard let index = links.index(to: peer) else { return }
+        links[index].add(request, of: group)
+        links.markFlushing(index)
+    }
+
+    /// Tells a follower the read index. A turn's replies to one peer share a frame.
+    public mutating func send(_ reply: ReadIndexReplyFrame, of group: GroupID, to peer: NodeID) {
+        guard let index = links.index(to: peer) else { return }
+        links[index].add(reply, of: group)
+        links.markFlushing(index)
+    }
+
     /// Bytes queued in a lane to the peer; `Int.max` without a link. Senders that can wait use this for backpressure.
     public func queuedBytes(in lane: Lane, to peer: NodeID) -> Int {
         guard let index = links.index(to: peer) else { return .max }

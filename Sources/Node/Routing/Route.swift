@@ -11,8 +11,11 @@ public import Replication
 public struct Route: ~Copyable {
     public private(set) var writes = CommandQueue()
     private(set) var reads = CommandQueue(1)
-    /// Reads that this node's own replica serves as a follower.
-    private(set) var followerReads = CommandQueue(2)
+    /// Reads that this node's own replica serves as a follower, or `sharing.partner` if there is one.
+    var followerReads = CommandQueue(2)
+    var sharing = ReadSharing()
+    /// The last read that came to `reads` from another queue. It may be older than a fence whose marks it is behind.
+    private var lastRequeuedRead: UInt64 = 0
     /// Reads that this node's replica executes between writes (`PlacedReads`), with the numbers it assigned to them.
     public private(set) var placedReads = Deque<(number: UInt64, item: CommandQueue.Item)>()
     public var largeCommands = LargeCommands()
@@ -25,9 +28,10 @@ public struct Route: ~Copyable {
     private(set) var retryAt: Instant?
     /// Refusals since the last reply, for exponential backoff. Counted only if this node has no replica.
     private var refusals = 0
-    /// Partially received long replies: to a write, to a read, and to a blocked client.
+    /// Partially received long replies: to a write, to a read of either queue, and to a blocked client.
     private var partialWriteReply = PartialReply()
     private var partialReadReply = PartialReply()
+    private var partialPartnerReply = PartialReply()
     private var partialWaiterReply = PartialReply()
 
     /// After a split or a merge, the former owners of the group's slots to which this node still has older commands in flight.
@@ -42,6 +46,7 @@ public struct Route: ~Copyable {
     /// Bytes of partially received long replies.
     var partialReplyBytes: Int {
         partialWriteReply.byteCount + partialReadReply.byteCount + partialWaiterReply.byteCount
+            + partialPartnerReply.byteCount
     }
 
     /// Bytes of all queued commands.
@@ -58,10 +63,11 @@ public struct Route: ~Copyable {
     }
 
     /// Whether anything is ready to be sent.
-    var hasUnsent: Bool { hasUnsentCommands || hasUnsentPieces }
+    var hasUnsent: Bool { hasUnsentCommands || hasUnsentPieces || followerReads.unsent > 0 }
 
+    /// Whether commands are ready to be sent to the leader.
     var hasUnsentCommands: Bool {
-        writes.unsent > 0 || reads.unsent > 0 || followerReads.unsent > 0 || blocked.hasNews
+        writes.unsent > 0 || reads.unsent > 0 || blocked.hasNews
     }
 
     var hasUnsentPieces: Bool { largeCommands.hasUnsentPieces }
@@ -101,6 +107,7 @@ public struct Route: ~Copyable {
             isStuck = true
         }
         if followerReads.restartIfStuck(timeout: timeout, atMost: longest, now: now) {
+            partialPartnerReply.removeAll()
             isStuck = true
         }
         if largeCommands.restartStuck(timeout: timeout, atMost: longest, now: now) {
@@ -130,8 +137,8 @@ public struct Route: ~Copyable {
                 ticket: ticket, after: previous, command: command, now: now)
         case .followerReads:
             return followerReads.append(
-                request, flags: flags, database: database, session: session, ticket: ticket,
-                command: command, now: now)
+                request, kind, flags: flags, database: database, session: session, ticket: ticket,
+                after: previous, command: command, now: now)
         case .placedReads, .waiters: invariantFailed("the replica queues placed reads, and waiters")
         }
     }
@@ -184,12 +191,17 @@ public struct Route: ~Copyable {
     }
 
     /// Removes and returns the reads that this node's replica was to serve. Called when the replica is gone.
-    public mutating func takeReplicaReads() -> [CommandQueue.Item] {
-        var items = placedReads.map(\.item)
+    public mutating func takeReplicaReads(now: Instant) -> [CommandQueue.Item] {
+        let placed = placedReads.map(\.item)
         placedReads.removeAll()
-        while followerReads.oldestAwaited != nil { items.append(followerReads.giveUp().item) }
-        followerReads = CommandQueue(2)
-        return items
+        return placed + followerReads.withdraw(now: now) { _ in true }.map(\.item)
+    }
+
+    /// Sends follower reads to another node from now on. None may be in flight to the former partner.
+    mutating func changePartner(to partner: NodeID?, now: Instant) {
+        sharing.partner = partner
+        followerReads.restart(now: now)
+        partialPartnerReply.removeAll()
     }
 
     /// Sets the current leader. If it has changed, all pending commands are retransmitted.
@@ -214,6 +226,7 @@ public struct Route: ~Copyable {
         reads.restart(now: now)
         followerReads.restart(now: now)
         partialReadReply.removeAll()
+        partialPartnerReply.removeAll()
         largeCommands.restart()
     }
 
@@ -241,6 +254,11 @@ public struct Route: ~Copyable {
     /// This node leads, so its own replica serves the reads.
     mutating func readsAreServedHere() { reads.servedHere() }
 
+    /// The queue of the reads that a `readReply` frame with this stream replies to.
+    public func queue(ofReadStream stream: UInt64) -> OriginQueue {
+        followerReads.owns(stream: stream) ? .followerReads : .reads
+    }
+
     /// Whether a peer's reply to a command is wanted: see `CommandQueue.wants`.
     mutating func wantsReply(
         to sequence: UInt64, in queue: OriginQueue, stream: UInt64
@@ -250,6 +268,7 @@ public struct Route: ~Copyable {
         case .waiters:
             guard blocked.isKnown(sequence) else { throw .invalid("waiter of a reply") }
             return blocked.awaits(sequence)
+        case .followerReads: return try followerReads.wantsReply(to: sequence, stream: stream)
         default: return try reads.wantsReply(to: sequence, stream: stream)
         }
     }
@@ -264,6 +283,9 @@ public struct Route: ~Copyable {
             guard partialWriteReply.add(piece, from: link) else { return false }
             writes.replyProgressed(now: now)
         case .waiters: return partialWaiterReply.add(piece, from: link)
+        case .followerReads:
+            guard partialPartnerReply.add(piece, from: link) else { return false }
+            followerReads.replyProgressed(now: now)
         default:
             guard partialReadReply.add(piece, from: link) else { return false }
             reads.replyProgressed(now: now)
@@ -276,6 +298,7 @@ public struct Route: ~Copyable {
         switch queue {
         case .writes: partialWriteReply.take()
         case .waiters: partialWaiterReply.take()
+        case .followerReads: partialPartnerReply.take()
         default: partialReadReply.take()
         }
     }
@@ -323,7 +346,7 @@ public struct Route: ~Copyable {
     /// Whether every command before `marks` has its reply.
     func isPast(_ marks: Marks) -> Bool {
         writes.floor >= marks.writes && reads.floor >= marks.reads
-            && followerReads.floor >= marks.followerReads
+            && followerReads.floor >= marks.followerReads && reads.floor > lastRequeuedRead
             && placedReads.first.map { $0.number > marks.placedReads } ?? true
     }
 
@@ -381,12 +404,13 @@ public struct Route: ~Copyable {
     ) -> UInt64 {
         switch queue {
         case .writes:
-            writes.append(
+            return writes.append(
                 item, kind, after: previous, flags: flags, database: database, slotsEnd: slotsEnd,
                 arguments: arguments)
         default:
-            reads.append(
-                item, after: previous, flags: flags, database: database, slotsEnd: slotsEnd,
+            lastRequeuedRead = reads.next
+            return reads.append(
+                item, kind, after: previous, flags: flags, database: database, slotsEnd: slotsEnd,
                 arguments: arguments)
         }
     }
@@ -439,6 +463,7 @@ public struct Route: ~Copyable {
         followerReads.checkInvariants()
         partialWriteReply.checkInvariants()
         partialReadReply.checkInvariants()
+        partialPartnerReply.checkInvariants()
         largeCommands.checkInvariants()
         blocked.checkInvariants()
         partialWaiterReply.checkInvariants()

@@ -30,7 +30,9 @@ extension Router {
         }
         guard record.status == .piece || record.offset > 0 else { return .whole }
         // A former leader may still be sending replies, whose pieces must not mix with the current leader's.
-        guard routes[group].target?.node == peer,
+        let sender =
+            queue == .followerReads ? routes[group].sharing.partner : routes[group].target?.node
+        guard sender == peer,
             routes[group].add(record, to: queue, from: link, now: context.now.boot),
             record.status != .piece
         else { return .nothing }
@@ -48,6 +50,11 @@ extension Router {
         _ context: borrowing NodeContext
     ) throws(DecodeError) {
         let refused = try ForwardRefusedFrame(from: &reader)
+        if routes[group].sharing.partner != nil,
+            refused.stream == routes[group].followerReads.stream
+        {
+            return routes[group].sharing.pause(now: context.now.boot)
+        }
         guard routes[group].target?.term == refused.term,
             refused.stream == routes[group].writes.stream
                 || refused.stream == routes[group].reads.stream

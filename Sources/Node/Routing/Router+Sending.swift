@@ -17,6 +17,7 @@ extension Router {
         routes[group].address(intake.replicas.leadership(of: group, context), now: context.now.boot)
         if !routes[group].fences.isEmpty { endFences(of: group) }
         guard context.cluster.isStarted, context.cluster.muteReason == nil else { return }
+        reviewSharing(group, intake.replicas, &context)
         guard routes[group].maySend(now: context.now.boot) else { return }
         finishLargeCommands(group, context)
         let isHere = intake.replicas.contains(group)
@@ -27,7 +28,11 @@ extension Router {
             routeHere(group, backpressure, &intake, context)
             return
         }
-        if isHere { takeReads(group, .followerReads, &intake, context) }
+        if let partner = routes[group].sharing.partner {
+            forwardReads(of: group, toPartner: partner, term: target.term, &peers, context)
+        } else if isHere {
+            takeReads(group, .followerReads, &intake, context)
+        }
         if peers.isLinked(target.node) { forward(group, to: target, &peers, context) }
     }
 
@@ -196,7 +201,7 @@ extension Router {
     // MARK: Another node leads
 
     /// Bytes of commands that may be queued on a link. Further commands stay in their routes.
-    private static let linkQueueBytes = PeerLimits.clientWindowBytes * 2
+    static let linkQueueBytes = PeerLimits.clientWindowBytes * 2
 
     private mutating func forward(
         _ group: GroupID, to target: Leadership, _ peers: inout Peers,
@@ -263,16 +268,15 @@ extension Router {
         _ group: GroupID, _ intake: inout CommandIntake, _ peers: inout Peers,
         _ context: borrowing NodeContext
     ) {
-        guard intake.replicas[group].reader.needsReadIndex, let target = routes[group].target,
+        guard intake.replicas[group].reader.needsReadIndex(now: context.now.boot),
+            let target = routes[group].target,
             target.node != context.id, peers.isLinked(target.node)
         else { return }
         let (number, wantsTime) = intake.requestReadIndex(in: group, now: context.now.boot)
         let request = ReadIndexFrame(
             term: target.term, stream: routes[group].followerReads.stream, number: number,
             wantsTime: wantsTime)
-        peers.send(.readIndex, of: group, to: target.node, in: .client) {
-            request.encode(into: &$0)
-        }
+        peers.send(request, of: group, to: target.node)
     }
 
     // MARK: After the turn's routing
@@ -318,6 +322,12 @@ extension Router {
     }
 
     private func mayForward(_ group: GroupID, to peer: NodeID, _ peers: borrowing Peers) -> Bool {
+        if routes[group].followerReads.unsent > 0,
+            peers.queuedBytes(in: .client, to: routes[group].sharing.partner ?? peer)
+                < Self.linkQueueBytes
+        {
+            return true
+        }
         if routes[group].hasUnsentCommands,
             peers.queuedBytes(in: .client, to: peer) < Self.linkQueueBytes
         {

@@ -16,7 +16,7 @@ public struct Router: ~Copyable {
     public enum Requeued {
         /// All fragments of a large command are applied.
         case largeCommand(SessionID, as: UInt64)
-        /// No write has followed a read that was placed among writes.
+        /// No write has followed a read that was placed among writes, or a follower read was recalled.
         case read(SessionID, as: UInt64, of: GroupID)
     }
 
@@ -93,6 +93,9 @@ public struct Router: ~Copyable {
     /// The link to a peer came up or went down: retransmits all commands that are pending at that peer.
     public mutating func linkChanged(_ peer: NodeID, _ context: borrowing NodeContext) {
         busyNotices.forget(peer)
+        for group in routes.ids where routes[group].sharing.partner == peer {
+            routes[group].sharing.pause(now: context.now.boot)
+        }
         for group in routes.ids where routes[group].target?.node == peer {
             routes[group].restart(now: context.now.boot)
         }

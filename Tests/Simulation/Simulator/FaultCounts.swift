@@ -54,6 +54,8 @@ public enum Fault: Int, CaseIterable, Sendable, Comparable {
     case memoryRefused
     /// `coldLoad`: values were read from a value store. `storeDamaged`: a node found one damaged, and stopped.
     case coldLoad, storeDamaged
+    /// A read went to its node's own follower or to a partner; it was taken back from either, for the leader.
+    case followerRead, partnerRead, readRecalled
 
     public static func < (left: Fault, right: Fault) -> Bool { left.rawValue < right.rawValue }
 }

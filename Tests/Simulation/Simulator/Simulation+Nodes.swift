@@ -156,6 +156,7 @@ extension Simulation {
             $0.hasPrefix("group-created") || $0.hasPrefix("group-merged")
         }
         inspect(process, on: node, hasNewGroup: hasNewGroup)
+        process.countFollowerReads(into: &counts)
         carryOut(outbound, of: process, on: node)
     }
 

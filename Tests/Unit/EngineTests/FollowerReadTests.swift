@@ -1,5 +1,6 @@
 import Bytes
 import Engine
+import PeerProtocol
 import Testing
 
 /// Follower reads: READONLY and `follower-reads`.
@@ -27,6 +28,22 @@ import Testing
         #expect(cluster.ask("READWRITE\r\n", reader) == "+OK\r\n")
         #expect(cluster.expect("$2\r\n20\r\n", to: "GET k\r\n", reader) == nil)
         #expect(try fact("follower_reads", cluster, node) == 20)
+    }
+
+    @Test func `the requests of all groups share one frame for each leader`() throws {
+        let cluster = try EngineCluster.formed(nodes: 3, groups: 8)
+        let node = try #require(
+            (0..<3).first { node in (1...8).count { cluster.leader($0) != node } > 2 })
+        let reader = try cluster.open(node)
+        #expect(cluster.ask("READONLY\r\n", reader) == "+OK\r\n")
+        var receivers: [Int] = []
+        cluster.replace = { frame, _, to in
+            if frame[8] == PeerFrameKind.readIndex.rawValue { receivers.append(to) }
+            return frame
+        }
+        let reads = (0..<64).map { "EXISTS k\($0)\r\n" }.joined()
+        #expect(cluster.ask(reads, reader) == String(repeating: ":0\r\n", count: 64))
+        #expect(!receivers.isEmpty && Set(receivers).count == receivers.count)
     }
 
     @Test func `a pipeline of writes and follower reads keeps its order`() throws {

@@ -180,7 +180,7 @@ import Testing
         throws
     {
         let cluster = try EngineCluster.formed(groups: 4, seed: UInt64(seed)) {
-            $0.followerReads = seed % 2 == 1
+            $0.followerReads = seed % 2 == 1 ? .yes : .auto
         }
         let node = seed % 3
         let client = try cluster.open(node)

@@ -12,7 +12,8 @@ internal import Replication
 // Each value then held from its read to its validation, and so all held at the moment between the two phases. A
 // transaction that had committed in one group by then still had its locks in the others, or has written there since.
 //
-// The first attempt reads this node's replicas, and later ones the leaders, which do not lag. Then the job takes locks.
+// The first attempt reads this node's replicas or its partners', and later ones the leaders, which do not lag.
+// Then the job takes locks.
 //
 // Blocking commands begin the same way, at the leaders. If they find nothing, they wait (`WaitingLines`). BLPOP and the
 // like then pop from the first key that has an element with an ordinary write, and so never lock anything. Their keys are

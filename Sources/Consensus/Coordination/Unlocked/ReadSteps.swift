@@ -57,6 +57,8 @@ final class ReadSteps {
     private final class Step {
         var group = GroupID.system
         var needsLeader = false
+        /// Any follower may execute it. Predictions should come from the newest state within reach.
+        var suitsFollower = false
         var bytes = ByteBuffer()
         var receivers: [(round: ReadRound, position: Int)] = []
     }
@@ -91,9 +93,11 @@ final class ReadSteps {
             step = spares.popLast() ?? Step()
             step.group = group
             step.needsLeader = needsLeader
+            step.suitsFollower = !needsLeader
             open[slot] = step
             unsent.append(step)
         }
+        if action != .read { step.suitsFollower = false }
         ReadStep.append(action, body.readable, to: &step.bytes)
         step.receivers.append((round, position))
         body.removeAll(keepingCapacityUpTo: Self.bytesMax)
@@ -102,7 +106,7 @@ final class ReadSteps {
 
     /// Executes the steps here where that is possible, and calls `send` for the others. It returns the number under which
     /// the reply will come.
-    func flush(_ local: LocalRead, send: (GroupID, [UInt8]) -> UInt32) {
+    func flush(_ local: LocalRead, send: (GroupID, [UInt8], _ suitsFollower: Bool) -> UInt32) {
         var reply = scratch.take()
         for step in unsent {
             open[2 * Int(step.group.raw) + (step.needsLeader ? 1 : 0)] = nil
@@ -113,7 +117,7 @@ final class ReadSteps {
             } else if bytes.count > Self.bytesMax {
                 distribute(Span(), of: step, otherwise: .unavailable)
             } else {
-                inFlight[send(step.group, bytes.copyBytes())] = step
+                inFlight[send(step.group, bytes.copyBytes(), step.suitsFollower)] = step
             }
             bytes.removeAll(keepingCapacityUpTo: 4 << 10)
             step.bytes = bytes

@@ -14,7 +14,10 @@ struct Freshness {
     }
 
     /// After this time without a reply, a request counts as lost.
-    private static let requestTimeout = Interval.milliseconds(300)
+    static let requestTimeout = Interval.milliseconds(300)
+
+    /// A replica that has not applied a read index this long after it asked for it is lagging.
+    private static let lagMax = Interval.milliseconds(100)
 
     private var proven: Proof?
     private var pending: (number: UInt64, proof: Proof)?
@@ -30,6 +33,12 @@ struct Freshness {
         // The state may have been replaced by an older snapshot.
         guard let proven, proven.index ?? .max <= applied else { return nil }
         return proven.at
+    }
+
+    /// Whether a read would have to wait long for entries to arrive or to be applied.
+    func isLagging(applied: LogIndex, now: Instant) -> Bool {
+        guard let proof = pending?.proof, let index = proof.index else { return false }
+        return index > applied && proof.at + Self.lagMax < now
     }
 
     mutating func prove(at now: Instant, index: LogIndex) { proven = Proof(at: now, index: index) }

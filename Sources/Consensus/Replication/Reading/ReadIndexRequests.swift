@@ -15,13 +15,13 @@ public import Raft
 // anywhere does not come back here. The index in that reply covers the time entry, and its clock is the entry's:
 // executed with both, no read meets such a key a second time.
 //
-// A request or a reply that is lost is repeated like all forwarded reads: the reads enter the backlog a second time,
-// and the first reply to each counts.
+// A reply also confirms the reads of earlier requests. So if one is lost, the follower only has to ask once more.
 
 /// A follower's requests for the read index, and those that it received as leader.
 public struct ReadIndexRequests {
     /// Number of this follower's last request; the numbers rise as long as the process lives.
     private(set) var asked: UInt64 = 0
+    private(set) var askedAt = Instant(nanoseconds: 0)
     /// A read met a key that has expired by the leader's clock, but not by the log's time.
     var isTimeWanted = false
     var freshness = Freshness()
@@ -43,6 +43,7 @@ public struct ReadIndexRequests {
     /// Numbers a new request.
     mutating func ask(now: Instant, applied: LogIndex) -> UInt64 {
         asked += 1
+        askedAt = now
         freshness.asked(asked, now: now, applied: applied)
         return asked
     }
@@ -108,8 +109,7 @@ public struct ReadIndexRequests {
 
     /// The replies to be sent to followers.
     public mutating func takeReplies() -> [ReadIndexReply] {
-        defer { replies.removeAll() }
-        return replies
+        exchange(&replies, with: [])
     }
 
     /// As leader `own`, replies to a request that is confirmed.

@@ -1,4 +1,4 @@
-internal import Bytes
+public import Bytes
 internal import Commands
 internal import PeerProtocol
 internal import RESP
@@ -53,8 +53,12 @@ public struct Reader: ~Copyable {
 
     // MARK: Confirming
 
-    /// Whether reads wait that no request for the read index covers, or stale reads need a newer proof.
-    public var needsReadIndex: Bool { backlog.waiting > 0 || readIndex.freshness.isWanted }
+    /// Whether reads wait that no request for the read index covers, or whose request seems lost, or stale reads need a
+    /// newer proof.
+    public func needsReadIndex(now: Instant) -> Bool {
+        if backlog.waiting > 0 || readIndex.freshness.isWanted { return true }
+        return readIndex.askedAt + Freshness.requestTimeout < now && backlog.first?.index == .max
+    }
 
     /// Makes one request for all reads that have none, as follower.
     mutating func requestReadIndex(now: Instant, applied: LogIndex) -> (
@@ -224,7 +228,8 @@ public struct Reader: ~Copyable {
         let packed = PackedRequest(backlog.copyFirst())
         let request = packed.request
         guard !item.isStep else {
-            state.perform(readStep: request[0], clock: clock, limit: limit, asLeader: true, core)
+            state.perform(
+                readStep: request[0], clock: clock, limit: limit, asLeader: core.isLeader, core)
             return .done
         }
         guard case .found(let spec) = CommandTable.resolve(request) else {

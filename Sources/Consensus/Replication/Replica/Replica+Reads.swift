@@ -76,6 +76,8 @@ extension Replica {
             !needsLease || canReadByLease(now: moment.now, liveness: moment.liveness),
             let clock = logTime(at: moment)?.time, state.requestValues(ofReadStep: step) == 0
         else { return false }
+        state.context.keyspace.isFollowerRead = !isLeader
+        defer { state.context.keyspace.isFollowerRead = false }
         swap(&state.context.reply.bytes, &output)
         state.perform(readStep: step, clock: clock, limit: limit, asLeader: needsLease, core)
         swap(&state.context.reply.bytes, &output)
@@ -148,6 +150,8 @@ extension Replica {
         guard !reader.isEmpty, !isRunningScript else { return }
         let clock = isLeader ? logTime(at: moment)?.time : nil
         guard clock != nil || servesFollowerReads else { return }
+        state.context.keyspace.isFollowerRead = !isLeader
+        defer { state.context.keyspace.isFollowerRead = false }
         let awaited = reader.serve(
             clock: clock, defersPeers: defersPeers, core, &state, &delivery, &scripts, &random)
         if let time = awaited.reads {
@@ -161,9 +165,17 @@ extension Replica {
     /// Whether this replica can serve reads as a follower.
     public var servesFollowerReads: Bool { !isLeader && hasState }
 
+    /// Whether it can do so without much delay, so that it should take reads off its leader.
+    public func relievesLeader(now: Instant) -> Bool {
+        !isLeader && !isWitness && !isMoving && takesPlacedReads
+            && !reader.readIndex.freshness.isLagging(applied: state.applied, now: now)
+    }
+
     /// Makes one request for all reads that have none. The leader's reply goes to `receive(_: ReadIndexReplyFrame)`.
     public mutating func requestReadIndex(now: Instant) -> (number: UInt64, wantsTime: Bool) {
-        invariant(!isLeader && reader.needsReadIndex, "a request for the index that no read needs")
+        invariant(
+            !isLeader && reader.needsReadIndex(now: now),
+            "a request for the index that no read needs")
         return reader.requestReadIndex(now: now, applied: state.applied)
     }
 

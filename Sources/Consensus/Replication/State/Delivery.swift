@@ -67,7 +67,7 @@ public struct ReadOrder: Sendable {
 /// The queues that an origin has for each group.
 public enum OriginQueue {
     case writes, reads
-    /// Follower reads, which the origin's own replica serves.
+    /// Follower reads, which the origin's own replica serves, or its partner if it has none.
     case followerReads
     /// Reads between writes (`PlacedReads`). Their replies come in the order in which they were placed.
     case placedReads

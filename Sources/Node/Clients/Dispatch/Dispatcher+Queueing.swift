@@ -148,14 +148,16 @@ extension Dispatcher {
         session.commandFinished()
     }
 
-    /// Queues a read for the group's leader, or for this node's replica if the session uses
-    /// follower reads.
+    /// Queues a read for the group's leader, or for a follower.
     mutating func queueRead(
         _ session: inout Session, _ request: Request, _ spec: CommandSpec, group: GroupID,
         _ router: inout Router, _ replicas: borrowing LocalReplicas, _ context: inout NodeContext
     ) -> Step {
+        if spec.script != nil { session.readsByScripts = true }
+        let isHere = spec.script == nil && readsHere(session, group, router, replicas)
+        let isFree = spec.script == nil && !isHere && mayShareRead(session, group)
         let queue =
-            spec.script == nil && readsHere(session, group, replicas, context)
+            isHere || isFree && router.sharesReads(of: group, replicas, context)
             ? OriginQueue.followerReads : .reads
         guard maySend(session, queue, group, router, context) else { return .wait }
         if session.pipeline.refusedBehind > 0
@@ -166,12 +168,13 @@ extension Dispatcher {
         guard router.routes[group].byteCount < context.limits.queueBytes else {
             return blocked(&session, context)
         }
-        if queue == .followerReads { context.diagnostics.count(.followerReads) }
+        if isHere { context.diagnostics.count(.followerReads) }
         let read = router.routes[group].append(
             request, to: queue, flags: flags(of: session, for: spec), database: session.database,
             session: session.id, ticket: session.pipeline.nextTicket,
             after: session.pipeline.inProgress.last(in: queue, of: group), command: UInt16(spec.id),
             now: context.now.boot)
+        if isFree { router.noteRead(of: session.id, in: queue, group, &context) }
         context.diagnostics.commands.step(spec.id)
         session.pipeline.begin(queue, group)
         session.pipeline.inProgress.queued(read, for: group)
@@ -311,13 +314,18 @@ extension Dispatcher {
         return .wait
     }
 
-    /// Whether this node's own replica serves the session's reads.
-    func readsHere(
-        _ session: borrowing Session, _ group: GroupID, _ replicas: borrowing LocalReplicas,
-        _ context: borrowing NodeContext
+    /// Whether the session has asked for this node's own replica, and that can serve it.
+    private func readsHere(
+        _ session: borrowing Session, _ group: GroupID, _ router: borrowing Router,
+        _ replicas: borrowing LocalReplicas
     ) -> Bool {
-        (session.wantsFollowerReads || context.configuration.followerReads
-            || session.consistency.level != .linearizable) && replicas.keeps(group)
-            && replicas[group].servesFollowerReads
+        (session.wantsFollowerReads || session.consistency.level != .linearizable)
+            && router.mayReadHere(group, replicas)
+    }
+
+    /// Whether the session's next read may go to any replica. A pipeline drains before it changes queues, so one that mixes
+    /// reads with scripts stays with the leader.
+    private func mayShareRead(_ session: borrowing Session, _ group: GroupID) -> Bool {
+        !session.readsByScripts || session.pipeline.inProgress.count(.reads, group) == 0
     }
 }

@@ -67,7 +67,7 @@ struct InFlightCommands {
         parts[at].last = sequence
     }
 
-    /// No write has followed the reads that were placed among writes: they are ordinary reads now.
+    /// The session's placed reads or follower reads are ordinary reads now.
     ///
     /// - Parameter last: the number of the last one.
     mutating func releaseReads(of group: GroupID, last: UInt64) {

@@ -42,6 +42,8 @@ public struct Session: ~Copyable {
     public internal(set) var resp = RESPVersion.two
     /// READONLY: this node's own replicas serve reads, which remain linearizable.
     var wantsFollowerReads = false
+    /// It has sent a script as a read, which only a leader executes.
+    var readsByScripts = false
     var consistency = ReadConsistency()
     /// Nil unless CLIENT TRACKING is on.
     var tracking: TrackingClient?

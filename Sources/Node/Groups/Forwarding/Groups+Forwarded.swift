@@ -22,7 +22,7 @@ extension Groups {
         var whole = ByteReader(body)
         guard replicas.contains(group) else {
             if kind == .raft { hear(ofAbsent: group, context) }
-            guard kind == .forward || kind == .forwardRead else { return }
+            guard kind == .forward || kind == .forwardRead || kind == .partnerRead else { return }
             let header = try ForwardHeader(from: &whole)
             return refuse(header, of: peer, &peers, context)
         }
@@ -34,8 +34,8 @@ extension Groups {
         case .forwardRead: try receiveReads(body, from: peer, &peers, &context)
         case .fragment: try receiveFragment(&reader, group: group, from: peer, peers, context)
         case .waiterNews: try receiveNews(&reader, group: group, from: peer, peers, context)
-        case .readIndex: try receiveIndexRequest(&reader, group: group, from: peer, &peers, context)
-        case .readIndexReply: try receiveIndex(&reader, group: group)
+        case .partnerRead: try receivePartnerReads(body, from: peer, &peers, context)
+        case .followerAccesses: try receiveFollowerAccesses(&reader, group: group)
         case .snapshotPiece: try receiveSnapshotPiece(&whole, from: peer, &peers, &context)
         case .snapshotProgress: try receiveSnapshotProgress(&whole, from: peer, &peers, &context)
         case .snapshotPermit:
@@ -52,7 +52,7 @@ extension Groups {
         case .heldEntries:
             receive(try HeldEntriesFrame(from: &reader), of: group, from: peer, &context)
         case .hello, .refused, .welcome, .removalNotice, .published, .listening, .leader, .loads,
-            .request, .reply, .readReply,
+            .request, .reply, .readReply, .readIndex, .readIndexReply,
             .waiterReply, .fragmentApplied, .forwardRefused, .busy, .inquiry, .inquiryReply:
             invariantFailed("\(kind) is no frame for a replica")
         }
@@ -94,7 +94,7 @@ extension Groups {
     }
 
     /// Whether a frame is the next of the peer's stream. A frame behind a gap is refused.
-    private mutating func continuesStream(
+    mutating func continuesStream(
         _ header: ForwardHeader, of peer: NodeID, isRead: Bool, _ peers: inout Peers,
         _ context: borrowing NodeContext
     ) -> Bool {
@@ -111,7 +111,7 @@ extension Groups {
         return true
     }
 
-    private func refuse(
+    func refuse(
         _ header: ForwardHeader, of peer: NodeID, _ peers: inout Peers,
         _ context: borrowing NodeContext
     ) {
@@ -127,7 +127,7 @@ extension Groups {
     ///   - version: raised to the lowest cluster version that supports all the commands.
     ///   - hasScripts: set if any command runs a script.
     @_lifetime(copy reader)
-    private func checkedRun(
+    mutating func checkedRun(
         _ reader: inout ByteReader, from peer: NodeID, isRead: Bool, needing version: inout UInt32,
         hasScripts: inout Bool, _ peers: borrowing Peers
     ) throws(DecodeError) -> Span<UInt8> {
@@ -139,10 +139,13 @@ extension Groups {
         var check = ByteReader(run)
         let header = try RunHeader(from: &check)
         guard header.origin == peers.origin(of: peer) else { throw .invalid("origin") }
+        var decoder = ArgumentDecoder()
+        swap(&decoder, &self.decoder)
+        defer { swap(&decoder, &self.decoder) }
         for offset in 0..<header.count {
             let command = try LoggedCommand(from: &check)
             guard command.after < header.first + UInt64(offset) else { throw .invalid("after") }
-            version = max(version, try checkCommand(command, isRead: isRead))
+            version = max(version, try checkCommand(command, isRead: isRead, &decoder))
             if command.flags.contains(.scripted) { hasScripts = true }
         }
         guard check.remaining == 0 else { throw .invalid("run length") }
@@ -151,7 +154,7 @@ extension Groups {
 
     /// Validates a command, and returns the cluster version that introduced it.
     private func checkCommand(
-        _ command: borrowing LoggedCommand, isRead: Bool
+        _ command: borrowing LoggedCommand, isRead: Bool, _ decoder: inout ArgumentDecoder
     ) throws(DecodeError) -> UInt32 {
         guard command.flags.isDisjoint(with: .decisions),
             isRead || command.flags.contains(.scripted) || !command.flags.contains(.watches)
@@ -160,7 +163,6 @@ extension Groups {
             _ = try LargeReference(decoding: command.arguments)
             return 1
         }
-        var decoder = ArgumentDecoder()
         let length = try decoder.decode(command.arguments)
         let request = decoder.request(over: command.arguments)
         guard length == command.arguments.count else { throw .invalid("command") }
@@ -332,7 +334,7 @@ extension Groups {
         }
     }
 
-    private func sendForwardRefused(
+    func sendForwardRefused(
         to peer: NodeID, group: GroupID, term: Term, stream: UInt64, _ peers: inout Peers,
         _ context: borrowing NodeContext
     ) {
@@ -364,9 +366,13 @@ extension Groups {
         let moment = context.moment
         for group in replicas.active where !replicas[group].confirmLease(moment) { holds = false }
         guard !provisional.isEmpty else { return holds }
-        var bytes = ByteBuffer()
-        let replies = provisional.take(&bytes)
-        if holds { send(replies, &bytes, &peers) } else { takeBack(replies, &peers, &context) }
+        var bytes = provisional.bytes.take()
+        if holds {
+            send(provisional.list, &bytes, &peers)
+        } else {
+            takeBack(provisional.list, &peers, &context)
+        }
+        provisional.removeAll(reusing: bytes)
         return holds
     }
 
@@ -406,37 +412,6 @@ extension Groups {
             sendForwardRefused(
                 to: peer, group: group, term: replicas[group].core.term,
                 stream: replicas[group].inbound.current(of: peer, isRead: true), &peers, context)
-        }
-    }
-
-    // MARK: Follower reads
-
-    mutating func receiveIndexRequest(
-        _ reader: inout ByteReader, group: GroupID, from peer: NodeID, _ peers: inout Peers,
-        _ context: borrowing NodeContext
-    ) throws(DecodeError) {
-        let request = try ReadIndexFrame(from: &reader)
-        guard replicas[group].leads(in: request.term) else {
-            sendForwardRefused(
-                to: peer, group: group, term: request.term, stream: request.stream, &peers, context)
-            return
-        }
-        replicas[group].reader.readIndex.add(request, from: peer)
-    }
-
-    mutating func sendIndexReplies(_ group: GroupID, _ peers: inout Peers) {
-        guard replicas[group].reader.readIndex.hasReplies else { return }
-        for reply in replicas[group].reader.readIndex.takeReplies() {
-            peers.send(.readIndexReply, of: group, to: reply.peer, in: .client) {
-                reply.frame.encode(into: &$0)
-            }
-        }
-    }
-
-    mutating func receiveIndex(_ reader: inout ByteReader, group: GroupID) throws(DecodeError) {
-        let reply = try ReadIndexReplyFrame(from: &reader)
-        guard replicas[group].receive(reply) else {
-            throw .invalid("a read index reply without a request")
         }
     }
 }

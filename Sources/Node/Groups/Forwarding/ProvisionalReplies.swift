@@ -48,14 +48,12 @@ struct ProvisionalReplies: ~Copyable {
         dropNew()
     }
 
-    /// Takes all replies; `taken` gets their bytes.
-    mutating func take(_ taken: inout ByteBuffer) -> [Reply] {
-        invariant(newBytes == 0, "an unfinished reply is sent")
-        let replies = list
+    /// Forgets all replies, and takes back the buffer that had their bytes.
+    mutating func removeAll(reusing buffer: consuming ByteBuffer) {
         list.removeAll(keepingCapacity: true)
         listedBytes = 0
-        taken = bytes.take()
-        return replies
+        bytes = buffer
+        bytes.removeAll(keepingCapacityUpTo: PeerLimits.frameBytesMax)
     }
 
     func checkInvariants() {

@@ -26,6 +26,7 @@ extension Groups {
         for group in meters.keys where !replicas.contains(group) || !replicas[group].isLeader {
             meters[group] = nil
         }
+        tellFollowerAccesses(&peers)
         var news: [LoadReport] = []
         for group in replicas.ids.data where replicas[group].isLeader {
             if let report = measure(group, &context) { news.append(report) }

@@ -28,6 +28,8 @@ public struct EventCounts {
         case leaseReadsTakenBack
         /// Reads that this node was to serve locally as a follower.
         case followerReads, staleReads
+        /// Reads that it sent to a partner, and those that it took back from a follower for the leader.
+        case partnerReads, recalledReads
         /// Batches written to the WAL, and their bytes.
         case logBatches, logBytes
         case elections

@@ -402,6 +402,35 @@ public struct CommandQueue: ~Copyable {
         lastGivenUp = max(lastGivenUp, sequence)
     }
 
+    /// Whether a stream has the number of one of this queue's.
+    func owns(stream: UInt64) -> Bool { stream % Self.streamStep == self.stream % Self.streamStep }
+
+    /// Sets `isShared` of the command that was just appended.
+    mutating func shareLast() { items[items.count - 1].isShared = true }
+
+    /// Removes pending reads, so that their replies are ignored. Returns those that somebody waits for, in order, and
+    /// encoded as in a run.
+    mutating func withdraw(now: Instant, where isWanted: (Item) -> Bool)
+        -> [(item: Item, bytes: [UInt8])]
+    {
+        var taken = held.all.filter { isWanted($0.item) }
+        var start = 0
+        for at in items.indices {
+            let item = items[at]
+            if !item.hasReply, isWanted(item) {
+                let encoded = bytes.readable.extracting(start..<start + item.length).copied
+                taken.append((head + UInt64(at), item, encoded))
+                everSent = max(everSent, at + 1)
+            }
+            start += item.length
+        }
+        // This is no progress for those that stay.
+        let before = (progressAt, repliedAt, rate)
+        for read in taken { _ = respond(read.number, now: now) }
+        (progressAt, repliedAt, rate) = before
+        return taken.filter { $0.item.session != .none }.map { ($0.item, $0.bytes) }
+    }
+
     /// A copy of a pending command, encoded as in a run, and the session that waits for it.
     func copy(_ sequence: UInt64) -> (session: SessionID, bytes: [UInt8])? {
         guard awaits(sequence) else { return nil }

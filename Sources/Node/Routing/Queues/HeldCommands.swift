@@ -64,6 +64,11 @@ struct HeldCommands {
         commands.first { $0.number == number }.map { ($0.item.session, $0.bytes) }
     }
 
+    /// All commands, the oldest first.
+    var all: [(number: UInt64, item: CommandQueue.Item, bytes: [UInt8])] {
+        commands.map { ($0.number, $0.item, $0.bytes) }
+    }
+
     func isSent(_ number: UInt64) -> Bool { commands.contains { $0.number == number && $0.isSent } }
 
     func behind(_ number: UInt64) -> UInt32 {

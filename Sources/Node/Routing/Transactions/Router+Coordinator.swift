@@ -147,9 +147,11 @@ extension Router {
                 } else {
                     queue(step: bytes, for: group, round: round, locks: locks, context)
                 }
-            case .read(let bytes, let group, let round):
+            case .read(let bytes, let group, let round, let suitsFollower):
                 if takesCommands(group, reads.replicas, context) {
-                    append(step: bytes, to: .reads, of: group, round: round, context)
+                    let queue = suitsFollower ? queueForStep(of: group, context) : .reads
+                    append(step: bytes, to: queue, of: group, round: round, context)
+                    if queue == .followerReads { shareLastRead(of: group, &context) }
                 } else {
                     coordinator.receive(read: Span(), round: round)
                 }

@@ -22,6 +22,7 @@ final class SimulatedProcess {
     var newFacts: HostFacts?
     /// The most that the keys have taken before the end of a turn, which frees garbage; nil unless a scenario asks.
     var peakKeyBytes: Int?
+    private var countedReads = (own: 0, partner: 0, recalled: 0)
     private let liveness: PairLiveness
 
     /// Events for the next turn.
@@ -221,6 +222,17 @@ final class SimulatedProcess {
             address: "127.0.0.1:1", local: "127.0.0.1:6379", descriptor: 1, now: now)
         guard let console else { return }
         engine.receive(Array((text + "\r\n").utf8).span, from: console, now: now)
+    }
+
+    func accesses(of group: UInt32) -> Int { engine.accesses(of: GroupID(group)) }
+
+    /// Adds the follower reads since the last call to `counts`.
+    func countFollowerReads(into counts: inout FaultCounts) {
+        let totals = engine.followerReadCounts
+        counts.add(.followerRead, max(0, totals.own - countedReads.own))
+        counts.add(.partnerRead, max(0, totals.partner - countedReads.partner))
+        counts.add(.readRecalled, max(0, totals.recalled - countedReads.recalled))
+        countedReads = totals
     }
 
     /// Ends the turn and drains the outbox.
@@ -481,7 +493,7 @@ extension Configuration {
                 ("election-timeout", "\(options.electionTimeout.milliseconds)"),
                 ("heartbeat-interval", "\(options.heartbeat.milliseconds)"),
                 ("request-timeout", "\(options.requestTimeout.milliseconds)"),
-                ("follower-reads", options.followerReads ? "yes" : "no"),
+                ("follower-reads", options.followerReads ? "yes" : "auto"),
                 ("leader-priority", "\(options.priority(of: node))"),
                 ("read-lease", options.readLease ? "yes" : "no"),
                 ("appendfsync", options.disk.mode.rawValue),

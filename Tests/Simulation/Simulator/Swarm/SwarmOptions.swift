@@ -23,7 +23,7 @@ public struct SwarmOptions: Sendable {
     public var replaceAfterSeconds = 0
     public var clients = 4
     public var readLease = true
-    /// Followers answer reads themselves.
+    /// `follower-reads yes` instead of `auto`.
     public var followerReads = false
 
     public var network = NetworkOptions()
@@ -195,6 +195,8 @@ public struct SwarmOptions: Sendable {
         }
         if later.happens(0.5) { workloads.append(.changes) }
         if later.happens(0.3) { workloads.append(.etcd) }
+        // Few reads of a run overlap. With 1, each that does sends the next ones to a follower.
+        limits.busyReads = later.pick([1, 1, 3, limits.busyReads])
         tiering = TieringOptions(seed: seed, hasFaults: !faults.disasters.isEmpty)
         drawMerges(&later)
     }
@@ -297,6 +299,8 @@ public struct SwarmOptions: Sendable {
         ask(.readFailed, if: disk.readFailure > 0)
         ask(.memoryRefused, if: maxMemory > 0 && eviction == .noEviction)
         ask(.invalidated, if: workloads.contains(.cached))
+        ask(.partnerRead, if: followerReads && replicationFactor < nodes)
+        ask(.readRecalled, if: followerReads && replicationFactor < nodes)
         ask(.healedCore, if: nodes > 2)
         ask(.replicaDropped, if: replicationFactor < nodes)
         ask(.groupSplit, if: splitSize > 0)
@@ -377,7 +381,7 @@ public struct SwarmOptions: Sendable {
     /// A one-line summary that identifies the run's options.
     public var summary: String {
         "nodes=\(nodes)+\(spares) groups=\(groups)x\(replicationFactor) split=\(splitSize) clients=\(clients) appendfsync=\(disk.mode.rawValue) lease=\(readLease ? "yes" : "no") "
-            + "near=\(followerReads ? "yes" : "no") "
+            + "near=\(followerReads ? "yes" : "auto") "
             + (priorities.isEmpty
                 ? "" : "priorities=\(priorities.map { "\($0)" }.joined(separator: ",")) ")
             + (mixesVersions ? "upgrade " : "")

@@ -281,6 +281,8 @@ enum InfoReport {
             "routes_restarted:\(counts[.routesRestarted])",
             "lease_reads_taken_back:\(counts[.leaseReadsTakenBack])",
             "follower_reads:\(counts[.followerReads])",
+            "partner_reads:\(counts[.partnerReads])",
+            "recalled_reads:\(counts[.recalledReads])",
             "stale_reads:\(counts[.staleReads])",
             "peer_input_bytes:\(counts[.peerBytesReceived])",
             "peer_output_bytes:\(counts[.peerBytesSent])",
