@@ -10,6 +10,7 @@
 //       | varint since | varint term
 //   for each group: u16 last slot at birth | u32 parent, 0 if there is none
 //   u32 last group | the merges, as in Merging+Coding.swift
+//   the layout, as in Layout.swift
 //   the settings, as in ClusterSettings.swift
 //
 // A name, host, zone or machine is a varint length and UTF-8. A list of nodes is a u8 count, then the differences
@@ -68,6 +69,7 @@ extension ClusterMap {
         }
         buffer.append(littleEndian: lastGroup)
         encodeMerges(into: &buffer)
+        layout.encode(into: &buffer)
         settings.encode(into: &buffer)
     }
 
@@ -154,13 +156,14 @@ extension ClusterMap {
         for at in groups.indices { groups[at] = try Self.readBirth(of: groups[at], &reader) }
         let lastGroup: UInt32 = try reader.read()
         try Self.readMerges(of: &groups, &reader)
+        let layout = try Layout(from: &reader)
         let settings = try ClusterSettings(from: &reader)
         guard reader.remaining == 0 else { throw .invalid("bytes after the cluster map") }
         try self.init(
             clusterID: clusterID, hashSeed: seed, clusterVersion: version, members: members,
             groups: groups, founders: founders, lastNode: lastNode, lastGroup: lastGroup,
             epoch: epoch,
-            revision: revision, replicationFactor: Int(factor), settings: settings)
+            revision: revision, replicationFactor: Int(factor), settings: settings, layout: layout)
     }
 
     private static func readBirth(

@@ -97,6 +97,7 @@ public struct ClusterMap: Equatable, Sendable {
     /// How many replicas each group shall have, if there are enough nodes.
     public let replicationFactor: Int
     public let settings: ClusterSettings
+    public let layout: Layout
 
     /// Each slot's position in `groups`.
     private let groupOfSlot: [UInt16]
@@ -118,7 +119,7 @@ public struct ClusterMap: Equatable, Sendable {
         members: [Member], groups: [Group], founders: [UInt16]? = nil, lastNode: UInt16? = nil,
         lastGroup: UInt32? = nil,
         epoch: UInt64 = 0, revision: UInt64 = 0, replicationFactor: Int = 3,
-        settings: ClusterSettings = ClusterSettings()
+        settings: ClusterSettings = ClusterSettings(), layout: Layout? = nil
     ) throws(DecodeError) {
         self.settings = settings
         self.revision = revision
@@ -142,6 +143,11 @@ public struct ClusterMap: Equatable, Sendable {
         guard !self.founders.isEmpty, self.founders.count <= Self.membersMax else {
             throw .invalid("founders")
         }
+        self.layout =
+            layout
+            ?? Layout(
+                copysets: Copysets(of: members, replicationFactor: replicationFactor).sets,
+                isManual: groups.count > 1)
         groupOfSlot = try Self.slotTable(groups)
         positionOfGroup = Dictionary(zip(groups.map(\.id), groups.indices)) { first, _ in first }
         guard positionOfGroup.count == groups.count, positionOfGroup[0] == nil else {
@@ -156,6 +162,7 @@ public struct ClusterMap: Equatable, Sendable {
             && left.lastNode == right.lastNode && left.epoch == right.epoch
             && left.revision == right.revision && left.lastGroup == right.lastGroup
             && left.replicationFactor == right.replicationFactor && left.settings == right.settings
+            && left.layout == right.layout
     }
 
     /// Whether this map includes more changes than another map of the same cluster.

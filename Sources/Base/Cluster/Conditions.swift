@@ -4,6 +4,8 @@ public struct GroupLoad: Equatable, Sendable {
     public var bytes: Int
     /// How often per second one of its keys is looked up or set.
     public var rate: Int
+    /// How many scripts its leader runs per second.
+    public var scripts: Int
 
     /// The highest value of each metric. Sums over all groups cannot overflow then.
     public static let valueMax = 1 << 46
@@ -12,21 +14,31 @@ public struct GroupLoad: Equatable, Sendable {
     /// Groups that are much smaller and quieter than this are merely counted.
     public static let slight = GroupLoad(bytes: 4 << 20, rate: 1000)
 
-    public init(bytes: Int = 0, rate: Int = 0) {
+    public init(bytes: Int = 0, rate: Int = 0, scripts: Int = 0) {
         self.bytes = bytes
         self.rate = rate
+        self.scripts = scripts
     }
 
     /// The metrics of several groups together.
     public init(sumOf parts: [GroupLoad]) {
         bytes = parts.reduce(0) { $0 + $1.bytes }
         rate = parts.reduce(0) { $0 + $1.rate }
+        scripts = parts.reduce(0) { $0 + $1.scripts }
+    }
+
+    /// The higher value of each metric.
+    public func raised(to other: GroupLoad) -> GroupLoad {
+        GroupLoad(
+            bytes: max(bytes, other.bytes), rate: max(rate, other.rate),
+            scripts: max(scripts, other.scripts))
     }
 
     /// Whether the difference from an earlier metric is worth telling.
     public func differs(from told: GroupLoad, slight: GroupLoad) -> Bool {
         abs(bytes - told.bytes) > max(told.bytes, slight.bytes) / 64
             || abs(rate - told.rate) > max(told.rate, slight.rate) / 16
+            || abs(scripts - told.scripts) > max(told.scripts, slight.rate) / 16
             || rate == 0 && told.rate > 0
     }
 }
@@ -36,6 +48,18 @@ public struct GroupLoad: Equatable, Sendable {
 public struct Conditions: Sendable {
     /// By group. One that is missing counts as empty and idle.
     public var loads: [UInt32: GroupLoad] = [:]
+    /// By group: the metrics of each block of its slots.
+    public var blocks: [UInt32: [GroupLoad]] = [:]
+    /// By group: its highest earlier metrics, over at least `merge-after`.
+    public var peaks: [UInt32: GroupLoad] = [:]
+    /// Blocks that must stay with the block below them, because their keys are used together.
+    public var protected: Set<Int> = []
+    /// Nil with `auto-split no`.
+    public var policy: SplitPolicy?
+    /// `auto-merge`.
+    public var mayMerge = false
+    /// Some node has a redirect port, whose clients connect to the leaders.
+    public var redirectsClients = false
     /// The node that leads each group.
     public var leaders: [UInt32: UInt16] = [:]
     /// `leader-priority` of the nodes that are well enough to be handed a leadership.
@@ -56,4 +80,10 @@ public struct Conditions: Sendable {
     public var slight = GroupLoad.slight
 
     public init() {}
+
+    /// The sum of the groups' peaks, which include their present metrics.
+    func peak(of groups: [ClusterMap.Group]) -> GroupLoad {
+        GroupLoad(
+            sumOf: groups.compactMap { loads[$0.id]?.raised(to: peaks[$0.id] ?? GroupLoad()) })
+    }
 }

@@ -1,9 +1,10 @@
-internal import Bytes
-
-/// Which leaderships shall go to other voters, so that the cluster's cost falls (`PlacementCost`).
+/// Which leaderships shall go to other voters.
 ///
-/// A node that is drained gives up all, ahead of its replicas. Then `leader-priority` counts: a node that is preferred
-/// keeps what it leads.
+/// The groups of a team get one leader. Then the team's logs sync in step, and a pipeline waits for one node. They
+/// are spread only for work that a leader does alone: scripts, and the connections of clients in cluster mode.
+///
+/// A node that is drained gives up all, ahead of its replicas. And only the voters with the highest `leader-priority`
+/// are chosen.
 public struct LeaderPlan {
     /// One node shall hand a group over to another.
     public struct Transfer: Equatable, Sendable {
@@ -13,103 +14,114 @@ public struct LeaderPlan {
         public let reason: PlacementPlanner.Reason
     }
 
-    private struct Leadership {
-        let group: UInt32
-        let cost: PlacementCost
-        /// The nodes that could lead the group.
-        let voters: [UInt16]
-    }
+    /// None of them depends on another one's success.
+    public private(set) var transfers: [Transfer] = []
 
-    private let priorities: [UInt16: Int]
+    private let conditions: Conditions
     private let drained: [UInt16]
-    private var led: [UInt16: [Leadership]] = [:]
-    private var costs: [UInt16: PlacementCost] = [:]
 
     public init(_ map: ClusterMap, _ conditions: Conditions) {
-        self.init(
-            groups: map.groups, drained: map.members.filter(\.isDrained).map(\.id), conditions)
-    }
-
-    init(groups: [ClusterMap.Group], drained: [UInt16] = [], _ conditions: Conditions) {
-        self.drained = drained
-        priorities = conditions.priorities.filter { !drained.contains($0.key) }
-        let mean = conditions.mean(of: groups)
-        for group in groups {
-            guard let leader = conditions.leaders[group.id] else { continue }
-            let placement = group.placement
-            let cost = PlacementCost(
-                leadership: conditions.loads[group.id] ?? GroupLoad(), mean: mean)
-            // Another leader would send its snapshot from the start.
-            let voters = placement.isMoving ? [] : placement.voters
-            led[leader, default: []].append(
-                Leadership(group: group.id, cost: cost, voters: voters))
-            costs[leader, default: PlacementCost()].add(cost)
+        self.conditions = conditions
+        drained = map.members.filter(\.isDrained).map(\.id)
+        // Another leader of a moving group would send its snapshot from the start.
+        let settled = map.groups.filter { !$0.placement.isMoving }
+        let groups = Dictionary(grouping: settled, by: \.placement.voters)
+        let shared = groups.filter {
+            conditions.redirectsClients
+                || 2 * conditions.peak(of: $1).scripts > conditions.slight.rate
         }
-    }
-
-    /// The next transfers. Each counts those before it as done.
-    public func transfers(atMost most: Int) -> [Transfer] {
-        var plan = self
-        var transfers: [Transfer] = []
-        while transfers.count < most, let next = plan.nextOfDrained() ?? plan.next() {
-            plan.count(next)
-            transfers.append(next)
-        }
-        return transfers
-    }
-
-    /// Whether a transfer lowers the cost even if only those happen that were counted.
-    public func pays(_ transfer: Transfer) -> Bool {
-        if transfer.reason == .nodeGoes { return true }
-        return led[transfer.source]?.first { $0.group == transfer.group }?.cost
-            .gain(from: cost(of: transfer.source), to: cost(of: transfer.target)) != nil
-    }
-
-    /// Counts a transfer as done.
-    public mutating func count(_ transfer: Transfer) {
-        guard let at = led[transfer.source]?.firstIndex(where: { $0.group == transfer.group }),
-            let leadership = led[transfer.source]?.remove(at: at)
-        else { invariantFailed("a node hands over a group that it does not lead") }
-        led[transfer.target, default: []].append(leadership)
-        costs[transfer.source, default: PlacementCost()].add(leadership.cost, times: -1)
-        costs[transfer.target, default: PlacementCost()].add(leadership.cost)
-    }
-
-    private func cost(of node: UInt16) -> PlacementCost { costs[node] ?? PlacementCost() }
-
-    private func nextOfDrained() -> Transfer? {
-        for source in drained {
-            for leadership in led[source] ?? [] {
-                let ranked = leadership.voters.compactMap { node in
-                    priorities[node].map { (-$0, cost(of: node).weight, node) }
-                }
-                guard let (_, _, target) = ranked.min(by: <) else { continue }
-                return Transfer(
-                    group: leadership.group, source: source, target: target, reason: .nodeGoes)
+        let copysets = Copysets(map)
+        let used = Set(map.groups.map(\.placement.target))
+        var chosen: [[UInt16]: UInt16] = [:]
+        for set in copysets.sets {
+            let ring = copysets.teams.map(\.nodes).filter {
+                set.contains($0[0]) && used.contains($0)
             }
+            if ring.count > 1 { chosen.merge(leaders(ofRing: ring)) { first, _ in first } }
         }
-        return nil
+        for (team, groups) in groups.sorted(by: { $0.value[0].id < $1.value[0].id }) {
+            guard let target = chosen[team] ?? mainLeader(of: groups) else { continue }
+            for group in groups { hand(group, to: target, onlyIfDrained: shared[team] != nil) }
+        }
+        for set in copysets.sets {
+            spread(
+                settled.filter {
+                    shared[$0.placement.voters] != nil && set.contains($0.placement.voters[0])
+                })
+        }
     }
 
-    /// The best transfer of the most burdened node that has any.
-    private func next() -> Transfer? {
-        for (_, source) in costs.map({ ($0.value.weight, $0.key) }).sorted(by: >) {
-            guard let priority = priorities[source] else { continue }
-            let own = cost(of: source)
-            var best: (gain: Int, group: UInt32, target: UInt16)?
-            for leadership in led[source] ?? [] {
-                for target in leadership.voters where priorities[target] ?? .min >= priority {
-                    guard let gain = leadership.cost.gain(from: own, to: cost(of: target)),
-                        gain > best?.gain ?? 0
-                    else { continue }
-                    best = (gain, leadership.group, target)
-                }
-            }
-            guard let best else { continue }
-            return Transfer(
-                group: best.group, source: source, target: best.target,
-                reason: own.excess(over: cost(of: best.target)))
+    /// Those of the voters that may be given a leadership.
+    private func eligible(_ voters: [UInt16]) -> [UInt16] {
+        let healthy = voters.filter { conditions.priorities[$0] != nil && !drained.contains($0) }
+        let highest = healthy.compactMap { conditions.priorities[$0] }.max()
+        return healthy.filter { conditions.priorities[$0] == highest }
+    }
+
+    /// The node that leads most of a team's groups. Each transfer confirms that choice.
+    private func mainLeader(of groups: [ClusterMap.Group]) -> UInt16? {
+        let ranked = eligible(groups[0].placement.voters).map { node in
+            (-groups.count { conditions.leaders[$0.id] == node }, node)
         }
-        return nil
+        return ranked.min(by: <)?.1
+    }
+
+    /// No node is in all teams of a ring, so two share them. The choice ignores the present leaders, so that it does
+    /// not change while it is carried out.
+    private func leaders(ofRing teams: [[UInt16]]) -> [[UInt16]: UInt16] {
+        var leaders: [[UInt16]: UInt16] = [:]
+        func open(for node: UInt16) -> ArraySlice<[UInt16]> {
+            teams.filter { leaders[$0] == nil && eligible($0).contains(node) }
+                .prefix((teams.count + 1) / 2)
+        }
+        while true {
+            let ranked = Set(teams.joined()).filter { !open(for: $0).isEmpty }.map { node in
+                (
+                    leaders.values.count { $0 == node }, -open(for: node).count,
+                    teams.count { $0.contains(node) }, node
+                )
+            }
+            guard let (_, _, _, node) = ranked.min(by: <) else { return leaders }
+            for team in open(for: node) { leaders[team] = node }
+        }
+    }
+
+    private mutating func hand(_ group: ClusterMap.Group, to target: UInt16, onlyIfDrained: Bool) {
+        guard let source = conditions.leaders[group.id], source != target else { return }
+        let isDrained = drained.contains(source)
+        // A leader that is unwell or outranked hands over by rules of its own, which back off.
+        guard isDrained || !onlyIfDrained && eligible(group.placement.voters).contains(source)
+        else { return }
+        transfers.append(
+            Transfer(
+                group: group.id, source: source, target: target,
+                reason: isDrained ? .nodeGoes : .copyset))
+    }
+
+    /// What a group's leader does alone, per second. With redirects, idle groups are spread, too.
+    private func work(of group: ClusterMap.Group) -> Int {
+        let load = conditions.loads[group.id] ?? GroupLoad()
+        return conditions.redirectsClients ? conditions.slight.rate + load.rate : load.scripts
+    }
+
+    /// Evens out the work of a set's leaders. The margin keeps rates that waver from moving anything back and forth.
+    private mutating func spread(_ groups: [ClusterMap.Group]) {
+        let led = groups.compactMap { group in
+            conditions.leaders[group.id].map { (group: group, node: $0, work: work(of: group)) }
+        }
+        // What each node has at least and at most, whichever of the transfers happen.
+        var least = Dictionary(led.map { ($0.node, $0.work) }, uniquingKeysWith: +)
+        var most = least
+        for (group, source, work) in led.sorted(by: { $0.work > $1.work }) where work > 0 {
+            let nodes = eligible(group.placement.voters)
+            guard let own = least[source], own > conditions.slight.rate, nodes.contains(source),
+                let target = nodes.min(by: { most[$0, default: 0] < most[$1, default: 0] }),
+                own - work - most[target, default: 0] > max(work / 4, own / 10)
+            else { continue }
+            least[source] = own - work
+            most[target, default: 0] += work
+            transfers.append(
+                Transfer(group: group.id, source: source, target: target, reason: .load))
+        }
     }
 }

@@ -25,7 +25,11 @@ public enum NodeChange: Equatable, Sendable {
     /// The node has been gone for long, or is back.
     case away(UInt16, Bool)
     /// The slots of a group from this one on go to a new group. The group's leader sees to that.
-    case split(group: UInt32, at: HashSlot)
+    case split(group: UInt32, at: HashSlot, isAutomatic: Bool = false)
+    /// The nodes form these copysets.
+    case arrange(copysets: [[UInt16]])
+    /// Groups may merge by themselves again (`Layout.isManual`).
+    case resumeMerging
     /// An operator empties the node, or takes that back.
     case drain(UInt16, Bool)
     /// Cluster-wide directives or users change.
@@ -82,6 +86,7 @@ extension ClusterMap {
         var groups = groups
         var factor = replicationFactor
         var settings = settings
+        var layout = layout
         switch change {
         case .add(let new, let replaced):
             if let at = members.firstIndex(where: { $0.storeID == new.storeID }) {
@@ -124,24 +129,24 @@ extension ClusterMap {
             guard let changed = settings.applying(change) else { return nil }
             settings = changed
             next = epoch
-        case .place, .settled, .replicate, .describe, .away, .split, .drain, .planMerge,
-            .cancelMerge, .merge, .mergeSaved, .endMerge:
+        case .place, .settled, .replicate, .describe, .away, .split, .drain, .arrange,
+            .resumeMerging, .planMerge, .cancelMerge, .merge, .mergeSaved, .endMerge:
             next = epoch
             revision += 1
-            guard apply(change, to: &members, &groups, &factor) else { return nil }
+            guard apply(change, to: &members, &groups, &factor, &layout) else { return nil }
         }
         let changed = try? ClusterMap(
             clusterID: clusterID, hashSeed: hashSeed, clusterVersion: version, members: members,
             groups: groups, founders: founders, lastNode: last,
             lastGroup: groups.reduce(lastGroup) { max($0, $1.id) }, epoch: next, revision: revision,
-            replicationFactor: factor, settings: settings)
+            replicationFactor: factor, settings: settings, layout: layout)
         return changed.flatMap { $0.fits ? $0 : nil }
     }
 
     /// Applies a change that leaves the cluster's nodes as they are. Returns false if it has no effect.
     private func apply(
         _ change: NodeChange, to members: inout [Member], _ groups: inout [Group],
-        _ factor: inout Int
+        _ factor: inout Int, _ layout: inout Layout
     ) -> Bool {
         switch change {
         case .add, .leave, .remove, .raise, .configure: invariantFailed("a change of the nodes")
@@ -163,9 +168,12 @@ extension ClusterMap {
         case .away(let id, let isAway):
             guard let at = members.firstIndex(where: { $0.id == id }) else { return false }
             members[at].isAway = isAway
-        case .split(let group, let slot):
+        case .split(let group, let slot, let isAutomatic):
             guard let changed = self.groups(splitting: group, at: slot) else { return false }
             groups = changed
+            if !isAutomatic { layout.isManual = true }
+        case .arrange(let copysets): layout.copysets = copysets
+        case .resumeMerging: layout.isManual = false
         case .drain(let id, let isDrained):
             guard let at = members.firstIndex(where: { $0.id == id }),
                 !isDrained || refusal(ofDraining: id) == nil
@@ -181,6 +189,7 @@ extension ClusterMap {
         case .endMerge(let group): groups = self.groups(endingMergeOf: group) ?? groups
         }
         return members != self.members || groups != self.groups || factor != replicationFactor
+            || layout != self.layout
     }
 }
 
@@ -197,6 +206,9 @@ extension ClusterMap {
 //   10 split    u32 group | u16 slot
 //   11 drain    u16 id | u8 whether
 //   12 configure varint base version | u64 token | values, as in ClusterSettings.swift
+//   13 an automatic split, as 10
+//   14 arrange  the sets, as in Layout.swift
+//   15 resumeMerging
 //   20 planMerge   u32 group | u32 partner
 //   21 cancelMerge u32 group
 //   22 merge       u32 lower | u32 upper
@@ -250,10 +262,14 @@ extension NodeChange {
             buffer.append(UInt8(9))
             buffer.append(littleEndian: id)
             buffer.append(UInt8(isAway ? 1 : 0))
-        case .split(let group, let slot):
-            buffer.append(UInt8(10))
+        case .split(let group, let slot, let isAutomatic):
+            buffer.append(UInt8(isAutomatic ? 13 : 10))
             buffer.append(littleEndian: group)
             buffer.append(littleEndian: slot.raw)
+        case .arrange(let copysets):
+            buffer.append(UInt8(14))
+            Layout.append(copysets, to: &buffer)
+        case .resumeMerging: buffer.append(UInt8(15))
         case .drain(let id, let isDrained):
             buffer.append(UInt8(11))
             buffer.append(littleEndian: id)
@@ -290,7 +306,8 @@ extension NodeChange {
         guard try reader.read(UInt8.self) == Self.formatVersion else {
             throw .invalid("version of a node change")
         }
-        switch try reader.read(UInt8.self) {
+        let kind: UInt8 = try reader.read()
+        switch kind {
         case 1:
             let storeID: UInt64 = try reader.read()
             var new = Newcomer(
@@ -323,17 +340,19 @@ extension NodeChange {
             let isAway: UInt8 = try reader.read()
             guard isAway <= 1 else { throw .invalid("a node that is half away") }
             self = .away(id, isAway == 1)
-        case 10:
+        case 10, 13:
             let group: UInt32 = try reader.read()
             let slot: UInt16 = try reader.read()
             guard slot < UInt16(HashSlot.count) else { throw .invalid("slot of a split") }
-            self = .split(group: group, at: HashSlot(slot))
+            self = .split(group: group, at: HashSlot(slot), isAutomatic: kind == 13)
         case 11:
             let id: UInt16 = try reader.read()
             let isDrained: UInt8 = try reader.read()
             guard isDrained <= 1 else { throw .invalid("a node that is half drained") }
             self = .drain(id, isDrained == 1)
         case 12: self = .configure(try ClusterSettings.Change(from: &reader))
+        case 14: self = .arrange(copysets: try Layout.readSets(&reader))
+        case 15: self = .resumeMerging
         case 20: self = .planMerge(group: try reader.read(), with: try reader.read())
         case 21: self = .cancelMerge(group: try reader.read())
         case 22: self = .merge(lower: try reader.read(), upper: try reader.read())

@@ -1,13 +1,10 @@
-/// What replicas or leaderships weigh: the planner's cost function.
+/// What replicas weigh when whole groups are dealt out to the teams.
 ///
-/// Each of them weighs one unit, and more by the group's bytes and load, as multiples of those of the mean group:
+/// Each weighs one unit, and more by the group's bytes and load, as multiples of those of the mean group:
 ///
-///     a replica       1 + 4 * bytes + min(load, 4)
-///     a leadership    1 + 4 * load
+///     1 + 4 * bytes + min(load, 4)
 ///
-/// The cost of a cluster is the sum of the squares of what each node holds, and, where that is equal, of what each node
-/// leads. Every step lowers it, so the steps end. And no leader's transfer changes what a node holds, so leaders and
-/// replicas cannot chase each other.
+/// The cost of a cluster is the sum of the squares of what each node holds. Every move lowers it, so the moves end.
 ///
 /// A replica's load is capped because memory is the harder limit: one hot group must not drive all data off its nodes.
 struct PlacementCost {
@@ -27,9 +24,8 @@ struct PlacementCost {
         load = min(Self.unit * group.rate / mean.rate, 4 * Self.unit)
     }
 
-    init(leadership group: GroupLoad, mean: GroupLoad) {
-        count = 1
-        load = 4 * Self.unit * group.rate / mean.rate
+    private init(sumOf parts: [PlacementCost]) {
+        for part in parts { add(part) }
     }
 
     mutating func add(_ other: PlacementCost, times: Int = 1) {
@@ -38,19 +34,24 @@ struct PlacementCost {
         load += times * other.load
     }
 
-    /// Half of what the cost falls by if this goes from one node to another; nil if that is within the margin.
+    /// Whether the cost falls by more than a margin if such replicas go from some nodes to as many others.
     ///
     /// Counts are exact, but bytes waver, and load even more. The margin keeps that from moving anything back and forth.
-    func gain(from source: PlacementCost, to target: PlacementCost) -> Int? {
-        let lead = source.weight - weight - target.weight
-        let margin = max(weight / 4, (source.bytes - bytes) / 32 + (source.load - load) / 8)
-        return lead > margin ? lead * weight : nil
+    func pays(from sources: [PlacementCost], to targets: [PlacementCost]) -> Bool {
+        var rest = PlacementCost(sumOf: sources)
+        rest.add(self, times: -sources.count)
+        let margin = max(sources.count * weight / 4, rest.bytes / 32 + rest.load / 8)
+        return rest.weight - PlacementCost(sumOf: targets).weight > margin
     }
 
-    /// What a node has too much of, compared with a lighter one.
-    func excess(over other: PlacementCost) -> PlacementPlanner.Reason {
-        if count >= other.count + 2 { return .balance }
-        return bytes - other.bytes >= load - other.load ? .bytes : .load
+    /// What some nodes have too much of, compared with as many lighter ones.
+    static func excess(of sources: [PlacementCost], over targets: [PlacementCost])
+        -> PlacementPlanner.Reason
+    {
+        var excess = PlacementCost(sumOf: sources)
+        excess.add(PlacementCost(sumOf: targets), times: -1)
+        if excess.count > sources.count { return .balance }
+        return excess.bytes >= excess.load ? .bytes : .load
     }
 }
 

@@ -1,9 +1,8 @@
 internal import Bytes
 
-/// When a group splits by itself, and where.
+/// The thresholds for splits and merges, and where a group is halved. `RangePlan` applies them.
 ///
-/// Groups are never merged, so a split must be of use: each part gets at least an eighth of what it is made for. One hot
-/// or huge slot therefore splits nothing.
+/// Each half gets at least an eighth of what the split is made for. One hot or huge slot therefore splits nothing.
 public struct SplitPolicy: Sendable {
     /// Why a group is split: for the log.
     public enum Reason: String, Sendable {
@@ -16,11 +15,11 @@ public struct SplitPolicy: Sendable {
     }
 
     /// `split-size`, `split-share-size`, `split-load`; 0 turns one off.
-    private let bytes: Int
-    private let shareBytes: Int
-    private let rate: Int
+    let bytes: Int
+    let shareBytes: Int
+    let rate: Int
     /// `split-max-groups`.
-    private let groupsMax: Int
+    let groupsMax: Int
 
     public init(bytes: Int, shareBytes: Int, rate: Int, groupsMax: Int) {
         self.bytes = bytes
@@ -34,13 +33,14 @@ public struct SplitPolicy: Sendable {
     /// - Parameters:
     ///   - blocks: the metrics of each block of `slots`.
     ///   - total: those of all groups together; nil if some are unknown.
+    ///   - parts: no group shall have more than one of so many equal parts of `total`.
     ///   - protected: blocks that must stay with the block below them.
-    public func split(
-        _ slots: SlotRange, blocks: [GroupLoad], total: GroupLoad?, in map: ClusterMap,
+    private func split(
+        _ slots: SlotRange, blocks: [GroupLoad], total: GroupLoad?, parts: Int,
         avoiding protected: Set<Int> = []
     ) -> (slot: HashSlot, reason: Reason)? {
         invariant(blocks.count == slots.blocks.count, "metrics of other slots")
-        guard map.groups.count < groupsMax, blocks.count > 1 else { return nil }
+        guard blocks.count > 1 else { return nil }
         let (sizes, rates) = (blocks.map(\.bytes), blocks.map(\.rate))
         if bytes > 0,
             let slot = Self.middle(of: sizes, in: slots, avoiding: protected, ifAbove: bytes)
@@ -48,26 +48,33 @@ public struct SplitPolicy: Sendable {
             return (slot, .size)
         }
         // While every node has every group, it also applies every write, however the slots are divided.
-        let nodes = map.holders.count { !$0.isWitness }
-        guard let total, nodes > map.replicationFactor else { return nil }
-        // Every group costs an entry and messages in each turn, so split only until no group has more than one node's share.
-        // Halving then leaves each node one or two groups to lead. The margins keep chance from splitting some of the equal
-        // groups; rates waver more than sizes.
-        if shareBytes > 0,
-            let slot = Self.middle(
-                of: sizes, in: slots, avoiding: protected,
-                ifAbove: max(shareBytes, 17 * total.bytes / (16 * nodes)))
-        {
+        guard let total, parts > 1 else { return nil }
+        let most = share(of: total, parts: parts)
+        if let slot = Self.middle(of: sizes, in: slots, avoiding: protected, ifAbove: most.bytes) {
             return (slot, .share)
         }
-        if rate > 0,
-            let slot = Self.middle(
-                of: rates, in: slots, avoiding: protected,
-                ifAbove: max(rate, 7 * total.rate / (5 * nodes)))
-        {
-            return (slot, .load)
-        }
-        return nil
+        return Self.middle(of: rates, in: slots, avoiding: protected, ifAbove: most.rate)
+            .map { ($0, .load) }
+    }
+
+    /// The most that one of several parts may have. The margins keep chance from splitting some of the equal groups;
+    /// rates waver more than sizes.
+    private func share(of total: GroupLoad, parts: Int) -> GroupLoad {
+        GroupLoad(
+            bytes: shareBytes > 0 ? max(shareBytes, 17 * total.bytes / (16 * parts)) : .max,
+            rate: rate > 0 ? max(rate, 7 * total.rate / (5 * parts)) : .max)
+    }
+
+    /// Whether a cluster with these metrics is spread over its teams.
+    func isWorthSharing(_ total: GroupLoad) -> Bool {
+        shareBytes > 0 && total.bytes > shareBytes || rate > 0 && total.rate > rate
+    }
+
+    /// Whether a merged group would have at most half of what halves it.
+    func allowsMerge(to merged: GroupLoad, total: GroupLoad, parts: Int) -> Bool {
+        guard bytes == 0 || 2 * merged.bytes <= bytes else { return false }
+        let most = share(of: total, parts: parts)
+        return parts == 1 || 2 * merged.bytes <= most.bytes && 2 * merged.rate <= most.rate
     }
 
     /// A split that a group's metrics call for, and what keys that are used together mean for it.
@@ -87,12 +94,15 @@ public struct SplitPolicy: Sendable {
     }
 
     /// Like `split`, but also tells of a split that is possible only at a protected boundary.
-    public func decide(
-        _ slots: SlotRange, blocks: [GroupLoad], total: GroupLoad?, in map: ClusterMap,
+    func decide(
+        _ slots: SlotRange, blocks: [GroupLoad], total: GroupLoad?, parts: Int,
         avoiding protected: Set<Int>
     ) -> Decision? {
-        guard let best = split(slots, blocks: blocks, total: total, in: map) else { return nil }
-        if let moved = split(slots, blocks: blocks, total: total, in: map, avoiding: protected) {
+        guard let best = split(slots, blocks: blocks, total: total, parts: parts) else {
+            return nil
+        }
+        if let moved = split(slots, blocks: blocks, total: total, parts: parts, avoiding: protected)
+        {
             return Decision(slot: moved.slot, reason: moved.reason, outcome: .harmless)
         }
         return Decision(

@@ -40,6 +40,10 @@ public struct Configuration: Sendable, Equatable {
     public var splitLoad = 50_000
     /// `split-max-groups`: with so many groups none splits by itself.
     public var splitMaxGroups = 128
+    /// `auto-merge`: groups merge by themselves, unless `autoSplit` is off.
+    public var autoMerge = true
+    /// `merge-after`: for how long an operator's groups, and those that were large or busy, are not merged.
+    public var mergeAfterSeconds = 300
 
     // The network.
 

@@ -75,6 +75,8 @@ extension Directive {
         .bytes("split-share-size", \.splitShareSize, 0...1 << 50, .clusterWide),
         .integer("split-load", \.splitLoad, 0...Int(Int32.max), .clusterWide),
         .integer("split-max-groups", \.splitMaxGroups, 1...Configuration.groupsMax, .clusterWide),
+        .flag("auto-merge", \.autoMerge, .clusterWide),
+        .integer("merge-after", \.mergeAfterSeconds, 1...Int(Int32.max), .clusterWide),
     ]
 
     private static let network: [Directive] = [

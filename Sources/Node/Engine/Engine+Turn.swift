@@ -228,8 +228,8 @@ extension Engine {
             let reports = groups.measureLoads(&peers, &context)
             membership.note(reports)
             followMembership()
+            membership.considerPlanning(groups.replicas, peers, &context)
             groups.suggestSplit(peers, &context)
-            membership.considerPlanning(groups.replicas, &context)
         }
         if context.cluster.isStarted, context.reconcileAt <= context.now.boot { reconcile() }
         followMembership()

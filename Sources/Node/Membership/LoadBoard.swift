@@ -14,6 +14,11 @@ struct LoadBoard {
     private var movedAt: [UInt32: Instant] = [:]
     /// When each node's disk last ran short while it was receiving a replica.
     private(set) var filledAt: [UInt16: Instant] = [:]
+    /// The highest metrics that each group has had, in this period of `merge-after` and in the one before.
+    private var peaks: (recent: [UInt32: GroupLoad], older: [UInt32: GroupLoad]) = ([:], [:])
+    private var periodBegan: Instant?
+    /// Since when the layout has been manual without another split, as far as this process has seen.
+    private var manualSince: Instant?
 
     /// How long after a move a group is not moved again for its size or load. Its metrics have settled by then.
     private static let coolDown = Interval.seconds(60)
@@ -25,6 +30,10 @@ struct LoadBoard {
     mutating func note(_ report: LoadReport) {
         if let known = reports[report.group] {
             guard (report.term, known.lastSlot) >= (known.term, report.lastSlot) else { return }
+            if known.lastSlot == report.lastSlot {
+                peaks.recent[report.group] = known.load.raised(
+                    to: peaks.recent[report.group] ?? known.load)
+            }
         } else if reports.count == ClusterMap.groupsMax {
             return
         }
@@ -32,19 +41,65 @@ struct LoadBoard {
         mustPlan = true
     }
 
-    /// Assigns half of a split group's load to the parent and half to the child, until their leaders report.
-    mutating func divide(_ parent: UInt32, for child: ClusterMap.Group) {
-        guard var report = reports[parent], report.lastSlot >= child.slots.first else { return }
-        report.load = GroupLoad(bytes: report.load.bytes / 2, rate: report.load.rate / 2)
-        report.notice = nil
-        report.lastSlot = HashSlot(child.slots.first.raw - 1)
-        note(report)
-        note(LoadReport(group: child.id, term: 0, lastSlot: child.slots.last, load: report.load))
+    /// Follows a change of the map: passes metrics on to the groups that now have the slots, forgets the groups that
+    /// are gone, and restarts the cool-down of those that were moving.
+    mutating func follow(from former: ClusterMap, to map: ClusterMap, now: Instant) {
+        let reshaped = map.groups.filter { former.group($0.id)?.slots != $0.slots }
+        let estimates = reshaped.filter { reports[$0.id]?.lastSlot != $0.slots.last }
+            .compactMap { estimate(for: $0, from: former) }
+        for group in former.groups where group.placement.isMoving { movedAt[group.id] = now }
+        for group in reshaped {
+            peaks.recent[group.id] = nil
+            peaks.older[group.id] = nil
+        }
+        reports = reports.filter { map.mayHaveSlots($0.key) }
+        movedAt = movedAt.filter { map.mayHaveSlots($0.key) }
+        for report in estimates { note(report) }
+        if !map.layout.isManual || map.groups.count > former.groups.count { manualSince = nil }
     }
 
-    /// Restarts the cool-down of the groups that are moving in `map`. Call it with the map that is being replaced.
-    mutating func noteMoves(in map: ClusterMap, now: Instant) {
-        for group in map.groups where group.placement.isMoving { movedAt[group.id] = now }
+    /// A report that stands in for that of a split or merged group's leader; nil if a part of it is unknown.
+    private func estimate(for group: ClusterMap.Group, from former: ClusterMap) -> LoadReport? {
+        var sources: [LoadReport] = []
+        for source in former.groups
+        where source.slots.first <= group.slots.last && group.slots.first <= source.slots.last {
+            guard let report = reports[source.id], report.lastSlot == source.slots.last else {
+                return nil
+            }
+            sources.append(report)
+        }
+        var report = LoadReport(
+            group: group.id, term: reports[group.id]?.term ?? 0, lastSlot: group.slots.last,
+            blocks: group.slots.blocks.map { number in
+                GroupLoad(sumOf: sources.compactMap { $0.block(number) })
+            })
+        report.protected = Set(sources.flatMap(\.protected)).intersection(group.slots.blocks)
+        return report
+    }
+
+    /// Lets time pass. Returns whether peaks have ended.
+    mutating func age(_ map: ClusterMap, period: Interval, now: Instant) -> Bool {
+        if map.layout.isManual { manualSince = manualSince ?? now }
+        periodBegan = periodBegan ?? now
+        guard now - (periodBegan ?? now) >= period else { return false }
+        defer { peaks = ([:], peaks.recent) }
+        periodBegan = now
+        return !peaks.older.isEmpty
+    }
+
+    func hasBeenManual(for period: Interval, now: Instant) -> Bool {
+        manualSince.map { now - $0 >= period } ?? false
+    }
+
+    /// Enters the metrics of the map's groups.
+    func describe(_ map: ClusterMap, in conditions: inout Conditions) {
+        conditions.peaks = peaks.recent.merging(peaks.older) { $0.raised(to: $1) }
+        for group in map.groups {
+            guard let report = reports[group.id] else { continue }
+            conditions.loads[group.id] = report.load
+            conditions.blocks[group.id] = report.blocks
+            conditions.protected.formUnion(report.protected)
+        }
     }
 
     /// The groups whose cool-down is not over.
@@ -64,6 +119,10 @@ struct LoadBoard {
 
     func checkInvariants() {
         invariant(reports.count <= ClusterMap.groupsMax, "reports of more groups than can exist")
-
     }
+}
+
+extension ClusterMap {
+    /// Whether a group has slots, or is newer than this map.
+    func mayHaveSlots(_ id: UInt32) -> Bool { id > lastGroup || group(id) != nil }
 }

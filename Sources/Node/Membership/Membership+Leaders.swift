@@ -6,8 +6,8 @@ public import Peers
 internal import Raft
 internal import Replication
 
-/// Balances group leadership across the nodes. Every node computes the same plan from the same metrics (`LeaderPlan`),
-/// so they do not all transfer their groups to the same idle node. Each node carries out its own transfers, since only
+/// Gives groups their planned leaders. Every node computes the same plan from the same metrics (`LeaderPlan`),
+/// so no orders are needed. Each node carries out its own transfers, since only
 /// a leader knows whether a follower can take over.
 extension Membership {
     /// Notes that a group's leader changed, so the plan must be recomputed.
@@ -20,7 +20,7 @@ extension Membership {
     }
 
     /// Called once a second.
-    mutating func spreadLeaders(
+    mutating func arrangeLeaders(
         _ control: inout LeaderControl, _ peers: borrowing Peers, _ context: inout NodeContext
     ) {
         guard let map = map, !context.isShuttingDown else { return }
@@ -28,23 +28,20 @@ extension Membership {
         guard leadsTooMany || priorities != loads.priorities else { return }
         loads.priorities = priorities
         leadsTooMany = false
-        var plan = LeaderPlan(map, conditions(control.replicas, peers, context))
+        let plan = LeaderPlan(map, conditions(control.replicas, peers, context))
         var handedOver = 0
         let moment = context.moment
-        for transfer in plan.transfers(atMost: EngineLimits.plannedMovesMax)
-        where transfer.source == id.raw {
+        for transfer in plan.transfers where transfer.source == id.raw {
             leadsTooMany = true
             let group = GroupID(transfer.group)
             let next = NodeID(transfer.target)
-            // Check that the transfer pays off even if the other nodes cannot carry out theirs.
-            guard handedOver < transfersAtOnce(control.replicas), plan.pays(transfer),
+            guard handedOver < transfersAtOnce(control.replicas),
                 control.replicas.contains(group),
                 let follower = control.replicas[group].core.followers.first(where: { $0.id == next }
                 ),
                 canTakeOver(follower, group, now: context.now.boot, control.replicas, peers),
                 control.transferLeadership(in: group, to: next, moment)
             else { continue }
-            plan.count(transfer)
             handedOver += 1
             context.log(
                 .notice,

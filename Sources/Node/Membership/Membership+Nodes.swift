@@ -54,10 +54,7 @@ extension Membership {
         orders.append(.arrangeGroups(former: former))
         leadsTooMany = true
         guard let former else { return }
-        for group in next.groups where former.group(group.id) == nil {
-            loads.divide(former.group(for: group.slots.first), for: group)
-        }
-        loads.noteMoves(in: former, now: context.now.boot)
+        loads.follow(from: former, to: next, now: context.now.boot)
     }
 
     /// Adds the nodes that want to join, and dials members that should have dialed. Returns whether there is more to

@@ -32,7 +32,7 @@ extension Membership {
 
     // MARK: The system group's leader
 
-    /// Decides the next replica move. Returns whether there is more to decide.
+    /// Decides the next replica move or merge. Returns whether there is more to decide.
     mutating func considerPlacements(
         _ map: ClusterMap, _ control: inout LeaderControl, _ peers: inout Peers,
         _ context: inout NodeContext
@@ -52,13 +52,17 @@ extension Membership {
             }
         }
         if considerAbsence(map, &control, &peers, &context) { return true }
-        guard
-            let decision = PlacementPlanner.next(
-                map, conditions(for: map, now: context.now.boot, control.replicas, peers, context))
-        else {
+        let present = conditions(for: map, now: context.now.boot, control.replicas, peers, context)
+        if considerLayout(map, &control, &peers, &context) { return true }
+        guard let decision = PlacementPlanner.next(map, present) else {
+            let ranges = RangePlan(map, present)
+            if let merge = ranges.nextMerge, map.applying(merge) != nil {
+                proposeNodes(merge, &control, &peers, &context)
+                return true
+            }
             // Poll: no event signals that a cool-down has ended, a node has free space again, or a move has stalled.
             loads.mustPlan =
-                map.groups.contains { $0.placement.isMoving }
+                map.groups.contains { $0.placement.isMoving } || !ranges.merges.isEmpty
                 || !PlacementPlanner.plan(
                     map, conditions(control.replicas, peers, context), atMost: 1
                 )
@@ -81,6 +85,38 @@ extension Membership {
                 "place group=\(decision.group) nodes=\(nodes) reason=\(decision.reason.rawValue)")
         }
         return true
+    }
+
+    /// Logs new copysets, and the end of an operator's hold on merges. Returns whether such a change is pending.
+    private mutating func considerLayout(
+        _ map: ClusterMap, _ control: inout LeaderControl,
+        _ peers: inout Peers, _ context: inout NodeContext
+    ) -> Bool {
+        if mayResumeMerging(context) {
+            proposeNodes(.resumeMerging, &control, &peers, &context)
+            return true
+        }
+        let sets = Copysets(map).sets
+        // The zone of a new node is unknown until it is linked.
+        let added = Set(sets.joined()).subtracting(map.layout.copysets.joined())
+        guard map.holders.count > map.replicationFactor, sets != map.layout.copysets,
+            added.allSatisfy({ $0 == id.raw || peers.hello(of: NodeID($0)) != nil }),
+            map.applying(.arrange(copysets: sets)) != nil
+        else { return false }
+        if proposeNodes(.arrange(copysets: sets), &control, &peers, &context) {
+            let names = sets.map { $0.map { "\($0)" }.joined(separator: ",") }
+            context.log(.notice, "copysets nodes=\(names.joined(separator: "/"))")
+        }
+        return true
+    }
+
+    private func mayResumeMerging(_ context: borrowing NodeContext) -> Bool {
+        context.configuration.autoSplit && context.configuration.autoMerge
+            && loads.hasBeenManual(for: mergeAfter(context), now: context.now.boot)
+    }
+
+    private func mergeAfter(_ context: borrowing NodeContext) -> Interval {
+        .seconds(Int64(context.configuration.mergeAfterSeconds))
     }
 
     /// Declares a node dead once it has been disconnected for longer than `node-replace-after`, and reinstates it when
@@ -141,8 +177,19 @@ extension Membership {
     ) -> Conditions {
         var conditions = Conditions()
         conditions.slight = context.limits.slightLoad
-        conditions.loads = loads.reports.mapValues(\.load)
+        if let map { loads.describe(map, in: &conditions) }
+        if context.configuration.autoSplit {
+            conditions.mayMerge = context.configuration.autoMerge
+            conditions.policy = SplitPolicy(
+                bytes: context.configuration.splitSize,
+                shareBytes: context.configuration.splitShareSize,
+                rate: context.configuration.splitLoad,
+                groupsMax: context.configuration.splitMaxGroups)
+        }
         conditions.priorities = prioritiesOfHealthyNodes(peers, context)
+        conditions.redirectsClients =
+            context.ownRedirects.port != 0
+            || peers.all.contains { $0.hello?.redirects.port ?? 0 != 0 }
         if context.dataBytesMax > 0 { conditions.memoryLimits[id.raw] = context.dataBytesMax }
         for peer in peers.all {
             if let limit = peer.hello?.maxMemory, limit > 0 {
@@ -197,13 +244,24 @@ extension Membership {
 
     /// Records load reports from local groups or from a peer.
     public mutating func note(_ reports: [LoadReport]) {
-        for report in reports { loads.note(report) }
+        for report in reports where map?.mayHaveSlots(report.group) != false { loads.note(report) }
         if !reports.isEmpty { leadsTooMany = true }
     }
 
-    /// Schedules a planner run if `loads.mustPlan` is set and this node leads the system group.
-    public func considerPlanning(_ replicas: borrowing LocalReplicas, _ context: inout NodeContext)
-    {
+    /// Called once a second. Publishes where groups are to split, and schedules a planner run if one is due and this
+    /// node leads the system group.
+    public mutating func considerPlanning(
+        _ replicas: borrowing LocalReplicas, _ peers: borrowing Peers, _ context: inout NodeContext
+    ) {
+        guard let map else { return }
+        let period = mergeAfter(context)
+        if loads.age(map, period: period, now: context.now.boot) || mayResumeMerging(context) {
+            loads.mustPlan = true
+            leadsTooMany = true
+        }
+        context.cluster.ranges =
+            context.configuration.autoSplit
+            ? RangePlan(map, conditions(replicas, peers, context)) : nil
         if loads.mustPlan, replicas[.system].isLeader { context.reconcile(at: context.now.boot) }
     }
 

@@ -175,6 +175,6 @@ extension Membership {
             let applied = try? ClusterMap(decoding: bytes.span),
             applied.groups.count < context.configuration.splitMaxGroups
         else { return }
-        proposeNodes(.split(group: group, at: slot), &control, &peers, &context)
+        proposeNodes(.split(group: group, at: slot, isAutomatic: true), &control, &peers, &context)
     }
 }

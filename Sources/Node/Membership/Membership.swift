@@ -51,7 +51,7 @@ public struct Membership: ~Copyable {
     public internal(set) var settings: SettingsChanges
     var clusterClock = ClusterClock()
     public var firstExpansion = FirstExpansion.notAsked
-    /// Leadership may be unbalanced, so `spreadLeaders` must recompute its plan.
+    /// Leadership may be unbalanced, so `arrangeLeaders` must recompute its plan.
     var leadsTooMany = true
     /// The version of the system group's map that this node examined last.
     var examinedVersion = 0
@@ -197,7 +197,7 @@ public struct Membership: ~Copyable {
     ) {
         tellAwaited(now: context.now.boot, control.replicas, &peers, &context)
         considerPreference(&control, &peers, &context)
-        spreadLeaders(&control, peers, &context)
+        arrangeLeaders(&control, peers, &context)
     }
 
     public func nextDeadline(

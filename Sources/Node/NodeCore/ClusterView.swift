@@ -74,6 +74,8 @@ public struct ClusterView {
     private(set) var isAnyPeerShortOfSpace = false
     /// The newest load report of each group.
     public var loads: [UInt32: LoadReport] = [:]
+    /// Where groups are to split, as of the last second; nil with `auto-split no`.
+    public var ranges: RangePlan?
     /// The newest leader of each group that a peer has announced.
     private(set) var announcedLeaders: [GroupID: Leadership] = [:]
 
@@ -110,13 +112,6 @@ public struct ClusterView {
 
     /// Whether the map gives the group any slots. The parents of a merge have none.
     public func ownsSlots(_ group: GroupID) -> Bool { slotsEnds[group] != nil }
-
-    /// The load of all groups together; nil while some have not reported.
-    public var totalLoad: GroupLoad? {
-        guard let groups = map?.groups else { return nil }
-        let known = groups.compactMap { loads[$0.id]?.load }
-        return known.count == groups.count ? GroupLoad(sumOf: known) : nil
-    }
 
     public var witnesses: [NodeID] { map?.members.filter(\.isWitness).map { NodeID($0.id) } ?? [] }
 

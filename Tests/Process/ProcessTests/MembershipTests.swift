@@ -97,7 +97,8 @@ extension ProcessTests {
                 let shares = shares(cluster) ?? []
                 return shares.count == 5 && shares.allSatisfy { 9...10 ~= $0.groups }
                     && shares.reduce(0) { $0 + $1.leads } == 17
-                    && shares.allSatisfy { 2...5 ~= $0.leads }
+                    // Two nodes lead the ring, and any node may lead the system group.
+                    && shares.count { $0.leads > 1 } == 2
             }
             #expect(isSpread, "\(String(describing: shares(cluster)))")
             let written = writers.map { $0.stopAndJoin() }

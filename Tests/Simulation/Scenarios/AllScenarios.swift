@@ -14,5 +14,5 @@ extension Scenario {
         + importScenarios + applyScenarios + mergeScenarios + mergeStorageScenarios
         + mergeStepScenarios + mergeClientScenarios + mergeLateClientScenarios
         + unloggedReadScenarios + trackingScenarios + changeScenarios + evictionScenarios
-        + tieringScenarios + pairScenarios + etcdScenarios
+        + tieringScenarios + pairScenarios + etcdScenarios + copysetScenarios
 }

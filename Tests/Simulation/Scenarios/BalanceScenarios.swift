@@ -10,7 +10,8 @@ internal import RESP
 extension Scenario {
     static let balanceScenarios: [Scenario] = [
         Scenario(
-            "balance-load", "two hot groups get different leaders, and fall silent when idle",
+            "balance-load",
+            "hot groups share a leader unless they run scripts, and fall silent when idle",
             options: { weighing(nodes: 3, groups: 6) }, play: balanceByLoad),
         Scenario(
             "balance-wavering", "loads that waver a little move no leader",
@@ -73,15 +74,19 @@ extension Scenario {
     private static func balanceByLoad(_ stage: Stage) throws(ScenarioError) {
         try stage.connect(1, to: 1)
         try stage.awaitBalance()
-        let hot = (1...UInt32(6)).filter { stage.leader(of: $0) == 2 }
-        try stage.expect(hot.count == 2, "node 2 leads \(hot) of six groups")
-        let keys = hot.map { stage.keys(inParts: 6)[Int($0) - 1] }
-        try stage.read(keys, times: 30, seconds: 40)
+        let hot: [UInt32] = [1, 2]
+        let keys = Array(stage.keys(inParts: 6).prefix(2))
+        let other = (stage.leader(of: 1) ?? 1) % 3 + 1
+        try stage.call(1, ClientCommand("SKEIN.TRANSFER", "2", "\(other)"))
+        try stage.read(keys, times: 30, seconds: 15)
+        let leaders = Set((1...UInt32(6)).map { stage.leader(of: $0) })
+        try stage.expect(leaders.count == 1, "the groups of one team have \(leaders.count) leaders")
+        try stage.read(keys, times: 30, seconds: 20, inScripts: true)
         try stage.expect(
             stage.leader(of: hot[0]) != stage.leader(of: hot[1]), "one node leads both hot groups")
         stage.met("leaders moved by load")
         let before = terms(stage)
-        try stage.read(keys, times: 30, seconds: 15)
+        try stage.read(keys, times: 30, seconds: 15, inScripts: true)
         try stage.expect(terms(stage) == before, "leaders move under a steady load")
         stage.pass(.seconds(12))
         try stage.awaitBalance()
@@ -96,11 +101,11 @@ extension Scenario {
         let keys = stage.keys(inParts: 4)
         try stage.connect(1, to: 1)
         try stage.awaitBalance()
-        try stage.read(keys, times: 30, seconds: 20)
+        try stage.read(keys, times: 30, seconds: 20, inScripts: true)
         let before = terms(stage)
         for busier in keys {
             let reads = Array(repeating: keys, count: 6).flatMap { $0 } + [busier]
-            try stage.read(reads, times: 5, seconds: 12)
+            try stage.read(reads, times: 5, seconds: 12, inScripts: true)
             stage.met("changes of the load")
         }
         try stage.expect(terms(stage) == before, "leaders follow every change of the load")

@@ -158,7 +158,7 @@ class Play:
         self.options, self.cleanup = options, cleanup
         redirect = free_base_port(8) + 5
         self.skein = Skein(3, "--initial-groups", str(options.groups), "--node-replace-after", "5",
-                                   "--redirect-port", str(redirect), parent=options.dir)
+                                   "--auto-merge", "no", "--redirect-port", str(redirect), parent=options.dir)
         cleanup.callback(self.skein.stop)
         self.base = self.skein.base
         self.history = history = History()

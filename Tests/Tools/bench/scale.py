@@ -132,7 +132,7 @@ def main():
         if name not in tests:
             sys.exit("bench: there is no test %s" % name)
         test, groups = tests[name]
-        options.directive = directives + ["initial-groups %d" % groups]
+        options.directive = directives + ["initial-groups %d" % groups, "auto-merge no"]
         cluster = Cluster(options)
         try:
             test(cluster, options)

@@ -47,39 +47,30 @@ import Testing
     /// Carries out all that is planned. Returns the number of moves and transfers.
     private func settle(
         nodes: Int, _ groups: inout [ClusterMap.Group], _ conditions: inout Conditions
-    ) -> Int {
-        let members = members(nodes)
-        var planner = PlacementPlanner(
-            members: members, candidates: members, groups: groups, replicationFactor: 3, conditions)
-        let moves = planner.plan(atMost: 1000).map(\.decision)
+    ) throws -> Int {
+        let moves = PlacementPlanner.plan(try map(nodes: nodes, groups), conditions, atMost: 1000)
+            .map(\.decision)
         for move in moves {
             groups[Int(move.group) - 1].placement = Placement(founders: move.target)
             if !move.target.contains(conditions.leaders[move.group]!) {
                 conditions.leaders[move.group] = move.target[0]
             }
         }
-        let transfers = LeaderPlan(groups: groups, conditions).transfers(atMost: 1000)
+        let transfers = LeaderPlan(try map(nodes: nodes, groups), conditions).transfers
         for transfer in transfers { conditions.leaders[transfer.group] = transfer.target }
         return moves.count + transfers.count
     }
 
-    @Test(arguments: 1...20) func `converges from random loads, and stays`(seed: Int) {
+    @Test(arguments: 1...20) func `converges from random loads, and stays`(seed: Int) throws {
         var random = SeededGenerator(seed: UInt64(seed))
         let nodes = 4 + seed % 5
         var groups = groups(64, on: 3)
         var conditions = conditions(nodes: nodes, groups) { _ in randomLoad(&random) }
-        #expect(settle(nodes: nodes, &groups, &conditions) < 3 * 64)
-        #expect(settle(nodes: nodes, &groups, &conditions) == 0)
+        #expect(try settle(nodes: nodes, &groups, &conditions) < 3 * 64)
+        #expect(try settle(nodes: nodes, &groups, &conditions) == 0)
         let loads = conditions.loads
-        var (bytes, rates) = ([UInt16: Int](), [UInt16: Int]())
-        for group in groups {
-            for node in group.placement.voters {
-                bytes[node, default: 0] += loads[group.id]!.bytes
-            }
-            rates[conditions.leaders[group.id]!, default: 0] += loads[group.id]!.rate
-        }
+        let bytes = bytesHeld(groups, conditions)
         #expect(bytes.values.max()! * nodes * 100 < bytes.values.reduce(0, +) * 120, "\(bytes)")
-        #expect(rates.values.max()! * nodes * 100 < rates.values.reduce(0, +) * 130, "\(rates)")
         // Figures that waver may tip what was at the edge of the margin, but nothing goes back and forth.
         var steps = 0
         for _ in 0..<50 {
@@ -89,33 +80,35 @@ import Testing
                     bytes: load.bytes * Int(98 + random.below(5)) / 100,
                     rate: load.rate * Int(90 + random.below(21)) / 100)
             }
-            steps += settle(nodes: nodes, &groups, &conditions)
+            steps += try settle(nodes: nodes, &groups, &conditions)
         }
         #expect(steps <= 2 * nodes)
     }
 
-    @Test(arguments: 4...8) func `equal groups are spread within a fifth of the mean`(nodes: Int) {
+    @Test(arguments: 4...8) func `equal groups are spread within a fifth of the mean`(nodes: Int)
+        throws
+    {
         var groups = groups(64, on: 3)
         var conditions = conditions(nodes: nodes, groups) { _ in
             GroupLoad(bytes: 1 << 30, rate: 5000)
         }
-        _ = settle(nodes: nodes, &groups, &conditions)
+        _ = try settle(nodes: nodes, &groups, &conditions)
         for node in 1...UInt16(nodes) {
             let held = groups.count { $0.placement.names(node) }
-            let led = conditions.leaders.values.count { $0 == node }
             #expect(abs(held * nodes - 192) <= 192 / 5)
-            #expect(abs(led * nodes - 64) <= 64 / 5)
         }
+        // One for each set, and two for a ring.
+        #expect(Set(conditions.leaders.values).count == (nodes + 2) / 3)
     }
 
-    @Test func `equal groups that cannot be spread evenly stay while their figures waver`() {
+    @Test func `equal groups that cannot be spread evenly stay while their figures waver`() throws {
         var random = SeededGenerator(seed: 1)
         var groups = groups(16, on: 5)
         var conditions = conditions(nodes: 5, groups) { _ in GroupLoad(bytes: 1 << 30, rate: 5000) }
-        _ = settle(nodes: 5, &groups, &conditions)
+        _ = try settle(nodes: 5, &groups, &conditions)
         for _ in 0..<50 {
             for group in groups { conditions.loads[group.id]?.rate = Int(4750 + random.below(500)) }
-            #expect(settle(nodes: 5, &groups, &conditions) == 0)
+            #expect(try settle(nodes: 5, &groups, &conditions) == 0)
         }
     }
 
@@ -146,18 +139,18 @@ import Testing
 
     @Test(arguments: 1...10) func `a small node gets what fits, and gives away what outgrows it`(
         seed: Int
-    ) {
+    ) throws {
         var random = SeededGenerator(seed: UInt64(seed))
         var groups = groups(64, on: 3)
         var conditions = conditions(nodes: 5, groups) { _ in randomLoad(&random) }
         let limit = 4 << 30
         conditions.memoryLimits[5] = limit
-        _ = settle(nodes: 5, &groups, &conditions)
+        _ = try settle(nodes: 5, &groups, &conditions)
         #expect(limit / 2...limit / 4 * 3 ~= bytesHeld(groups, conditions)[5]!)
         for group in groups { conditions.loads[group.id]?.bytes *= 2 }
-        _ = settle(nodes: 5, &groups, &conditions)
+        _ = try settle(nodes: 5, &groups, &conditions)
         #expect(limit / 2...limit / 8 * 7 ~= bytesHeld(groups, conditions)[5]!)
-        #expect(settle(nodes: 5, &groups, &conditions) == 0)
+        #expect(try settle(nodes: 5, &groups, &conditions) == 0)
     }
 
     @Test
@@ -191,20 +184,33 @@ import Testing
             PlacementPlanner.next(map, conditions(nodes: 3, groups) { _ in GroupLoad() }) == nil)
     }
 
-    @Test func `two hot groups get different leaders, unless theirs is preferred`() {
-        let groups = groups(6, on: 3)
-        var conditions = conditions(nodes: 3, groups) { GroupLoad(rate: $0 <= 2 ? 50_000 : 0) }
-        conditions.leaders = [1: 1, 2: 1, 3: 2, 4: 2, 5: 3, 6: 3]
-        let first = LeaderPlan(groups: groups, conditions).transfers(atMost: 1)
-        #expect(first == [LeaderPlan.Transfer(group: 1, source: 1, target: 2, reason: .load)])
+    @Test func `a team has one leader, except for many scripts or redirected clients`() throws {
+        var groups = groups(6, on: 3)
+        var conditions = conditions(nodes: 3, groups) { _ in GroupLoad(rate: 50_000) }
+        func leaders(scripts: Int) throws -> [UInt16] {
+            for group in groups { conditions.loads[group.id]?.scripts = scripts }
+            for _ in groups { _ = try settle(nodes: 3, &groups, &conditions) }
+            return conditions.leaders.values.sorted()
+        }
+        conditions.leaders = [1: 1, 2: 2, 3: 2, 4: 2, 5: 3, 6: 3]
+        #expect(try leaders(scripts: 0) == [2, 2, 2, 2, 2, 2])
+        #expect(try leaders(scripts: 150) == [2, 2, 2, 2, 2, 2])
+        #expect(try leaders(scripts: 5000) == [1, 1, 2, 2, 3, 3])
+        #expect(try leaders(scripts: 150) == [1, 1, 2, 2, 3, 3])
+        #expect(try leaders(scripts: 0) == [1, 1, 1, 1, 1, 1])
+        conditions.redirectsClients = true
+        #expect(try leaders(scripts: 0) == [1, 1, 2, 2, 3, 3])
+        conditions.leaders = conditions.leaders.mapValues { _ in 1 }
         conditions.priorities[1] = 200
-        #expect(LeaderPlan(groups: groups, conditions).transfers(atMost: 1) == [])
+        #expect(try leaders(scripts: 5000) == [1, 1, 1, 1, 1, 1])
     }
 
-    @Test(arguments: [(4, 2), (12, 4)])
-    func `a node sends and receives two replicas at a time`(nodes: Int, moves: Int) throws {
+    @Test(arguments: [(4, 2), (12, 1)])
+    func `a node sends and receives two replicas at a time, or one group`(nodes: Int, moves: Int)
+        throws
+    {
         var map = try map(nodes: nodes, groups(32, on: 3))
-        // Node 1 leads all groups, and node 2 takes over those that leave it.
+        // Node 1 leads all groups.
         let conditions = conditions(nodes: nodes, map.groups) { _ in GroupLoad() }
         while let next = PlacementPlanner.next(map, conditions) {
             map = try #require(map.applying(next.change))
@@ -212,36 +218,18 @@ import Testing
         #expect(map.groups.count { $0.placement.isMoving } == moves)
     }
 
-    /// Prints the figures of "Toward a thousand nodes" in `docs/decisions.md`.
-    @Test(arguments: [(10, 128), (64, 1024), (1000, 4096)])
-    func `nodes that join a large cluster get their share and little else moves`(
+    @Test(arguments: [(12, 128), (63, 1024)])
+    func `a set that joins a large cluster gets its share and little else moves`(
         nodes: Int, count: Int
     ) throws {
-        let (joined, members) = (max(1, nodes / 100), members(nodes))
-        let groups = groups(count, on: nodes - joined)
-        let conditions = conditions(nodes: nodes, groups) { _ in
+        let map = try map(nodes: nodes, groups(count, on: nodes - 3))
+        let conditions = conditions(nodes: nodes, map.groups) { _ in
             GroupLoad(bytes: 1 << 28, rate: 5000)
         }
-        var planner = PlacementPlanner(
-            members: members, candidates: members, groups: groups, replicationFactor: 3, conditions)
-        var moves = 0
-        let time = ContinuousClock().measure { moves = planner.plan(atMost: 1000).count }
+        let steps = PlacementPlanner.plan(map, conditions, atMost: 1000)
         let share = 3 * count / nodes
-        #expect(moves <= joined * (share + 1))
-        #expect(
-            members.allSatisfy { abs(planner.cost(of: $0.id).count - share) <= 1 + share / 16 })
-        // A map this large is refused, but its size is linear in nodes and groups.
-        func size(_ nodes: Int, _ count: Int) throws -> Int {
-            var bytes = ByteBuffer()
-            try map(nodes: nodes, self.groups(count, on: 3)).encode(into: &bytes)
-            return bytes.count
-        }
-        let base = try size(3, 1)
-        let (perNode, perGroup) = (try size(4, 1) - base, try size(3, 2) - base)
-        let bytes = base + (nodes - 3) * perNode + (count - 1) * perGroup
-        #expect(nodes > ClusterMap.membersMax || bytes < ClusterMap.encodedBytesMax)
-        print(
-            "\(nodes) nodes, \(count) groups: map \(bytes) bytes, \(moves) moves, \(time / moves) each"
-        )
+        #expect(abs(steps.count - share) <= 1 + share / 16)
+        #expect(steps.allSatisfy { $0.arriving == map.layout.copysets.last })
+        #expect(map.fits)
     }
 }

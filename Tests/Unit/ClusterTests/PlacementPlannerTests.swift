@@ -70,10 +70,12 @@ import Testing
             let (next, moves) = try settle(map)
             map = next
             let loads = loads(map)
-            #expect(loads.max()! - loads.min()! <= 1, "\(loads)")
+            // In a ring of five, a replica cannot pass between any two nodes.
+            #expect(loads.max()! - loads.min()! <= (id % 3 == 2 ? 2 : 1), "\(loads)")
             #expect(loads.reduce(0, +) == min(id, 3) * groups)
-            // Nothing moves that need not.
-            #expect(moves <= (min(id, 3) * groups + id - 1) / id, "\(moves) moves")
+            // Besides the newcomer's share, only the groups of a ring move, whose teams change.
+            let share = (min(id, 3) * groups + id - 1) / id
+            #expect(moves <= (id > 3 && id % 3 != 1 ? 2 : 1) * share, "\(moves) moves")
         }
     }
 
@@ -136,7 +138,7 @@ import Testing
         for group in map.groups {
             conditions.leaders[group.id] = group.placement.voters.contains(2) ? 2 : 1
         }
-        let transfers = LeaderPlan(map, conditions).transfers(atMost: 100)
+        let transfers = LeaderPlan(map, conditions).transfers
         #expect(transfers.count { $0.source == 2 && $0.reason == .nodeGoes } == 6)
         #expect(!transfers.contains { $0.target == 2 })
     }
@@ -210,7 +212,9 @@ import Testing
             .place(group: 7, target: [1, 2, 900]), .replicate(factor: 5),
             .describe(3, zone: "rack 1"),
             .settled(group: 1, voters: [4], since: 1 << 40, term: 9), .away(2, true),
-            .away(2, false), .drain(3, true), .drain(3, false),
+            .away(2, false), .drain(3, true), .drain(3, false), .resumeMerging,
+            .arrange(copysets: [[3, 1], [2]]),
+            .split(group: 1, at: HashSlot(128), isAutomatic: true),
         ]
         for change in changes {
             var bytes = ByteBuffer()

@@ -65,6 +65,8 @@ public struct AffinityWindow {
 
     /// All commands, counted exactly.
     fileprivate(set) var commands = 0
+    /// The estimated number of those that ran scripts.
+    public fileprivate(set) var scripts = 0
     /// By boundary, the estimated number of commands with keys on both sides; empty if there were none.
     private(set) var crossings: [Int] = []
     /// The most frequent pairs of blocks, by the Space-Saving algorithm (Metwally, Agrawal and El Abbadi, 2005).
@@ -149,7 +151,10 @@ struct AffinitySampler {
     /// Begins the sample of a command whose keys show only while it runs.
     mutating func beginSample() -> KeySample { KeySample(weight: advance()) }
 
-    mutating func finish(_ sample: KeySample) { window.add(sample) }
+    mutating func finish(_ sample: KeySample) {
+        window.add(sample)
+        window.scripts += sample.weight
+    }
 
     mutating func takeWindow() -> AffinityWindow {
         let taken = window

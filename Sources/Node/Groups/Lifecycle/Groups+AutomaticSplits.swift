@@ -4,10 +4,10 @@ internal import Configuration
 public import NodeCore
 public import PeerProtocol
 public import Peers
-internal import Raft
+public import Raft
 internal import Replication
 
-/// Automatic splits (`SplitPolicy`). A group's leader suggests a split, since only it knows the midpoint. The system
+/// Automatic splits (`RangePlan`). A group's leader suggests a split, since only it knows when the group is ready. The system
 /// group's leader logs the split unless the group limit is reached, which only it can check reliably.
 extension Groups {
     func maySplitAutomatically(_ map: ClusterMap, _ context: borrowing NodeContext) -> Bool {
@@ -21,16 +21,22 @@ extension Groups {
             // Each new group needs a snapshot at once, and a node writes one at a time.
             splits.unsaved.isEmpty
         else { return }
-        let total = context.cluster.totalLoad
         // The widest first, so that the groups are of similar size when their number reaches its limit.
         let meters = meters.sorted {
             ($1.value.slots.count, $0.key) < ($0.value.slots.count, $1.key)
         }
         for (group, meter) in meters {
-            guard let decision = decideSplit(of: meter, total: total, in: map, context),
-                decision.outcome != .refused
-            else { continue }
+            let decision = decideSplit(of: group, meter, context)
+            self.meters[group]?.lastSplitSlot = decision?.slot
+            guard let decision, decision.outcome != .refused else { continue }
             let slot = decision.slot
+            // While data pours in, the groups' reports are of different moments, and borders seem to jump about.
+            let isBorder = context.cluster.ranges?.reason(forCutting: group.raw) != nil
+            if isBorder,
+                abs(Int(slot.raw) - Int(meter.lastSplitSlot?.raw ?? .max)) > HashSlot.perBlock
+            {
+                continue
+            }
             guard
                 map.refusal(ofSplitting: group.raw, at: slot) == nil, splits.requests[group] == nil,
                 !replicas[group].isClosedForSplit, isReadyToSplit(group, map, peers, context),
@@ -57,16 +63,10 @@ extension Groups {
     }
 
     private func decideSplit(
-        of meter: LoadMeter, total: GroupLoad?, in map: ClusterMap, _ context: borrowing NodeContext
-    )
-        -> SplitPolicy.Decision?
-    {
-        let policy = SplitPolicy(
-            bytes: context.configuration.splitSize,
-            shareBytes: context.configuration.splitShareSize,
-            rate: context.configuration.splitLoad, groupsMax: context.configuration.splitMaxGroups)
-        return policy.decide(
-            meter.slots, blocks: meter.blocks, total: total, in: map,
+        of group: GroupID, _ meter: LoadMeter, _ context: borrowing NodeContext
+    ) -> SplitPolicy.Decision? {
+        context.cluster.ranges?.split(
+            of: group.raw, meter.slots, blocks: meter.blocks,
             avoiding: meter.affinity.protected)
     }
 
@@ -78,14 +78,11 @@ extension Groups {
     }
 
     /// What operators should know about a group's keys that are used together.
-    public func notice(of meter: LoadMeter, _ context: borrowing NodeContext) -> LoadReport.Notice?
+    public func notice(of group: GroupID, _ meter: LoadMeter, _ context: borrowing NodeContext)
+        -> LoadReport.Notice?
     {
-        guard let map = context.map, !meter.affinity.protected.isEmpty else { return nil }
-        if context.configuration.autoSplit,
-            let decision = decideSplit(
-                of: meter, total: context.cluster.totalLoad, in: map, context),
-            decision.outcome == .refused
-        {
+        guard !meter.affinity.protected.isEmpty else { return nil }
+        if let decision = decideSplit(of: group, meter, context), decision.outcome == .refused {
             let boundary = Int(decision.slot.raw) / HashSlot.perBlock
             return LoadReport.Notice(.keptTogether, keys: meter.affinity.example(at: boundary))
         }

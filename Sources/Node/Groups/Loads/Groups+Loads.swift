@@ -48,17 +48,24 @@ extension Groups {
         } else {
             meter = LoadMeter(
                 replicas[group].state.context.keyspace, slots: slots, term: term,
-                rate: context.cluster.loads[group.raw]?.load.rate ?? 0,
+                last: context.cluster.loads[group.raw],
                 affinity: replicas[group].state.affinity, now: context.now.boot)
         }
-        let load = meter.read(replicas[group].state.context.keyspace, now: context.now.boot)
+        // Taking an empty window would wake an idle group.
+        let window =
+            replicas[group].hasAffinityWindow
+            ? replicas[group].takeAffinityWindow() : AffinityWindow()
+        meter.read(
+            replicas[group].state.context.keyspace, scripts: window.scripts, now: context.now.boot)
+        meter.affinity.add(window)
         defer { meters[group] = meter }
-        updateAffinity(of: group, &meter, context)
-        var report = LoadReport(group: group.raw, term: term, lastSlot: slots.last, load: load)
-        report.notice = notice(of: meter, context)
-        if let told = meter.told, !load.differs(from: told.load, slight: context.limits.slightLoad),
-            report.notice?.kind == told.notice?.kind
-        {
+        logAffinity(of: group, meter, context)
+        var report = LoadReport(
+            group: group.raw, term: term, lastSlot: slots.last, blocks: meter.blocks,
+            scripts: meter.scriptRate)
+        report.protected = meter.affinity.protected.intersection(slots.blocks.dropFirst())
+        report.notice = notice(of: group, meter, context)
+        if let told = meter.told, !report.differs(from: told, slight: context.limits.slightLoad) {
             return nil
         }
         if let notice = report.notice, notice.kind == .keptTogether,
@@ -71,13 +78,9 @@ extension Groups {
         return report
     }
 
-    private mutating func updateAffinity(
-        of group: GroupID, _ meter: inout LoadMeter, _ context: borrowing NodeContext
+    private mutating func logAffinity(
+        of group: GroupID, _ meter: LoadMeter, _ context: borrowing NodeContext
     ) {
-        // Both calls that change the replica would wake an idle group.
-        meter.affinity.add(
-            replicas[group].hasAffinityWindow
-                ? replicas[group].takeAffinityWindow() : AffinityWindow())
         guard context.configuration.autoSplit, context.capacity.onDisk == .ample,
             replicas[group].needsEntry(for: meter.affinity)
         else { return }

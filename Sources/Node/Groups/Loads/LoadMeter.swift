@@ -17,12 +17,12 @@ public struct LoadMeter {
     var affinity: KeyAffinity
     /// The reason for the suggested split has already been logged.
     var isSplitSuggested = false
+    /// Where the group was to be split a second ago.
+    var lastSplitSlot: HashSlot?
 
     private var counters: [UInt32]
     private var rates: [Double]
-    /// The decaying remainder of the rate that the previous leader reported. Without it, a node that was just handed a
-    /// hot group would look idle and be handed another.
-    private var inherited: Double
+    private var scripts: Double
     private var readAt: Instant
     private var usedAt: Instant
 
@@ -31,40 +31,44 @@ public struct LoadMeter {
     /// After this long without an access the rate drops to 0, so that reports stop.
     private static let idleTime = Interval.seconds(10)
 
+    /// Rates start from the `last` report, or a group would look idle after each move, split and merge.
     init(
-        _ keyspace: borrowing Keyspace, slots: SlotRange, term: Term, rate: Int,
+        _ keyspace: borrowing Keyspace, slots: SlotRange, term: Term, last: LoadReport?,
         affinity: KeyAffinity, now: Instant
     ) {
         self.affinity = affinity
         self.term = term
         self.slots = slots
         blocks = Array(repeating: GroupLoad(), count: slots.blocks.count)
-        rates = Array(repeating: 0, count: slots.blocks.count)
-        inherited = Double(rate)
+        rates = slots.blocks.map { Double(last?.block($0)?.rate ?? 0) }
+        scripts = Double(last?.load.scripts ?? 0)
         (readAt, usedAt) = (now, now)
         counters = []
         for block in slots.blocks { counters.append(keyspace.accesses(inBlock: block)) }
     }
 
-    /// Updates the rates with the accesses since the last call, and returns the metrics of the whole group.
-    mutating func read(_ keyspace: borrowing Keyspace, now: Instant) -> GroupLoad {
+    /// Scripts per second.
+    var scriptRate: Int { Int(scripts) }
+
+    /// Updates the metrics with the accesses, and the number of scripts, since the last call.
+    mutating func read(_ keyspace: borrowing Keyspace, scripts count: Int, now: Instant) {
         let seconds = Double(max(0, (now - readAt).milliseconds)) / 1000
         let window = max(seconds, Self.windowSeconds)
         let kept = now - usedAt > Self.idleTime ? 0 : 1 - seconds / window
         readAt = now
-        inherited *= kept
-        var bytes = 0
-        var rate = inherited
+        scripts = scripts * kept + Double(count) / window
+        if count > 0 { usedAt = now }
+        var sum = 0.0
         for (at, block) in slots.blocks.enumerated() {
             let counter = keyspace.accesses(inBlock: block)
             if counter != counters[at] { usedAt = now }
             rates[at] = rates[at] * kept + Double(counter &- counters[at]) / window
             counters[at] = counter
-            blocks[at] = GroupLoad(bytes: keyspace.bytes(inBlock: block), rate: Int(rates[at]))
-            bytes += blocks[at].bytes
-            rate += rates[at]
+            // Fractions carry over to the next block, so that a slow group does not look idle.
+            let rate = Int(sum + rates[at]) - Int(sum)
+            sum += rates[at]
+            blocks[at] = GroupLoad(bytes: keyspace.bytes(inBlock: block), rate: rate)
         }
-        invariant(bytes >= 0, "keys take less than no memory")
-        return GroupLoad(bytes: bytes, rate: Int(rate))
+        invariant(GroupLoad(sumOf: blocks).bytes >= 0, "keys take less than no memory")
     }
 }

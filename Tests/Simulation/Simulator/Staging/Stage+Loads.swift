@@ -23,9 +23,12 @@ extension Stage {
     }
 
     /// Reads each of the keys about so many times a second.
-    func read(_ keys: [String], times: Int, seconds: Int) throws(ScenarioError) {
+    func read(_ keys: [String], times: Int, seconds: Int, inScripts: Bool = false)
+        throws(ScenarioError)
+    {
+        let words = inScripts ? ["EVAL", "return redis.call('STRLEN', KEYS[1])", "1"] : ["STRLEN"]
         for _ in 0..<seconds {
-            send(1, keys.flatMap { Array(repeating: ClientCommand("STRLEN", $0), count: times) })
+            send(1, keys.flatMap { Array(repeating: ClientCommand(words + [$0]), count: times) })
             let error = try awaitReplies(1).first(where: \.isError)
             try expect(error == nil, "a read: \(error?.summary ?? "")")
             pass(.seconds(1))

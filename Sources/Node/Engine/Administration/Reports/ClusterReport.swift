@@ -47,6 +47,7 @@ enum ClusterReport {
             engine.groups.replicas, engine.peers, engine.context)
         let recipients =
             engine.membership.map.map { PlacementPlanner.recipients($0, conditions) } ?? []
+        let copysets = engine.membership.map.map { Copysets($0) }
         for member in engine.membership.map?.members ?? [] {
             let raft = NodeID(member.id)
             let led = engine.router.routes.ids.filter {
@@ -96,6 +97,7 @@ enum ClusterReport {
                         ("port", engine.context.clientPort(of: member, secure: secure)),
                         ("cluster-port", Int(member.peerPort)), ("groups", groups),
                         ("voting", voting), ("leading", led.count),
+                        ("copyset", copysets?.number(of: member.id) ?? 0),
                         ("cluster-groups", engine.router.routes.ids.count),
                     ]))
         }
@@ -157,12 +159,20 @@ enum ClusterReport {
                 from: placement.voters.filter { !placement.target.contains($0) },
                 to: placement.target.filter { !placement.voters.contains($0) }, "under-way")
         }
+        let ranges = RangePlan(map, conditions)
+        for group in map.groups {
+            guard let reason = ranges.reason(forCutting: group.id) else { continue }
+            add("split", group.id, from: [], to: [], reason.rawValue)
+        }
+        for (lower, _) in ranges.merges.prefix(most) where !map.isMerging(lower.id) {
+            add("merge", lower.id, from: [], to: [], "same-nodes")
+        }
         for step in PlacementPlanner.plan(map, conditions, atMost: most) {
             add(
                 "replica", step.decision.group, from: step.leaving, to: step.arriving,
                 step.decision.reason.rawValue)
         }
-        for step in LeaderPlan(map, conditions).transfers(atMost: most) {
+        for step in LeaderPlan(map, conditions).transfers.prefix(most) {
             add("leader", step.group, from: [step.source], to: [step.target], step.reason.rawValue)
         }
         for group in map.groups {

@@ -20,6 +20,7 @@ enum StatusReport {
         var lines = [ownLine(engine)]
         guard let map = engine.membership.map else { return lines }
         let reached = engine.context.reachedNodes()
+        let copysets = Copysets(map)
         for member in map.members {
             let flags = [
                 ("witness", member.isWitness), ("drained", member.isDrained),
@@ -35,6 +36,7 @@ enum StatusReport {
                     numbers: [
                         ("number", Int(member.id)),
                         ("port", engine.context.clientPort(of: member, secure: secure)),
+                        ("copyset", copysets.number(of: member.id)),
                         ("heard", reached.contains(NodeID(member.id)) ? 1 : 0),
                     ]))
         }
@@ -54,7 +56,7 @@ enum StatusReport {
         for group in engine.groups.replicas.ids.data where engine.groups.replicas[group].isLeader {
             guard
                 let notice = engine.groups.meters[group].flatMap({
-                    engine.groups.notice(of: $0, engine.context)
+                    engine.groups.notice(of: group, $0, engine.context)
                 })
             else {
                 continue
@@ -108,6 +110,10 @@ enum StatusReport {
                 ("replicas-wanted", engine.context.replicasWanted),
                 ("importer", hasImporter ? 1 : 0),
                 ("http-port", engine.context.configuration.httpPorts.first ?? 0),
+                (
+                    "nodes-until-copyset",
+                    engine.membership.map.map { Copysets($0).nodesUntilNext } ?? 0
+                ),
                 ("scarce-hosts", engine.membership.map?.scarceMachines ?? 0),
             ])
     }

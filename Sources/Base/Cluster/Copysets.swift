@@ -1,0 +1,122 @@
+/// Disjoint sets of nodes. All replicas of a group are in one set, so a node replicates with few peers, and in large
+/// batches, however many nodes there are (Cidon et al., "Copysets", 2013).
+///
+/// A *team* is the nodes that hold a group together. A set of `replication-factor` nodes is one team. Nodes that are
+/// too few for another set join one, which then has overlapping teams. Without hosts and zones they form a ring:
+///
+///     1 2 3 | 4 5 6 7 8        123 | 456 458 478 567 678
+///
+/// 1. Every team is as safe as the cluster's nodes allow (`TeamRules`).
+/// 2. A set keeps its nodes for as long as it can, and a spare node takes the place of one that goes.
+/// 3. Forming the sets again from their result changes nothing.
+public struct Copysets: Sendable {
+    /// Nodes that hold groups together.
+    struct Team: Equatable {
+        /// Ascending.
+        let nodes: [UInt16]
+        /// The team's busiest node is in so many teams. So the team gets that fraction of a whole set's data.
+        let divisor: Int
+    }
+
+    /// Each begins with one team, which its leftover nodes follow.
+    public let sets: [[UInt16]]
+    /// In the order of the sets.
+    let teams: [Team]
+    private let rules: TeamRules
+
+    /// The sets that the map's nodes should form now. `map.layout` follows with the next entry.
+    public init(_ map: ClusterMap) {
+        // A node that comes back with an empty directory has another id, and takes its own place.
+        let former = map.layout.copysets.map { set in
+            set.map { id in map.member(id).flatMap { map.member(named: $0.name)?.id } ?? id }
+        }
+        self.init(of: map.holders, former: former, replicationFactor: map.replicationFactor)
+    }
+
+    init(of holders: [ClusterMap.Member], former: [[UInt16]] = [], replicationFactor: Int) {
+        let rules = TeamRules(holders, replicationFactor: replicationFactor)
+        var unseen = Set(holders.map(\.id))
+        let nodes = (former.joined() + holders.map(\.id)).filter { unseen.remove($0) != nil }
+        var kept = Self.mend(former, with: nodes, rules)
+        var cores = Self.deal(nodes, beside: kept, rules)
+        // New nodes that share a host make another set only if they change places with old ones.
+        let possible = Self.deal(holders.map(\.id), beside: [], rules)
+        while cores.count < possible.count {
+            cores = kept.popLast() == nil ? possible : Self.deal(nodes, beside: kept, rules)
+        }
+        self.rules = rules
+        sets = Self.addingLeftovers(to: cores, from: nodes)
+        teams = sets.flatMap { Self.teams(of: $0, rules) }
+    }
+
+    /// The position of a node's set, from 1; 0 if the node is in no team.
+    public func number(of node: UInt16) -> Int {
+        guard teams.contains(where: { $0.nodes.contains(node) }) else { return 0 }
+        return sets.firstIndex { $0.contains(node) }.map { $0 + 1 } ?? 0
+    }
+
+    /// How many more nodes, on suitable hosts and in suitable zones, make another set.
+    public var nodesUntilNext: Int {
+        let size = rules.replicationFactor
+        guard rules.width == size else {
+            return max(size - rules.width, (sets.count + 1) * size - sets.joined().count)
+        }
+        return max(1, size - rules.usableTogether(sets.flatMap { $0.dropFirst(size) }))
+    }
+
+    /// The first teams of the former sets, as far as they are sound or spare nodes make them so.
+    private static func mend(_ former: [[UInt16]], with nodes: [UInt16], _ rules: TeamRules)
+        -> [[UInt16]]
+    {
+        var spare = Set(nodes)
+        let cores = former.map { $0.prefix(rules.width).filter { spare.remove($0) != nil } }
+        return cores.compactMap { core in
+            if rules.isSound(core) { return core }
+            let team = rules.pick(from: core + nodes.filter(spare.contains))
+            spare.formUnion(core)
+            guard rules.isSound(team) else { return nil }
+            spare.subtract(team)
+            return team
+        }
+    }
+
+    /// `kept`, and as many more disjoint teams as the other nodes make.
+    private static func deal(_ nodes: [UInt16], beside kept: [[UInt16]], _ rules: TeamRules)
+        -> [[UInt16]]
+    {
+        var cores = kept
+        var rest = Set(nodes).subtracting(kept.joined()).sorted()
+        while let team = rules.soundTeam(from: rest) {
+            cores.append(team)
+            rest.removeAll(where: team.contains)
+        }
+        return cores
+    }
+
+    /// The sets keep the order of `nodes`, and leftovers join the set before them, because slots follow that order.
+    private static func addingLeftovers(to cores: [[UInt16]], from nodes: [UInt16]) -> [[UInt16]] {
+        func position(_ set: [UInt16]) -> Int { nodes.firstIndex(where: set.contains) ?? 0 }
+        guard !cores.isEmpty else { return [] }
+        var sets = cores.sorted { position($0) < position($1) }
+        let taken = Set(cores.joined())
+        let leftovers = nodes.filter { !taken.contains($0) }
+        sets[sets.lastIndex { position($0) < position(leftovers) } ?? 0] += leftovers
+        return sets
+    }
+
+    /// Takes the least used nodes again and again, which goes around the ring as far as the rules allow.
+    private static func teams(of set: [UInt16], _ rules: TeamRules) -> [Team] {
+        var teams = [set.prefix(rules.width).sorted()]
+        var uses = Dictionary(uniqueKeysWithValues: teams[0].map { ($0, 1) })
+        for _ in set.dropFirst() where set.count > rules.width {
+            let team = rules.pick(from: set.sorted { uses[$0] ?? 0 < uses[$1] ?? 0 }).sorted()
+            for node in team { uses[node, default: 0] += 1 }
+            if rules.isSound(team), !teams.contains(team) { teams.append(team) }
+        }
+        let memberships = set.filter { !rules.isWitness($0) }.map { node in
+            teams.count { $0.contains(node) }
+        }
+        return teams.sorted { $0.lexicographicallyPrecedes($1) }
+            .map { Team(nodes: $0, divisor: memberships.max() ?? 1) }
+    }
+}
