@@ -99,6 +99,11 @@ extension NodeHost {
         swap(&engine.outbox.sessionsToFlush, &spare.sessions)
         for session in spare.sessions { clients.flush(session) }
         spare.sessions.removeAll(keepingCapacity: true)
+        if engine.outbox.changesSessions { changeSessions() }
+        clients.endTurn()
+    }
+
+    private func changeSessions() {
         swap(&engine.outbox.sessionsToPause, &spare.sessions)
         for session in spare.sessions { clients.setPaused(session, true) }
         spare.sessions.removeAll(keepingCapacity: true)
@@ -111,12 +116,19 @@ extension NodeHost {
         swap(&engine.outbox.sessionsToClose, &spare.sessions)
         for session in spare.sessions { clients.close(session) }
         spare.sessions.removeAll(keepingCapacity: true)
-        clients.endTurn()
     }
 
     /// Arrays that are swapped with the outbox's, so that a turn allocates none.
     struct SpareLists {
         var links: [LinkID] = []
         var sessions: [SessionID] = []
+    }
+}
+
+extension Outbox {
+    /// Whether a session must be paused, resumed or ended. Most turns only flush.
+    fileprivate var changesSessions: Bool {
+        !sessionsToPause.isEmpty || !sessionsToResume.isEmpty || !sessionsToDrop.isEmpty
+            || !sessionsToClose.isEmpty
     }
 }

@@ -44,8 +44,9 @@ public final class Monitor<State: ~Copyable>: @unchecked Sendable {
     public func update<R: ~Copyable>(_ body: (inout State) -> R) -> R {
         pthread_mutex_lock(lock)
         defer {
-            pthread_cond_broadcast(changed)
+            // In this order, or a woken thread would find the lock taken, and sleep again.
             pthread_mutex_unlock(lock)
+            pthread_cond_broadcast(changed)
         }
         return body(&state)
     }
