@@ -247,9 +247,11 @@ public struct CommandLog: ~Copyable {
 
     private func phases(of call: Call, end: Instant) -> Phases {
         var phases = Phases(replication: call.repliedAt - call.since, apply: end - call.repliedAt)
+        guard call.isLogged else { return phases }
         // The command is in the first write that began after it was queued, unless that is forgotten.
-        guard call.isLogged, let at = writes.firstIndex(where: { $0.start >= call.since }),
-            at > 0 || writes.count < Self.writesMax, writes[at].start <= call.repliedAt
+        let at = writes.lastIndex { $0.start < call.since }.map { $0 + 1 } ?? 0
+        guard at < writes.count, at > 0 || writes.count < Self.writesMax,
+            writes[at].start <= call.repliedAt
         else { return phases }
         let synced = min(writes[at].end, call.repliedAt)
         phases.queue = writes[at].start - call.since
