@@ -34,11 +34,17 @@ public struct SHA1: Hashable, Sendable {
 
     /// The digest as 40 lower-case hexadecimal digits.
     public var hex: InlineArray<40, UInt8> {
-        InlineArray { index in
-            let digit =
-                UInt8(truncatingIfNeeded: words[index / 8] >> (28 - 4 * UInt32(index % 8))) & 15
-            return digit < 10 ? digit + UInt8(ascii: "0") : digit - 10 + UInt8(ascii: "a")
+        var digits = InlineArray<40, UInt8>(repeating: 0)
+        for index in 0..<5 {
+            var word = words[index]
+            for place in 0..<8 {
+                let digit = UInt8(truncatingIfNeeded: word >> 28)
+                digits[8 * index + place] =
+                    digit &+ (digit < 10 ? UInt8(ascii: "0") : UInt8(ascii: "a") - 10)
+                word <<= 4
+            }
         }
+        return digits
     }
 
     public static func == (one: SHA1, other: SHA1) -> Bool {

@@ -63,6 +63,9 @@ public enum CommandTable {
         return all[place]
     }
 
+    /// The `id` of that command, without a copy of its row.
+    static func id(named name: Span<UInt8>) -> Int? { index.find(name, all) }
+
     /// The subcommand with this name, without `container|`.
     public static func lookup(_ name: Span<UInt8>, in container: CommandSpec) -> CommandSpec? {
         for place in container.subcommands

@@ -48,7 +48,8 @@ public struct ScriptEffects: ~Copyable {
         count = 0
         bytes.removeAll(keepingCapacityUpTo: 64 << 10)
         published.removeAll(keepingCapacityUpTo: 0)
-        calls = CallReport()
+        calls.removeAll()
+        place = 0
         digest = 0
         lines = []
     }

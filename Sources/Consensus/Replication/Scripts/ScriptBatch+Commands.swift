@@ -97,6 +97,8 @@ extension ScriptBatch {
         guard state.hasSlots(upTo: command.slotsEnd) else { return false }
         guard flags.contains(.large) else {
             var decoder = ArgumentDecoder()
+            swap(&decoder, &spareDecoder)
+            defer { swap(&decoder, &spareDecoder) }
             _ = try decoder.decode(command.arguments)
             task = makeTask(
                 decoder.request(over: command.arguments), command.kind, flags,
@@ -129,7 +131,7 @@ extension ScriptBatch {
             guard owns(request, isTransaction: kind.isTransaction, state) else { return nil }
             return ScriptTask(
                 request, isTransaction: kind.isTransaction, flags: flags, database: database,
-                random: random)
+                random: random, reusing: &spareBuffers)
         }
         let command = OnceCall.command(of: request)
         guard
@@ -143,7 +145,7 @@ extension ScriptBatch {
         onceSessions.append(session)
         var task = ScriptTask(
             command, isTransaction: kind.isTransaction, flags: flags, database: database,
-            random: random)
+            random: random, reusing: &spareBuffers)
         task.once = once
         return task
     }
@@ -173,7 +175,11 @@ extension ScriptBatch {
         _ task: borrowing ScriptTask, _ command: borrowing LoggedCommand, _ number: UInt64,
         _ header: RunHeader, leader: Origin, _ longRecords: inout UInt64
     ) {
-        var record = ByteBuffer()
+        var record = spareRecord.take()
+        defer {
+            record.removeAll(keepingCapacityUpTo: ReplicationLimits.idleBufferBytes)
+            swap(&record, &spareRecord)
+        }
         ScriptRun.encode(
             task.effects, reply: task.reply.bytes.readable, large: task.large, once: task.once,
             into: &record)

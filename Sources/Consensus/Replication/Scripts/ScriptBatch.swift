@@ -1,5 +1,6 @@
 internal import Bytes
 internal import Commands
+internal import RESP
 
 /// Commands, some of which run scripts or have undecided conditions of WATCH, that a leader executes
 /// speculatively before it logs them.
@@ -33,6 +34,10 @@ struct ScriptBatch: ~Copyable {
     var entries: BatchEntries
     /// The script in progress.
     var task: ScriptTask?
+    // Reused from one script to the next.
+    var spareBuffers = ScriptTask.Buffers()
+    var spareDecoder = ArgumentDecoder()
+    var spareRecord = ByteBuffer()
     /// The client sessions of SKEIN.ONCE that have sent one of the scripts.
     var onceSessions: [OnceSession] = []
     /// What the speculative execution changes besides the keys, as it was before.

@@ -66,6 +66,8 @@ extension ScriptRunner {
         defer { state.context.allocation.enforcement = .both }
         state.context.prepare(task.flags, database: task.database)
         var decoder = ArgumentDecoder()
+        swap(&decoder, &spareDecoder)
+        defer { swap(&decoder, &spareDecoder) }
         guard (try? decoder.decode(arguments.readable)) != nil else {
             invariantFailed("a script's command cannot be read")
         }

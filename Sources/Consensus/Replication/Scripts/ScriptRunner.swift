@@ -34,6 +34,8 @@ public struct ScriptRunner: ~Copyable {
     /// An image was abandoned while a script ran. The speculative execution needs it, so it ends with the batch.
     var abandonsImage = false
     var machine: ScriptMachine
+    /// Reused for the command of each task.
+    var spareDecoder = ArgumentDecoder()
 
     /// The batch in progress, while one of its scripts spans several turns.
     private var batch: ScriptBatch? { didSet { isRunning = batch != nil } }
@@ -196,6 +198,7 @@ public struct ScriptRunner: ~Copyable {
                 if !waiters.isEmpty { waiters.noteFilling(by: task.effects, entry, state) }
                 batch.log(task, command, number, header, leader: entry.leader, &longRecords)
             }
+            task.recycle(into: &batch.spareBuffers)
             // What a script did that has failed as a whole is still in the speculative execution.
             continues = outcome == .finished
         }

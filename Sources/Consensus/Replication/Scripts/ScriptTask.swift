@@ -24,12 +24,19 @@ struct PendingLibraries {
 
 /// A command that runs scripts on the leader: EVAL and its like, or a transaction that holds one.
 struct ScriptTask: ~Copyable {
+    /// Empty buffers that each task of a batch leaves to the next, so that a short script allocates none.
+    struct Buffers: ~Copyable {
+        fileprivate var arguments = ByteBuffer()
+        fileprivate var reply = ByteBuffer()
+        fileprivate var effects = ScriptEffects()
+    }
+
     let isTransaction: Bool
     let flags: LoggedCommand.Flags
     /// Where SELECT has led a transaction.
     var database: Int
     /// The command in binary form.
-    var arguments: ByteBuffer
+    var arguments = ByteBuffer()
     /// For a transaction, the positions of the first and the next queued command.
     var (first, next) = (0, 0)
     /// What the registry gets if the current run of the interpreter succeeds.
@@ -52,17 +59,30 @@ struct ScriptTask: ~Copyable {
 
     init(
         _ request: Request, isTransaction: Bool, flags: LoggedCommand.Flags, database: Int,
-        random: SeededGenerator
+        random: SeededGenerator, reusing buffers: inout Buffers
     ) {
         self.isTransaction = isTransaction
         self.flags = flags
         self.database = database
         seeds = random
-        var arguments = ByteBuffer()
-        encodeArguments(of: request, into: &arguments)
-        self.arguments = arguments
         reply = ReplyWriter(version: flags.contains(.resp3) ? .three : .two)
+        swapBuffers(with: &buffers)
         reply.limitReply(to: ScriptMachine.replyBytesMax)
+        encodeArguments(of: request, into: &arguments)
+    }
+
+    /// Gives up the buffers of a task that is logged.
+    mutating func recycle(into buffers: inout Buffers) {
+        arguments.removeAll(keepingCapacityUpTo: ReplicationLimits.idleBufferBytes)
+        reply.bytes.removeAll(keepingCapacityUpTo: ReplicationLimits.idleBufferBytes)
+        effects.removeAll()
+        swapBuffers(with: &buffers)
+    }
+
+    private mutating func swapBuffers(with buffers: inout Buffers) {
+        swap(&arguments, &buffers.arguments)
+        swap(&reply.bytes, &buffers.reply)
+        swap(&effects, &buffers.effects)
     }
 
     /// The words of the command in progress: in a transaction, those of the queued one.

@@ -29,6 +29,12 @@ public struct CallReport: Sendable {
 
     public var isEmpty: Bool { counts.isEmpty }
 
+    /// Keeps the memory of the counts, which the command table bounds.
+    public mutating func removeAll() {
+        if !counts.isEmpty { counts.removeAll(keepingCapacity: true) }
+        lines = []
+    }
+
     public mutating func count(_ spec: CommandSpec, hasFailed: Bool) {
         let at = position(of: spec)
         counts[at].calls += 1
@@ -97,21 +103,22 @@ public struct CallReport: Sendable {
         from reader: inout ByteReader, _ body: (Count) -> Void
     ) throws(DecodeError) {
         for _ in 0..<(try reader.readCount()) {
-            let spec = command(named: try reader.readLengthPrefixed())
-            var count = Count(command: spec?.id ?? 0)
+            let id = command(named: try reader.readLengthPrefixed())
+            var count = Count(command: id ?? 0)
             count.calls = Int(clamping: try reader.readVarint())
             count.failed = Int(clamping: try reader.readVarint())
             count.rejected = Int(clamping: try reader.readVarint())
-            if spec != nil { body(count) }
+            if id != nil { body(count) }
         }
     }
 
     /// - Parameter name: `get` or `object|encoding`.
-    private static func command(named name: Span<UInt8>) -> CommandSpec? {
+    private static func command(named name: Span<UInt8>) -> Int? {
+        if let id = CommandTable.id(named: name) { return id }
         guard let bar = name.indices.first(where: { name[$0] == UInt8(ascii: "|") }) else {
-            return CommandTable.lookup(name)
+            return nil
         }
         guard let container = CommandTable.lookup(name.extracting(first: bar)) else { return nil }
-        return CommandTable.lookup(name.extracting(droppingFirst: bar + 1), in: container)
+        return CommandTable.lookup(name.extracting(droppingFirst: bar + 1), in: container)?.id
     }
 }
