@@ -34,10 +34,9 @@ public struct LeaderPlan {
         let used = Set(map.groups.map(\.placement.target))
         var chosen: [[UInt16]: UInt16] = [:]
         for set in copysets.sets {
-            let ring = copysets.teams.map(\.nodes).filter {
-                set.contains($0[0]) && used.contains($0)
-            }
-            if ring.count > 1 { chosen.merge(leaders(ofRing: ring)) { first, _ in first } }
+            let ring = copysets.teams.map(\.nodes).filter { set.contains($0[0]) }
+            guard ring.count(where: used.contains) > 1 else { continue }
+            chosen.merge(leaders(ofRing: ring)) { first, _ in first }
         }
         for (team, groups) in groups.sorted(by: { $0.value[0].id < $1.value[0].id }) {
             guard let target = chosen[team] ?? mainLeader(of: groups) else { continue }
@@ -66,22 +65,18 @@ public struct LeaderPlan {
         return ranked.min(by: <)?.1
     }
 
-    /// No node is in all teams of a ring, so two share them. The choice ignores the present leaders, so that it does
-    /// not change while it is carried out.
+    /// As few nodes as possible lead a ring, but rather not one that holds more than the others. The choice ignores the
+    /// present leaders, so that it does not change while it is carried out.
     private func leaders(ofRing teams: [[UInt16]]) -> [[UInt16]: UInt16] {
         var leaders: [[UInt16]: UInt16] = [:]
-        func open(for node: UInt16) -> ArraySlice<[UInt16]> {
+        func open(for node: UInt16) -> [[UInt16]] {
             teams.filter { leaders[$0] == nil && eligible($0).contains(node) }
-                .prefix((teams.count + 1) / 2)
         }
         while true {
             let ranked = Set(teams.joined()).filter { !open(for: $0).isEmpty }.map { node in
-                (
-                    leaders.values.count { $0 == node }, -open(for: node).count,
-                    teams.count { $0.contains(node) }, node
-                )
+                (teams.count { $0.contains(node) }, -open(for: node).count, node)
             }
-            guard let (_, _, _, node) = ranked.min(by: <) else { return leaders }
+            guard let (_, _, node) = ranked.min(by: <) else { return leaders }
             for team in open(for: node) { leaders[team] = node }
         }
     }

@@ -126,7 +126,9 @@ public struct PlacementPlanner {
         // has enough of them does not lack what bytes or load may bring.
         let steps = plan(map, conditions, atMost: 4 * arrivalsMax)
             .filter { ![.bytes, .load].contains($0.decision.reason) }
-        return Set(steps.flatMap(\.arriving)).subtracting(steps.flatMap(\.leaving))
+        return Set(steps.flatMap(\.arriving)).filter { node in
+            steps.count { $0.arriving.contains(node) } > steps.count { $0.leaving.contains(node) }
+        }
     }
 
     /// Whether a group lacks redundancy that a node could restore, as soon as the moves in progress let it.

@@ -166,7 +166,9 @@ import Testing
             try cluster.join()
             for node in cluster.map.holders { cluster.settings.memoryLimits[node.id] = limit }
             try cluster.settle()
-            expectFresh(cluster)
+            // Two ranges cannot change places if neither node has space for both.
+            if percent < 90 { expectFresh(cluster) }
+            #expect(100 * cluster.bytes.max()! <= 125 * cluster.bytes.min()!)
         }
     }
 

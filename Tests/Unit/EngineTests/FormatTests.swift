@@ -277,9 +277,10 @@ import Testing
         let bytes = golden(
             Self.written { map.encode(into: &$0) },
             """
-            06010000000000000002000000000000000300000000000000040000000000000006000000010100
+            07010000000000000002000000000000000300000000000000040000000000000006000000010100
             026e310831302e302e302e316842581b050000000000000001010000000000ff3f
-            000000000000000001000101000000000000000000000300000001010000ff3f00000000000000
+            000000000000000001000101000000000000000000000300000001010000ff3f00000000
+            01000000000001010100000000
             """)
         let decoded = try ClusterMap(decoding: bytes.span)
         #expect(decoded == map)
@@ -295,6 +296,9 @@ import Testing
             (.remove(2), "01030200"),
             (.raise(version: 2), "010402000000"),
             (.split(group: 1, at: HashSlot(8192)), "010a010000000020"),
+            (.split(group: 1, at: HashSlot(8192), isAutomatic: true), "010d010000000020"),
+            (.arrange(copysets: [[2, 1]]), "010e010202000100"),
+            (.resumeMerging, "010f"),
         ] as [(NodeChange, String)])
     func `changes of the nodes`(change: NodeChange, digits: String) throws {
         let bytes = golden(Self.written { change.encode(into: &$0) }, digits)
