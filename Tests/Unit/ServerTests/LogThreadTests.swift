@@ -51,6 +51,25 @@ import Testing
         }
     }
 
+    @Test func `filling the first segment neither overwrites batches nor grows it`() throws {
+        let base = TemporaryDirectory()
+        let bytes = 900 << 10
+        let directory = try DataDirectory(path: base.path)
+        var log = try directory.recoverLog(parameters(1, segmentBytes: bytes))
+        var writer = log.takeWriter()
+        let thread = try LogThread(directory, options(segmentBytes: bytes)) { _ in }
+        // The large batch passes the filled part, and fills nothing itself.
+        submit(20, to: thread, &writer, payloadBytes: 5000, from: 1)
+        submit(1, to: thread, &writer, payloadBytes: 300_000, from: 21)
+        submit(80, to: thread, &writer, payloadBytes: 5000, from: 22)
+        thread.stop()
+        #expect(thread.statistics().segmentsOpened == 1)
+        #expect(contents(ofFile: base.path + "/" + segmentFileName(1))?.count == bytes)
+        let recovered = try directory.recoverLog(parameters(2, segmentBytes: bytes))
+        let groups = recovered.groups
+        #expect(groups.first?.lastIndex == 101)
+    }
+
     @Test func `finished segments are truncated to what they use`() throws {
         let base = TemporaryDirectory()
         for run in 0..<3 {

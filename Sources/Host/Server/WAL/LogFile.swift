@@ -106,6 +106,19 @@ final class LogFile: Sendable {
         }
     }
 
+    /// Overwrites a range of the file with zeros.
+    ///
+    /// In small writes: Linux sizes the folios of the page cache by the write that creates them, and each later write and
+    /// sync visits all blocks of its folio.
+    func writeZeros(_ range: Range<Int>) throws(FileError) {
+        var zeros = ByteBuffer()
+        zeros.append(repeating: 0, count: 64 << 10)
+        for offset in stride(from: range.lowerBound, to: range.upperBound, by: zeros.count) {
+            zeros.truncate(to: min(zeros.count, range.upperBound - offset))
+            try write(zeros, at: offset)
+        }
+    }
+
     /// Makes all earlier writes durable. Do not retry after an error: the kernel may have dropped
     /// the pages, and a second sync would succeed without writing them (Rebello et al., ATC 2020).
     func sync() throws(FileError) {

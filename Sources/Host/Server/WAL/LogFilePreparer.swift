@@ -274,16 +274,11 @@ extension LogFile {
         throws(FileError)
     {
         guard isNew else { return }
-        let zeros = ByteBuffer([UInt8](repeating: 0, count: 1 << 20))
         var offset = 0
         while offset < capacity, !isStopping() {
-            if offset + zeros.count > capacity {
-                try write(
-                    ByteBuffer([UInt8](repeating: 0, count: capacity - offset)), at: offset)
-            } else {
-                try write(zeros, at: offset)
-            }
-            offset += zeros.count
+            let end = min(capacity, offset + (1 << 20))
+            try writeZeros(offset..<end)
+            offset = end
             // In pieces, so that the log's own syncs do not wait for the whole file.
             try sync()
         }

@@ -14,6 +14,8 @@ struct LogWorker: ~Copyable {
     private let report: @Sendable (LogThread.Event) -> Void
 
     private var file: LogFile?
+    /// The part of `file` that is allocated but was never written, if this thread had to create the file.
+    private var unfilled = 0..<0
     private var markFile: LogMarkFile?
     /// Used only in the relaxed modes.
     private var writtenFile: LogMarkFile?
@@ -33,6 +35,8 @@ struct LogWorker: ~Copyable {
     private var nextSync: UInt64 = 0
 
     private static let second: UInt64 = 1_000_000_000
+    /// `fillAhead` writes up to the next multiple of this.
+    private static let fillBytes = 256 << 10
 
     /// The process is stopping while the disk is full: the queue cannot be written.
     private struct GivenUp: Error {}
@@ -138,11 +142,23 @@ struct LogWorker: ~Copyable {
             }
         }
         spaceIsBack()
+        if options.mode == .always { fillAhead(of: batch, in: file) }
         // The first batch of a run: everything before it is synced.
         if written == 0 { synced = batch.number - 1 }
         written = batch.number
         writtenMark = batch.mark
         if let copy = batch.stateCopy { stateCopies.append(copy) }
+    }
+
+    /// Writes zeros behind a small batch in a file that was not prepared, such as a node's first. The next syncs then need
+    /// not update the file's extents: see `LogFilePreparer`.
+    private mutating func fillAhead(of batch: borrowing WALBatch, in file: LogFile) {
+        let start = batch.position.offset + batch.bytes.count
+        guard unfilled.contains(start), batch.bytes.count < Self.fillBytes / 8 else { return }
+        let end = min(unfilled.upperBound, (start / Self.fillBytes + 1) * Self.fillBytes)
+        // Best effort: the range reads as zeros either way.
+        try? file.writeZeros(start..<end)
+        unfilled = end..<unfilled.upperBound
     }
 
     private mutating func sync() throws {
@@ -189,11 +205,13 @@ struct LogWorker: ~Copyable {
     /// Opens the next segment, after syncing the previous one.
     private mutating func open(_ opening: WALBatch.Opening, for batch: borrowing WALBatch) throws {
         if file != nil { try sync() }
+        unfilled = 0..<0
         // Check the capacity, too: a batch may need a larger segment than the prepared one.
         var next = try preparer.take(opening.segment)
         while next == nil || opening.capacity > options.segmentBytes {
             do throws(FileError) {
                 next = try preparer.make(opening.segment, capacity: opening.capacity)
+                if next?.isNew == true { unfilled = 0..<opening.capacity }
                 break
             } catch {
                 guard error.isOutOfSpace else { throw error }
