@@ -105,18 +105,6 @@ extension ClusterMap {
         }
     }
 
-    /// The groups of a cluster that one node begins anew with all of their data.
-    public func groupsAlone(on node: UInt16) -> [Group] {
-        groups.map {
-            var group = $0
-            group.placement = Placement(founders: [node])
-            group.partner = nil
-            group.merge?.savedOn = []
-            for at in 0..<2 { group.merge?.parents[at].placement = Placement(founders: [node]) }
-            return group
-        }
-    }
-
     static func areVoters(_ nodes: [UInt16], atMost most: Int = Placement.votersMax) -> Bool {
         !nodes.isEmpty && nodes.count <= most
             && zip(nodes, nodes.dropFirst()).allSatisfy(<)

@@ -13,6 +13,8 @@ public struct BackupMap: Sendable {
     public var clusterVersion: UInt32 { map.clusterVersion }
     /// The groups that hold keys, ascending.
     public var groups: [UInt32] { map.groups.map(\.id).sorted() }
+    /// Whether a split or a merge has made a group that may not have its keys yet.
+    public var hasNewGroups: Bool { map.groups.contains { $0.parent != nil } }
 
     /// The slots of a group as text, such as `0-16383`; nil for the system group, which has none.
     public func slots(of group: UInt32) -> String? {

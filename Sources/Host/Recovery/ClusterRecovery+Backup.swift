@@ -80,7 +80,8 @@ extension ClusterRecovery.Plan {
             )
         }
         let founding = try ClusterRecovery.Founding(
-            after: old, by: node, boots: 0, epoch: 1, seed: seed)
+            after: old, InterruptedMerges(endingAllOf: old), by: node, boots: 0, epoch: 1,
+            seed: seed)
         map = founding.map
         records = founding.records
         let groupIDs = [GroupID.system] + old.groups.map { GroupID($0.id) }

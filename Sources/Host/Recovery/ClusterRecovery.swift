@@ -3,7 +3,7 @@ internal import Cluster
 internal import NodeCore
 internal import PeerProtocol
 internal import Raft
-public import Snapshot
+internal import Snapshot
 public import WAL
 
 /// Why a directory cannot be turned into a single-node cluster.
@@ -44,6 +44,7 @@ public enum ClusterRecoveryError: Error, Equatable, CustomStringConvertible, Sen
 /// - System group: an entry with the new map, which replaces genesis.
 /// - Groups whose members had changed: an entry that makes the new node the only member.
 /// - Data groups: a `restored` entry, at which etcd tenants raise their revisions.
+/// - Groups that were merging: see `InterruptedMerges`.
 public struct ClusterRecovery: ~Copyable {
     /// A report for the operator, line by line: what is kept and what may be lost.
     public var account: [String] { plan.account }
@@ -59,38 +60,22 @@ public struct ClusterRecovery: ~Copyable {
     /// Inspects the directory of a stopped node, and changes nothing.
     ///
     /// - Parameters:
-    ///   - snapshots: the snapshots that were read and found intact.
+    ///   - directory: the same directory, read once more.
     ///   - nodeName: the name of the new cluster's member; nil keeps the old name.
     ///   - random: the seed of the new ids.
     public init(
-        _ recovered: inout RecoveredLog, snapshots: [SnapshotSummary], nodeName: String?,
+        _ recovered: inout RecoveredLog, of directory: RemainingDirectory, nodeName: String?,
         random seed: UInt64
-    ) throws(ClusterRecoveryError) {
-        self.init(try Plan(recovered, snapshots, nodeName, seed), in: &recovered)
+    ) throws {
+        var plan = try Plan(recovered, directory, try directory.interruptedMerges(), nodeName, seed)
+        try plan.findSplitChildren(in: directory)
+        try plan.requireMergedGroups()
+        self.init(plan, in: &recovered)
     }
 
     init(_ plan: Plan, in log: inout RecoveredLog) {
         self.plan = plan
         wal = log.takeWriter()
-    }
-
-    /// Adds the groups that an entry of the log splits off, but that the node had not created yet. Their parent's `restored` entry
-    /// comes too late for them.
-    ///
-    /// - Parameter read: reads the same directory again; called only if there may be such a group.
-    public mutating func findSplitChildren(_ read: () throws -> RemainingDirectory) throws {
-        guard plan.groups.contains(where: { $0.end == 0 }) else { return }
-        let directory = try read()
-        for replica in plan.groups.dropFirst().compactMap({ directory.replica(of: $0.id) }) {
-            for (child, _, birth) in try directory.splits(of: replica) {
-                guard let at = plan.groups.firstIndex(where: { $0.id == child && $0.end == 0 })
-                else { continue }
-                // The split gives it a state, as a snapshot would.
-                plan.groups[at] = RecoveryGroup(
-                    child, nil,
-                    newest: SnapshotID(group: child, index: birth.index, term: birth.term))
-            }
-        }
     }
 
     /// The batch with all changes. The caller writes it to the position that it names, and syncs
@@ -138,6 +123,8 @@ extension ClusterRecovery {
         if group.end > group.logEnd {
             // The log ends before the snapshot: restart the log after the snapshot.
             wal.start(group: group.id, after: group.end, term: group.endTerm, keepingRest: false)
+        } else if group.end < group.logEnd {
+            wal.truncate(group: group.id, from: group.end + 1)
         }
         wal.entries(group: group.id, records: records.readable, first: group.end + 1, last: index)
     }
@@ -159,7 +146,8 @@ extension ClusterRecovery {
 
         /// - Parameter boots: the highest start number of the old directories.
         init(
-            after old: ClusterMap, by node: FirstNode, boots: UInt64, epoch: UInt64 = 0,
+            after old: ClusterMap, _ merges: InterruptedMerges, by node: FirstNode, boots: UInt64,
+            epoch: UInt64 = 0,
             seed: UInt64
         ) throws(ClusterRecoveryError) {
             var random = SeededGenerator(seed: seed)
@@ -177,7 +165,8 @@ extension ClusterRecovery {
                         ClusterMap.Member(
                             id: id, name: node.name, host: node.host, peerPort: node.peerPort,
                             clientPort: node.clientPort, storeID: storeID.raw)
-                    ], groups: old.groupsAlone(on: id), epoch: epoch,
+                    ], groups: merges.groups.map { $0.alone(on: id) }, lastGroup: merges.lastGroup,
+                    epoch: epoch,
                     replicationFactor: old.replicationFactor, settings: old.settings)
             } catch { throw .unusable("\(node.name) cannot be the name of a node: \(error)") }
             var encoded = ByteBuffer()
@@ -203,7 +192,8 @@ extension ClusterRecovery.Plan {
 
     /// For a directory that holds all groups.
     fileprivate init(
-        _ log: borrowing RecoveredLog, _ snapshots: [SnapshotSummary], _ nodeName: String?,
+        _ log: borrowing RecoveredLog, _ directory: RemainingDirectory, _ merges: InterruptedMerges,
+        _ nodeName: String?,
         _ seed: UInt64
     ) throws(ClusterRecoveryError) {
         let owner = try DirectoryOwner(log.nodeRecords)
@@ -228,18 +218,20 @@ extension ClusterRecovery.Plan {
         }
         let node = FirstNode(member, name: nodeName)
         let founding = try ClusterRecovery.Founding(
-            after: old, by: node, boots: history.boots, seed: seed)
-        let groupIDs = [GroupID.system] + old.groups.map { GroupID($0.id) }
-        let usable = snapshots.filter(owner.isOwn).map(\.id)
+            after: old, merges, by: node, boots: history.boots, seed: seed)
+        let groupIDs = [GroupID.system] + merges.allGroups.map { GroupID($0.id) }
+        let snapshots = directory.snapshots
+        let usable = snapshots.map(\.id)
         var groups: [RecoveryGroup] = []
         for id in groupIDs {
-            let group = RecoveryGroup(
+            var group = RecoveryGroup(
                 id, recovered.first { $0.group == id },
                 newest: usable.filter { $0.group == id }.max())
-            let isMadeAgain = old.isSplitOffAgain(id, after: group.firstIndex - 1) { parent in
+            let isMadeAgain = old.isMadeAgain(id, after: group.firstIndex - 1) { parent in
                 groups.first { $0.id == parent }.map { ($0.snapshotIndex, $0.logEnd) }
             }
             if let problem = group.problem, !isMadeAgain { throw .unusable(problem) }
+            if let cut = merges.cuts[id] { (group.end, group.endTerm) = (cut.index, cut.term) }
             groups.append(group)
         }
         self.groups = groups
@@ -254,6 +246,45 @@ extension ClusterRecovery.Plan {
         }
         account = ClusterRecovery.account(
             of: member.name, becoming: node.name, history, old, groups, tail: log.tornTail,
-            wasCut: log.wasCut)
+            wasCut: log.wasCut, losses: merges.losses)
+    }
+
+    /// Adds the groups that an entry of the log splits off, but that the node had not created yet. Their parent's `restored` entry
+    /// comes too late for them.
+    fileprivate mutating func findSplitChildren(in directory: RemainingDirectory) throws {
+        guard groups.contains(where: { $0.end == 0 }) else { return }
+        for replica in groups.dropFirst().compactMap({ directory.replica(of: $0.id) }) {
+            for (child, _, birth) in try directory.splits(of: replica) {
+                guard let at = groups.firstIndex(where: { $0.id == child && $0.end == 0 })
+                else { continue }
+                // The split gives it a state, as a snapshot would.
+                groups[at] = RecoveryGroup(
+                    child, nil,
+                    newest: SnapshotID(group: child, index: birth.index, term: birth.term))
+            }
+        }
+    }
+
+    /// Throws if the node has heard of a merged group, but has not got it. That would pass for an empty one.
+    fileprivate func requireMergedGroups() throws(ClusterRecoveryError) {
+        let hasMerged = map.groups.count < map.lastGroup
+        for group in groups.dropFirst() where hasMerged && group.end == 0 {
+            guard map.group(group.id.raw)?.parent == nil else { continue }
+            throw .unusable(
+                "this node has missed a merge, and does not hold \(group.id) yet. Try another member's directory"
+            )
+        }
+    }
+}
+
+extension ClusterMap.Group {
+    /// The group in a cluster that one node begins anew with all of its data.
+    fileprivate func alone(on node: UInt16) -> Self {
+        var group = self
+        group.placement = Placement(founders: [node])
+        group.partner = nil
+        group.merge?.savedOn = []
+        group.merge?.parents = merge?.parents.map { $0.alone(on: node) } ?? []
+        return group
     }
 }

@@ -95,6 +95,13 @@ public struct CommandSkip {
                 "this node has executed the command, and has no state from before it. Check the numbers. \(Self.lastResort)"
             )
         }
+        if let child = try replay.flatMap(directory.retirement)?.child,
+            snapshots.contains(where: { $0.group == child })
+        {
+            throw ClusterRecoveryError.unusable(
+                "this node has executed the command, and has merged its group into \(child) since. Check the numbers. \(Self.lastResort)"
+            )
+        }
         for split in try replay.map(directory.splits) ?? []
         where snapshots.contains(where: { $0.group == split.group }) {
             throw ClusterRecoveryError.unusable(

@@ -10,11 +10,8 @@ public import WAL
 /// With more nodes than `replication-factor`, no node holds all groups. So each group is taken from the directory with its
 /// newest log: the snapshot as it is, the entries after it, and those that a witness has beyond them. `ClusterRecovery` then
 /// ends these logs as it ends those of one directory.
-///
-/// Groups from different nodes must agree about their splits. After the chosen entries, each group must have the slots that
-/// the newest map gives it. Otherwise a key would have two homes or none, and the merge is refused.
 public struct DirectoryMerge {
-    private typealias Replica = RemainingDirectory.Replica
+    private typealias Choice = ReplicaSelection.Choice
 
     /// A report for the operator, line by line: what is kept and what may be lost.
     public var account: [String] { plan.account }
@@ -24,31 +21,6 @@ public struct DirectoryMerge {
     private let plan: ClusterRecovery.Plan
     private let directories: [RemainingDirectory]
     private let choices: [Choice]
-
-    /// What is taken from one directory.
-    private struct Part {
-        /// A position in `directories`.
-        let source: Int
-        let replica: Replica
-    }
-
-    /// Where a group comes from.
-    private struct Choice {
-        let base: Part
-        /// Later entries from a directory that has no state of the group.
-        let rest: Part?
-
-        var parts: [Part] { [base, rest].compactMap { $0 } }
-        var group: GroupID { base.replica.group }
-        var end: RemainingDirectory.EntryPlace { (rest ?? base).replica.end }
-
-        /// All parts as the one replica that they become.
-        var replica: Replica {
-            Replica(
-                group: group, snapshot: base.replica.snapshot, start: base.replica.start, end: end,
-                term: max(base.replica.term, rest?.replica.term ?? 0))
-        }
-    }
 
     /// Chooses a directory for each group, and changes nothing. Reads all that it has chosen.
     ///
@@ -66,7 +38,8 @@ public struct DirectoryMerge {
                 "\(first.member.name) and \(other.member.name) belong to different clusters")
         }
         let map = directories.reduce(first.map) { $1.map.isNewer(than: $0) ? $1.map : $0 }
-        let choices = try Self.choose(from: directories, by: map)
+        let (whole, merges) = try ReplicaSelection(from: directories, by: map).result()
+        let choices = whole.map { $0.cut(after: merges.cuts[$0.group]) }
         let node = FirstNode(first.member, name: nodeName)
         var lineage = [Lineage(high: map.clusterID.high, low: map.clusterID.low)]
         for cluster in directories.flatMap(\.history.lineage).reversed()
@@ -74,7 +47,8 @@ public struct DirectoryMerge {
             lineage.insert(cluster, at: 0)
         }
         let founding = try ClusterRecovery.Founding(
-            after: map, by: node, boots: directories.map(\.history.boots).max() ?? 0, seed: seed)
+            after: map, merges, by: node, boots: directories.map(\.history.boots).max() ?? 0,
+            seed: seed)
         self.directories = directories
         self.choices = choices
         let groups = choices.map { RecoveryGroup(copying: $0.replica) }
@@ -83,7 +57,8 @@ public struct DirectoryMerge {
         plan = ClusterRecovery.Plan(
             changed: choices.map(\.group), groups: groups, map: founding.map,
             records: founding.records + [.lineage(lineage), skipList],
-            account: Self.account(of: choices, directories, map, name: node.name))
+            account: Self.account(
+                of: whole, directories, map, name: node.name, losses: merges.losses))
     }
 
     /// The snapshots that the new directory needs, each with the position of the directory that has it.
@@ -125,86 +100,11 @@ public struct DirectoryMerge {
         try append(recovery.batch(unixMilliseconds: unixMilliseconds))
     }
 
-    // MARK: Choosing
-
-    /// The newest log of a group that has a state to begin with; nil if there is none.
-    ///
-    /// - Parameter birth: the group as an older one's entry splits it off. That state needs no snapshot.
-    private static func newest(_ group: GroupID, in directories: [RemainingDirectory], birth: Part?)
-        -> Choice?
-    {
-        func newest(_ replica: (RemainingDirectory) -> Replica?) -> Part? {
-            directories.indices
-                .compactMap { source in
-                    replica(directories[source]).map { Part(source: source, replica: $0) }
-                }
-                .max { $0.replica.end < $1.replica.end }
-        }
-        let whole = newest {
-            guard let replica = $0.replica(of: group) else { return nil }
-            let hasState =
-                replica.snapshot != nil || replica.start.index == 0
-                || replica.start == birth?.replica.start
-            return hasState ? replica : nil
-        }
-        guard let base = whole ?? birth else { return nil }
-        return Choice(base: base, rest: newest { $0.entries(of: group, after: base.replica.end) })
-    }
-
-    private static func choose(from directories: [RemainingDirectory], by map: ClusterMap) throws
-        -> [Choice]
-    {
-        var choices = [newest(.system, in: directories, birth: nil)].compactMap { $0 }
-        var missing: [GroupID] = choices.isEmpty ? [.system] : []
-        var births: [GroupID: Part] = [:]
-        var unborn: Set<UInt32> = []
-        // A group has a higher id than the one that it was split off.
-        for group in map.groups.sorted(by: { $0.id < $1.id }) where !unborn.contains(group.id) {
-            let id = GroupID(group.id)
-            guard let choice = newest(id, in: directories, birth: births[id]) else {
-                missing.append(id)
-                continue
-            }
-            choices.append(choice)
-            let directory = directories[choice.base.source]
-            var last =
-                try choice.replica.snapshot.flatMap {
-                    try directory.lastSlot($0.id, BackupMap(map: map))
-                }
-                ?? group.slotsAtBirth.last.raw
-            for part in choice.parts {
-                for split in try directories[part.source].splits(of: part.replica)
-                where split.slot.raw <= last {
-                    last = split.slot.raw - 1
-                    let child = Replica(
-                        group: split.group, snapshot: nil, start: split.at, end: split.at,
-                        term: split.at.term)
-                    births[split.group] = Part(source: part.source, replica: child)
-                }
-            }
-            if let child = map.groups.first(where: { $0.parent == group.id }),
-                last == child.slots.last.raw
-            {
-                // The new cluster finishes this split.
-                unborn.insert(child.id)
-            } else if last != group.slots.last.raw {
-                throw ClusterRecoveryError.unusable(
-                    "the newest log of \(id), that of \(directory.member.name), ends with the slots \(group.slots.first.raw)-\(last), but the newest map says \(group.slots.first.raw)-\(group.slots.last.raw): one of them has missed a split. Add another directory, or restore a backup"
-                )
-            }
-        }
-        guard missing.isEmpty else {
-            throw ClusterRecoveryError.unusable(
-                "none of these directories holds \(missing.map { "\($0)" }.joined(separator: ", ")). Add another directory, or restore a backup"
-            )
-        }
-        return choices
-    }
-
     // MARK: The account
 
     private static func account(
-        of choices: [Choice], _ directories: [RemainingDirectory], _ map: ClusterMap, name: String
+        of choices: [Choice], _ directories: [RemainingDirectory], _ map: ClusterMap, name: String,
+        losses: [String]
     ) -> [String] {
         let present = Set(directories.map(\.member.id))
         let absent = map.members.filter { !present.contains($0.id) }.map(\.name)
@@ -219,6 +119,7 @@ public struct DirectoryMerge {
             )
         }
         lines.append("possible data loss:")
+        lines += losses
         let data = choices.filter { $0.group != .system }
         let doubtful = data.filter { !isComplete($0, directories, map) }.map { "\($0.group)" }
         if !doubtful.isEmpty {

@@ -13,9 +13,9 @@ struct RecoveryGroup {
     let snapshotIndex: LogIndex
     let firstIndex: LogIndex
     let logEnd: LogIndex
-    /// The last entry of the log or of the snapshot, whichever is later, and its term.
-    let end: LogIndex
-    let endTerm: Term
+    /// The last entry of the log or of the snapshot, whichever is later, and its term. Earlier if a merge is undone.
+    var end: LogIndex
+    var endTerm: Term
     let term: Term
     let vote: NodeID?
 
@@ -47,7 +47,8 @@ struct RecoveryGroup {
 extension ClusterRecovery {
     static func account(
         of oldName: String, becoming name: String, _ history: NodeHistory, _ old: ClusterMap,
-        _ groups: [RecoveryGroup], tail: RecoveredLog.TornTail?, wasCut: Bool
+        _ groups: [RecoveryGroup], tail: RecoveredLog.TornTail?, wasCut: Bool,
+        losses: [String]
     ) -> [String] {
         let others = old.members.map(\.name).filter { $0 != oldName }
         var lines = [
@@ -64,6 +65,7 @@ extension ClusterRecovery {
             )
         }
         lines.append("possible data loss:")
+        lines += losses
         if !others.isEmpty {
             lines.append(
                 "  writes that a majority acknowledged without this node; this directory cannot show how many"

@@ -6,7 +6,7 @@ internal import Replication
 public import Snapshot
 public import WAL
 
-/// The directory of a stopped node, from which `DirectoryMerge` takes groups, or in which `CommandSkip` looks for a
+/// The directory of a stopped node, from which a recovery takes groups, or in which `CommandSkip` looks for a
 /// command. It is only read.
 public final class RemainingDirectory {
     /// Reads a snapshot of this directory to its end, and returns `SnapshotContents.lastSlot`.
@@ -18,7 +18,7 @@ public final class RemainingDirectory {
         let snapshot: SnapshotSummary?
         /// The entry that its log continues: the snapshot's last one, or the one that split the group off.
         let start: EntryPlace
-        let end: EntryPlace
+        var end: EntryPlace
         /// The highest term that the node has seen in the group.
         let term: Term
     }
@@ -31,6 +31,14 @@ public final class RemainingDirectory {
         static func < (left: Self, right: Self) -> Bool {
             (left.term, left.index) < (right.term, right.index)
         }
+    }
+
+    /// The entry at which a group gives up its slots in a merge.
+    struct RetireEntry {
+        let child: GroupID
+        let place: EntryPlace
+        /// The entry before it.
+        let previous: EntryPlace
     }
 
     let map: ClusterMap
@@ -146,6 +154,33 @@ public final class RemainingDirectory {
             try body(records.readable, next...fetch.first - 1)
             next = fetch.first
         }
+    }
+
+    /// Nil if the replica's entries do not retire it.
+    func retirement(of replica: Replica) throws -> RetireEntry? {
+        var found: RetireEntry?
+        var previous = replica.start
+        try readEntries(of: replica) { records, _ in
+            var entries = EntryRecords(records)
+            while found == nil, let entry = try entries.next() {
+                let place = EntryPlace(term: entry.term, index: entry.index)
+                if entry.kind == .retire {
+                    let child = try RetirePayload(decoding: entry.payload).child
+                    found = RetireEntry(child: child, place: place, previous: previous)
+                }
+                previous = place
+            }
+        }
+        return found
+    }
+
+    /// The merges that were in progress, for a recovery from this directory alone.
+    func interruptedMerges() throws -> InterruptedMerges {
+        var retirements = InterruptedMerges.Retirements()
+        for replica in map.allGroups.compactMap({ self.replica(of: GroupID($0.id)) }) {
+            retirements[replica.group] = try retirement(of: replica)
+        }
+        return InterruptedMerges(in: map, retirements, replica: replica(of:))
     }
 
     /// The entries of a replica that split it, with the new group and its first slot.

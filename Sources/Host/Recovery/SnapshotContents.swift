@@ -35,7 +35,7 @@ public struct SnapshotContents: ~Copyable {
     /// - Parameter map: the cluster's map; nil for the system group, which contains it.
     public init(of group: GroupID, in map: BackupMap?) {
         let seed = map?.map.hashSeed ?? SipHash(key0: 0, key1: 0)
-        let slots = map?.map.group(group.raw)?.slotsAtBirth
+        let slots = map?.map.allGroups.first { $0.id == group.raw }?.slotsAtBirth
         let keyspace = Keyspace(
             ranges: slots.map { [$0] } ?? [], hash: seed, limits: EncodingLimits())
         state = ReplicatedState(

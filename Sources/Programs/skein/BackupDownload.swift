@@ -9,7 +9,7 @@ import Server
 ///     READ      reads the snapshot's file in pieces, one after the other
 ///
 /// Several groups are marked at one moment first, and their snapshots are those at the mark. If a node fails or a group is
-/// split, the backup begins again with the nodes that are left.
+/// split or merged, the backup begins again with the nodes that are left.
 struct BackupDownload {
     private static let pieceBytes = 256 << 10
     /// A node without progress for this long is abandoned. It may have to write other groups'
@@ -93,16 +93,32 @@ struct BackupDownload {
             }
         }
         throw ConnectionError(
-            "groups were split or moved during every attempt, or another backup is running")
+            "groups were split, merged or moved during every attempt, or another backup is running")
     }
 
-    /// Returns false if a group was split meanwhile.
+    /// Returns false if a group was split or merged meanwhile.
     private mutating func attempt() throws -> Bool {
         source = ""
         // The system group lists the other groups. It is fetched again at the end: a node that
         // joined meanwhile may have left its number in the other groups, and a restored cluster
         // must not give that number to another node.
         try fetch(0, from: holder(of: 0))
+        guard !writer.hasNewGroups else {
+            sleep(1)
+            return false
+        }
+        let groups = writer.dataGroups
+        do { try fetchDataGroups() } catch {
+            // No node can give a group that has been merged since, and none is to blame for that.
+            try? fetch(0, from: holder(of: 0))
+            if writer.dataGroups == groups { throw error }
+            return false
+        }
+        try fetch(0, from: holder(of: 0))
+        return writer.dataGroups == groups
+    }
+
+    private mutating func fetchDataGroups() throws {
         let groups = try writer.dataGroups.map { (id: $0, holder: try holder(of: $0)) }
         let mark = groups.count > 1 ? try markAll(groups) : nil
         copied = (0, groups.count)
@@ -110,8 +126,6 @@ struct BackupDownload {
             try fetch(group, from: holder, at: mark)
             copied.count += 1
         }
-        try fetch(0, from: holder(of: 0))
-        return writer.dataGroups == groups.map(\.id)
     }
 
     /// The first node that has the group's keys.

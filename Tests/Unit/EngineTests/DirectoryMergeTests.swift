@@ -14,7 +14,7 @@ import WAL
 @Suite struct DirectoryMergeTests {
     private static let keys = (0..<60).map { "key:\($0)" }
 
-    private func formed(nodes: Int, groups: Int, factor: Int, seed: UInt64 = 1) throws
+    func formed(nodes: Int, groups: Int, factor: Int, seed: UInt64 = 1) throws
         -> EngineCluster
     {
         let cluster = try EngineCluster(nodes: nodes, groups: groups, seed: seed) {
@@ -30,13 +30,13 @@ import WAL
         }
     }
 
-    private func write(_ value: Int, _ cluster: EngineCluster, through node: Int = 0) throws {
+    func write(_ value: Int, _ cluster: EngineCluster, through node: Int = 0) throws {
         let sets = Self.keys.map { "SET \($0) \(value)\r\n" }.joined()
         let replies = String(repeating: "+OK\r\n", count: Self.keys.count)
         try #require(cluster.expect(replies, to: sets, try cluster.open(node)) == nil)
     }
 
-    private func remains(of node: ClusterNode) throws -> RemainingDirectory {
+    func remains(of node: ClusterNode) throws -> RemainingDirectory {
         let (disk, files) = (node.disk.copy(), node.snapshots.files.mapValues(\.bytes))
         var log = try WALRecovery.recover(from: disk, WALParameters(saltSeed: 1))
         var executor = node.snapshots.newExecutor()
@@ -57,7 +57,7 @@ import WAL
 
     /// Stops all nodes, and starts the first of `left` on what is made of their directories.
     @discardableResult
-    private func recover(_ cluster: EngineCluster, from left: [Int]) throws -> DirectoryMerge {
+    func recover(_ cluster: EngineCluster, from left: [Int]) throws -> DirectoryMerge {
         for node in cluster.nodes.indices { cluster.stop(node) }
         let merge = try DirectoryMerge(
             left.map { try remains(of: cluster.nodes[$0]) }, nodeName: nil, random: 5)
@@ -80,7 +80,7 @@ import WAL
         return merge
     }
 
-    private func expectKeys(_ value: Int, others: Int = 0, _ cluster: EngineCluster, on node: Int)
+    func expectKeys(_ value: Int, others: Int = 0, _ cluster: EngineCluster, on node: Int)
         throws
     {
         let client = try cluster.open(node)
@@ -144,15 +144,13 @@ import WAL
         #expect(revisions[0] > 1_000_000_000 && revisions[0] == revisions[1])
     }
 
-    private func recoverInPlace(_ node: ClusterNode, of cluster: EngineCluster) throws {
+    func recoverInPlace(_ node: ClusterNode, of cluster: EngineCluster) throws {
         for node in cluster.nodes.indices { cluster.stop(node) }
         var parameters = WALParameters(saltSeed: 77)
         parameters.segmentBytes = 1 << 20
         var log = try WALRecovery.recover(from: node.disk, parameters)
-        var executor = node.snapshots.newExecutor()
         var recovery = try ClusterRecovery(
-            &log, snapshots: try executor.list().snapshots, nodeName: nil, random: 5)
-        try recovery.findSplitChildren { try remains(of: node) }
+            &log, of: try remains(of: node), nodeName: nil, random: 5)
         node.disk.store(LogBatch(recovery.batch(unixMilliseconds: 1_800_000_000_000)))
         (node.configuration.initialCluster, node.configuration.join) = ([], true)
         try cluster.start(node.index)
@@ -197,7 +195,7 @@ import WAL
         try expectKeys(2, cluster, on: 1)
     }
 
-    private func refusal(_ directories: [RemainingDirectory]) -> String {
+    func refusal(_ directories: [RemainingDirectory]) -> String {
         let error = #expect(throws: ClusterRecoveryError.self) {
             try DirectoryMerge(directories, nodeName: nil, random: 5)
         }

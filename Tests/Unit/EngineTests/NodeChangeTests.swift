@@ -494,9 +494,8 @@ import WAL
         var parameters = WALParameters(saltSeed: 77)
         parameters.segmentBytes = 1 << 20
         var recovered = try WALRecovery.recover(from: last.disk, parameters)
-        var executor = last.snapshots.newExecutor()
         var recovery = try ClusterRecovery(
-            &recovered, snapshots: try executor.list().snapshots, nodeName: nil, random: 5)
+            &recovered, of: try DirectoryMergeTests().remains(of: last), nodeName: nil, random: 5)
         let batch = recovery.batch(unixMilliseconds: 0)
         last.disk.store(LogBatch(batch))
         try cluster.start(3)

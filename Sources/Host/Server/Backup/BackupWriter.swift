@@ -38,6 +38,8 @@ public final class BackupWriter {
 
     /// The groups that hold keys; known after the system group's file is complete.
     public var dataGroups: [UInt32] { map?.groups ?? [] }
+    /// Whether one of them is still being made by a split or a merge.
+    public var hasNewGroups: Bool { map?.hasNewGroups ?? false }
 
     init(_ directory: DataDirectory, began: Int64) {
         self.directory = directory
@@ -77,7 +79,7 @@ public final class BackupWriter {
     }
 
     /// Verifies the file just received by loading it as a restore would, and adds it to the
-    /// manifest. It replaces an older file of the same group.
+    /// manifest. It replaces an older file of the same group. A new map also removes the files of groups that it lacks.
     private func note(_ id: SnapshotID) throws(BackupProblem) {
         let file = try BackupFile(id, in: directory, of: map)
         if let found = file.map {
@@ -86,10 +88,11 @@ public final class BackupWriter {
             }
             map = found
         }
-        for old in groups where old.id.group == id.group && old.id != id {
+        let kept = Set([0] + dataGroups).subtracting([id.group.raw])
+        for old in groups where !kept.contains(old.id.group.raw) && old.id != id {
             files.execute(.remove(old.id)) { _ in }
         }
-        groups.removeAll { $0.id.group == id.group }
+        groups.removeAll { !kept.contains($0.id.group.raw) }
         groups.append(BackupManifest.Group(file, slots: map?.slots(of: id.group.raw)))
         groups.sort { $0.id < $1.id }
     }

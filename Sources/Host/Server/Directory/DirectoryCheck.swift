@@ -83,9 +83,9 @@ public struct DirectoryCheck {
         let map = DirectoryMap(report.nodeRecords)
         for group in report.groups where group.firstIndex > 1 {
             guard usable[group.group.raw] ?? 0 < group.firstIndex - 1 else { continue }
-            // Of a replica that has moved away only the term and the vote stay.
+            // Of a replica that has moved away or was merged only the term and the vote stay.
             if map?.isElsewhere(group.group) == true { continue }
-            let isMadeAgain = map?.isSplitOffAgain(group.group, after: group.firstIndex - 1) {
+            let isMadeAgain = map?.isMadeAgain(group.group, after: group.firstIndex - 1) {
                 parent in
                 report.groups.first { $0.group == parent }
                     .map { (usable[parent.raw] ?? 0, $0.lastIndex) }

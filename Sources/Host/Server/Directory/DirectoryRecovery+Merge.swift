@@ -41,7 +41,14 @@ extension DirectoryRecovery {
         let snapshots = try examine(directory, source, &lines)
         var log = try directory.readLog(source, logParameters(), mayRepair: mayRepair)
         if let damage = log.damage { lines.append("  log: \(damage)") }
-        return try RemainingDirectory(&log, in: source, snapshots: snapshots) { id, map in
+        return try remains(of: directory, &log, source, snapshots)
+    }
+
+    static func remains(
+        of directory: DataDirectory, _ log: inout RecoveredLog, _ source: LogFileSource,
+        _ snapshots: [SnapshotSummary]
+    ) throws -> RemainingDirectory {
+        try RemainingDirectory(&log, in: source, snapshots: snapshots) { id, map in
             try BackupFile(id, in: directory, of: map).lastSlot
         }
     }

@@ -60,13 +60,10 @@ public final class DirectoryRecovery {
                 let lost = WALCheck.check(source).entriesLost(in: log)
                 lines += lost.map { "  lost with it: \($0)" }
             }
+            var again = try directory.readLog(source, Self.logParameters(), mayRepair: true)
+            let remains = try Self.remains(of: directory, &again, source, snapshots)
             let held = Held(
-                try ClusterRecovery(
-                    &log, snapshots: snapshots, nodeName: nodeName, random: random.next()))
-            try held.recovery.findSplitChildren {
-                var repeated: [String] = []
-                return try Self.read(directory, mayRepair: true, &repeated)
-            }
+                try ClusterRecovery(&log, of: remains, nodeName: nodeName, random: random.next()))
             self.init(lines + held.recovery.account, .ready(held.recovery.name)) {
                 [repair = log.repair] in
                 if let repair { try directory.carryOut(repair) }

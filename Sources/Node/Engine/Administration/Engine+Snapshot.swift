@@ -38,6 +38,9 @@ extension Engine {
         guard !groups.replicas[group].isWitness else {
             return reply(index, "ERR Unknown group \(group.raw): a witness has no keys")
         }
+        guard command == .read || !groups.replicas[group].state.isRetired else {
+            return reply(index, "ERR Unknown group \(group.raw): it has been merged")
+        }
         guard groups.replicas[group].hasState else {
             return reply(index, "LOADING this node does not have the state of the group yet")
         }
