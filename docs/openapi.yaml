@@ -572,6 +572,28 @@ paths:
         '409': { $ref: '#/components/responses/Refused' }
         '413': { $ref: '#/components/responses/TooLarge' }
         '503': { $ref: '#/components/responses/Unavailable' }
+  /api/admin/groups/{group}/merge:
+    post:
+      operationId: merge
+      tags: [admin]
+      summary: Replaces a group and its neighbor by a new one
+      parameters:
+        - { $ref: '#/components/parameters/Group' }
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: { $ref: '#/components/schemas/Merge' }
+            example: { with: 2 }
+      responses:
+        '202': { $ref: '#/components/responses/Begun' }
+        '400': { $ref: '#/components/responses/Malformed' }
+        '401': { $ref: '#/components/responses/Unauthorized' }
+        '403': { $ref: '#/components/responses/Forbidden' }
+        '404': { $ref: '#/components/responses/NotFound' }
+        '409': { $ref: '#/components/responses/Refused' }
+        '413': { $ref: '#/components/responses/TooLarge' }
+        '503': { $ref: '#/components/responses/Unavailable' }
   /api/admin/groups/{group}/transfer:
     post:
       operationId: transfer
@@ -1192,7 +1214,8 @@ components:
     Missing: { type: array, items: { type: string }, description: The nodes that did not reply }
     ClusterStatus:
       type: object
-      required: [verdict, summary, safe_to_stop_a_node, advice, nodes, group_count, groups_needing_attention, groups]
+      required: [verdict, summary, safe_to_stop_a_node, advice, nodes, group_count, groups_needing_attention, groups, copysets,
+        nodes_until_copyset, growth]
       properties:
         verdict: { enum: [healthy, degraded, unavailable] }
         summary: { type: string }
@@ -1202,6 +1225,9 @@ components:
         remedies: { type: array, items: { type: string } }
         nodes: { type: array, items: { $ref: '#/components/schemas/NodeStatus' } }
         group_count: { type: integer }
+        copysets: { type: array, items: { type: array, items: { type: string } }, description: The names of the nodes of each }
+        nodes_until_copyset: { type: [integer, 'null'], description: 'How many more nodes add write throughput; null if nodes alone do not' }
+        growth: { type: string, description: The same in words }
         groups_needing_attention: { type: array, items: { $ref: '#/components/schemas/GroupStatus' } }
         groups: { type: array, items: { $ref: '#/components/schemas/GroupStatus' } }
         tenants: { type: array, items: { $ref: '#/components/schemas/Tenant' }, description: Only if there are etcd tenants }
@@ -1223,7 +1249,7 @@ components:
     NodeStatus:
       type: object
       required: [name, number, address, state, host_label, zone, flags, relayed_to, old_settings, file_differs, replicas,
-        leads, http_port, storage]
+        leads, http_port, copyset, storage]
       properties:
         name: { type: string }
         number: { type: integer }
@@ -1238,6 +1264,7 @@ components:
         replicas: { type: integer }
         leads: { type: [integer, 'null'] }
         http_port: { type: [integer, 'null'] }
+        copyset: { type: [integer, 'null'], description: From 1 }
         storage:
           type: [object, 'null']
           description: Tiering since the node's start; null with storage-engine memory
@@ -1316,7 +1343,7 @@ components:
         number: { type: integer }
         first_slot: { type: integer }
         last_slot: { type: integer }
-        state: { enum: [settled, moving, splitting, new] }
+        state: { enum: [settled, moving, splitting, merging, new] }
         health: { type: string }
         leader: { type: [string, 'null'] }
         nodes: { type: array, items: { type: string } }
@@ -1328,6 +1355,12 @@ components:
       additionalProperties: false
       properties:
         at: { type: integer, description: 'The first slot of the new group, a multiple of 128; the middle by default' }
+    Merge:
+      type: object
+      required: [with]
+      additionalProperties: false
+      properties:
+        with: { type: integer, description: The number of a group with adjacent slots }
     Transfer:
       type: object
       required: [node]
@@ -1345,7 +1378,7 @@ components:
       required: [group, what, from, to, bytes, rate, reason, keys, remedy]
       properties:
         group: { type: integer }
-        what: { enum: [replica, leader, split, notice] }
+        what: { enum: [replica, leader, split, merge, notice] }
         from: { type: array, items: { type: string } }
         to: { type: array, items: { type: string } }
         bytes: { type: integer }

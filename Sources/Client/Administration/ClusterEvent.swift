@@ -73,7 +73,8 @@ public struct ClusterEvent: Sendable {
 
     /// Whether its line identifies it, however late a node learns of it.
     private var isUnique: Bool {
-        ["leader", "flushed", "node-added", "node-removed", "cluster-version"].contains(kind)
+        ["leader", "flushed", "node-added", "node-removed", "cluster-version", "group-merged"]
+            .contains(kind)
     }
 
     /// Whether every node may report it. All others are about the node that reports them.
@@ -171,6 +172,9 @@ public struct ClusterEvent: Sendable {
         case "replica-removed": return "\(node) has dropped its replica of \(group)"
         case "group-split":
             return "Group \(self["into"]) is split off \(group) at slot \(self["at"])"
+        case "group-merged":
+            let parents = [self["left"], self["right"]].map { $0.drop { $0 == "g" } }
+            return "Groups \(parents[0]) and \(parents[1]) are merged into \(group)"
         case "flush-requested":
             let place =
                 ["multi": " in a transaction", "lua": " in a script"][self["context"]] ?? ""

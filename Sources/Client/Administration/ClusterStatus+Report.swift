@@ -34,6 +34,26 @@ extension ClusterStatus {
             : "Do not stop another node."
     }
 
+    /// The names of the nodes of each copyset.
+    var copysets: [[String]] {
+        let members = nodes.map(\.member)
+        return Set(members.compactMap(\.copyset)).sorted().map { number in
+            members.filter { $0.copyset == number }.map(\.name)
+        }
+    }
+
+    /// Sentences on the copysets, and on what the next node would add.
+    public var growth: String {
+        let count = copysets.count == 1 ? "1 copyset." : "\(copysets.count) copysets."
+        guard let missing = nodesUntilCopyset else { return count }
+        guard missing > 1 else {
+            return "\(count) The next node completes another one, and adds write throughput."
+        }
+        let gain = copysets.joined().count < replicationFactor ? "redundancy" : "memory"
+        return
+            "\(count) The next node adds \(gain); write throughput grows with \(missing) more nodes."
+    }
+
     /// Why any node refuses or holds writes.
     private var refusals: [String] { Set(nodes.flatMap(\.refusals)).sorted() }
 
@@ -83,6 +103,8 @@ extension ClusterStatus {
             "safe_to_stop_a_node": .bool(isSafeToStopNode), "advice": .string(advice),
             "writes_refused": JSON(refusals), "remedies": JSON(remedies),
             "nodes": .array(nodes.map(\.json)), "group_count": .integer(groups.count - 1),
+            "copysets": .array(copysets.map { JSON($0) }),
+            "nodes_until_copyset": JSON(nodesUntilCopyset), "growth": .string(growth),
             "groups_needing_attention": .array(groupsNeedingAttention.map(\.json)),
             "groups": .array(groups.map(\.json)),
         ]
@@ -100,7 +122,7 @@ extension ClusterStatus.Node {
             "flags": JSON(member.flags), "relayed_to": JSON(relayed),
             "old_settings": .bool(hasOldSettings), "file_differs": JSON(fileDiffers),
             "replicas": .integer(replicas), "leads": JSON(state == "unreachable" ? nil : leaders),
-            "http_port": JSON(httpPort),
+            "http_port": JSON(httpPort), "copyset": JSON(member.copyset),
             "storage": storage.map {
                 [
                     "engine": .string($0.engine), "status": .string($0.status),

@@ -73,7 +73,7 @@ public struct ClusterStatus: Sendable {
         /// verdict.
         public fileprivate(set) var notice: String?
         public let replicas: [Replica]
-        /// It is being split off another group.
+        /// A split or a merge is just creating it.
         public let isNew: Bool
         /// Bytes of its keys, and accesses per second.
         public let bytes, rate: Int
@@ -91,6 +91,8 @@ public struct ClusterStatus: Sendable {
     public let scarceMachines: Int?
     /// The replicas that each group can have, if the nodes are too few for `replicationFactor`; otherwise nil.
     let scarceReplicas: Int?
+    /// How many more nodes make another copyset; nil if nodes alone do not.
+    let nodesUntilCopyset: Int?
     let hasImporter: Bool
     /// They do not affect the verdict.
     let tenants: [TenantSummary]
@@ -109,6 +111,7 @@ public struct ClusterStatus: Sendable {
         replicationFactor = map.replicationFactor
         scarceMachines = map.scarceMachines > 0 ? map.scarceMachines : nil
         scarceReplicas = map.replicasPossible < map.replicasWanted ? map.replicasPossible : nil
+        nodesUntilCopyset = map.nodesUntilCopyset > 0 ? map.nodesUntilCopyset : nil
         hasImporter = replies.contains(where: \.hasImporter)
         tenants = TenantSummary.all(in: replies.filter(\.reason.isEmpty))
         for reply in replies where reply.reason.isEmpty { reports[reply.number] = reply }
@@ -223,7 +226,7 @@ public struct ClusterStatus: Sendable {
         if quorums.joined().contains(where: { state(of: $0) == "unreachable" }) {
             return (.degraded, "leader unknown")
         }
-        return isNew ? (.degraded, "being split off") : (.unavailable, "no leader")
+        return isNew ? (.degraded, "being created") : (.unavailable, "no leader")
     }
 
     /// Why a voter could not stand in for another one now; nil if it could.

@@ -12,6 +12,8 @@ public struct NodeStatus: Sendable {
         public let flags: [String]
         /// Whether the reporting node gets its heartbeats.
         public let isHeard: Bool
+        /// From 1; nil if it is in none, as a drained node is.
+        public let copyset: Int?
 
         /// `HOST:PORT`, with an IPv6 address in brackets.
         public var address: String { address(port: port) }
@@ -82,6 +84,8 @@ public struct NodeStatus: Sendable {
     let replicasPossible, replicasWanted: Int
     /// `ClusterMap.scarceMachines`; 0 if there are enough.
     let scarceMachines: Int
+    /// How many more nodes make another copyset; 0 if nodes alone do not.
+    let nodesUntilCopyset: Int
     private(set) var groups: [Group] = []
     private(set) var replicas: [Int: Replica] = [:]
     /// By group, what its leader says about keys that are used together.
@@ -113,6 +117,7 @@ public struct NodeStatus: Sendable {
         refusals = own.words("refusals")
         hasImporter = own.integer("importer") == 1
         scarceMachines = own.integer("scarce-hosts")
+        nodesUntilCopyset = own.integer("nodes-until-copyset")
         for line in lines { add(line) }
     }
 
@@ -138,7 +143,8 @@ public struct NodeStatus: Sendable {
                     number: number, name: line.text("name"), host: line.text("host"),
                     zone: line.text("zone"), machine: line.text("host-label"),
                     port: line.integer("port"), flags: line.words("flags"),
-                    isHeard: line.integer("heard") == 1))
+                    isHeard: line.integer("heard") == 1,
+                    copyset: line.integer("copyset") > 0 ? line.integer("copyset") : nil))
         case "group":
             groups.append(
                 Group(

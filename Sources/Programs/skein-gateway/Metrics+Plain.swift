@@ -163,6 +163,9 @@ extension Metrics {
             "eventloop_duration_max", "skein_eventloop_duration_max_seconds",
             "The longest turn of the event loop", scale: 1e-6),
         Row("raft_num_nodes", "skein_nodes", "Nodes of the cluster"),
+        Row("raft_num_groups", "skein_groups", "Groups of the cluster that hold keys"),
+        Row("raft_num_copysets", "skein_copysets", "Disjoint sets of nodes that hold them"),
+        Row("raft_merging_groups", "skein_merging_groups", "Groups that take part in a merge"),
         Row(
             "raft_unavailable_groups", "skein_unavailable_groups",
             "Groups without a leader that the node reaches"),

@@ -6,8 +6,8 @@ import JSONValue
 struct Group: ParsableCommand {
     static let configuration = CommandConfiguration(
         abstract:
-            "Lists and splits the groups that the keys of a running cluster are divided into.",
-        subcommands: [List.self, Split.self])
+            "Lists, splits and merges the groups that the keys of a running cluster are divided into.",
+        subcommands: [List.self, Split.self, Merge.self])
 
     /// `skein group list`
     struct List: ParsableCommand {
@@ -44,7 +44,7 @@ struct Group: ParsableCommand {
                 "Gives half of a group's slots to a new group, so that other nodes can take it.",
             discussion: """
                 Sends SKEIN.SPLIT, and waits until the new group serves. From then on, a command whose keys are in both \
-                groups takes several syncs. Groups are never merged.
+                groups takes several syncs. Unless auto-merge is off, groups that are not needed are merged again later.
                 """)
 
         @OptionGroup var member: Member
@@ -63,6 +63,33 @@ struct Group: ParsableCommand {
 
         func run() throws {
             try member.administer { try await $0.split(group, at: at).show(waiting: wait.count) }
+        }
+    }
+
+    /// `skein group merge GROUP OTHER`
+    struct Merge: ParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Replaces two groups with adjacent slots by one.",
+            discussion: """
+                Sends SKEIN.MERGE, and waits until the new group serves. It gets a new number. If the two are on different \
+                nodes, the smaller one moves first. Unless auto-split is off, a group that is too large is split again.
+                """)
+
+        @OptionGroup var member: Member
+
+        @Argument(help: "A group's number.")
+        var group: Int
+
+        @Argument(help: "The number of the group before or after it in 'skein group list'.")
+        var other: Int
+
+        @Option(help: "Seconds to wait for.")
+        var wait: Seconds = 600
+
+        func run() throws {
+            try member.administer {
+                try await $0.merge(group, with: other).show(waiting: wait.count)
+            }
         }
     }
 }

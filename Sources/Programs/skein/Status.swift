@@ -115,18 +115,19 @@ struct Status: ParsableCommand {
         }
         let hasStorage = status.nodes.contains { $0.storage != nil }
         lines += table(
-            ["NODE", "ADDRESS", "STATE", "REPLICAS", "LEADS"]
+            ["NODE", "ADDRESS", "STATE", "REPLICAS", "LEADS", "COPYSET"]
                 + (hasStorage ? ["STORAGE", "COLD", "HIT RATE", "LOAD P99"] : [])
                 + (hasLabels ? ["HOST", "ZONE"] : []),
             status.nodes.map { node in
                 var row: [String] = [
                     node.member.name, node.member.address, state(of: node), "\(node.replicas)",
                     node.state == "unreachable" ? "?" : "\(node.leaders)",
+                    node.member.copyset.map { "\($0)" } ?? "",
                 ]
                 if hasStorage { row += storage(of: node) }
                 return hasLabels ? row + [node.member.machine, node.member.zone] : row
             })
-        lines += status.remedies
+        lines += [status.growth] + status.remedies
         for node in status.nodes {
             guard let problem = node.storage.flatMap({ storageProblems[$0.status] }) else {
                 continue

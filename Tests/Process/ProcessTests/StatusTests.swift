@@ -24,6 +24,7 @@ extension ProcessTests {
             let healthy = try tool("status --wait --timeout 60", member)
             #expect(healthy.code == 0 && healthy.output.contains("HEALTHY: "), "\(healthy.output)")
             #expect(!healthy.output.contains("GROUP"))
+            #expect(healthy.output.contains("1 copyset. The next node completes another one"))
 
             cluster.nodes[0].kill()
             #expect(try tool("status", member).code != 0)

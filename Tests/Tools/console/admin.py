@@ -20,6 +20,10 @@ def changes(site):
     assert all("n1" not in group["nodes"] for group in api("groups")["groups"])
     api.change("DELETE nodes/n1/drain")
     same(api.change("POST groups/1/split", {"at": 1024}), "group 3 has the slots 1024 to 8191")
+    assert "adjacent" in (error := api("POST groups/1/merge", {"with": 2}, 409)["error"]), error
+    same(api.change("POST groups/2/merge", {"with": 3}), "group 4 has the slots 1024 to 16383")
+    wait(lambda: "Groups 3 and 2 are merged into group 4" in [event["message"] for event in api("events")["events"]], "the merge is an event")
+    same([api("status")[name] for name in ("copysets", "nodes_until_copyset")], [[["n1", "n2", "n3", "n4"]], 2])
     assert api.change("POST backups").startswith("100 keys in ")
     same([backup["keys"] for backup in api("backups")["backups"]], [100])
 
@@ -64,6 +68,8 @@ def bad_input(site):
         ("POST nodes/%ff/drain", None, 404, "no node"), ("POST groups/x/split", None, 400, "number"), ("POST groups/9/split", None, 404, "no group"),
         ("POST groups/1/split", {"at": 5}, 400, "128"), ("POST groups/1/split", {"at": 12800}, 409, "8191"),
         ("POST /api/commands", {"commands": [["BLPOP", "a", "0"]]}, 422, "redis-cli"), ("POST groups/1/split", {"slot": 128}, 400, "slot"), ("POST groups/1/split", {"at": "a"}, 400, "type"),
+        ("POST groups/1/merge", None, 400, "with"), ("POST groups/1/merge", {"with": 1}, 400, "itself"),
+        ("POST groups/1/merge", {"with": 0}, 400, "system"), ("POST groups/1/merge", {"with": -9}, 404, "no group"),
         ("POST groups/1/transfer", {"node": "n9"}, 404, "no node"), ("PATCH settings", {"settings": {}}, 400, "no directive"),
         ("PATCH settings", {"settings": {"busy-reply-threshold": "1", "maxclients": "many"}}, 400, "maxclients"),
         ("PATCH settings", {"settings": {"port": "1"}}, 400, "port"), ("PATCH settings", {"settings": {"requirepass": "x"}, "node": "n2"}, 400, "cluster-wide"),

@@ -174,6 +174,11 @@ def failures(site):
     browser.click("Transfer leader")
     browser.submit()
     browser.see("leads group 1", ".operation")
+    browser.click("Merge")
+    browser.submit()
+    browser.see("group 6 has the slots 0 to 4095", ".operation", seconds=60)
+    browser.see("n1 n2 n3", ".copysets td")
+    browser.see("write throughput grows with 3 more nodes", ".copysets")
     browser.go("backups")
     browser.click("Back up now")
     browser.submit()
@@ -189,13 +194,13 @@ def failures(site):
     def leaderships_have_moved():
         leaders = browser.script('return [...document.querySelectorAll("[data-leads]")].map(chip => chip.dataset.leads)')
         elections = [event.split(" leads ") for event in browser.texts(".event span") if " leads " in event]
-        latest = {group: node for node, group in reversed(elections)}
-        return len(leaders) == 6 and latest and "n2" not in [*leaders, *latest.values()]
+        latest = {group: node for node, group in reversed(elections) if group not in ("group 1", "group 5")}
+        return len(leaders) == 5 and latest and "n2" not in [*leaders, *latest.values()]
     wait(leaderships_have_moved, "the picture and the events show the new leaders")
 
     kill(cluster, 3)
     browser.go("overview")
-    browser.see("Unavailable: 5 of 5 groups unavailable", "#verdict")
+    browser.see("Unavailable: 4 of 4 groups unavailable", "#verdict")
     browser.see("no majority", "td")
     browser.go("data/0/k")
     browser.see("may be stale")

@@ -31,6 +31,7 @@ ENDPOINTS = [
     ("POST nodes/{node}/drain", None, lambda message: message),
     ("DELETE nodes/{node}/drain", None, lambda message: message),
     ("DELETE nodes/{node}", None, lambda message: "no member any more" in message),
+    ("POST groups/{group}/merge", {"with": "{half}"}, lambda message: "has the slots" in message),
     ("GET operations", None, lambda reply: {each["state"] for each in reply["operations"]} == {"done"}),
     ("GET operations/{id}", None, lambda reply: reply["state"] == "done"),
 ]
@@ -58,7 +59,7 @@ def call(node, line, body, login, tls):
 @trial
 def every_endpoint(site):
     same({line for line, _, _ in ENDPOINTS}, documented(), "the endpoints")
-    cluster = Production(site, 3, "initial-groups 2", gateway=True)
+    cluster = Production(site, 3, "initial-groups 3", "auto-merge no", gateway=True)
     client, node = cluster.client(), cluster.members[0]
     for number in range(20):
         client.ok("SET", "key:%d" % number, number)
@@ -72,7 +73,7 @@ def every_endpoint(site):
     client.ok("CONFIG", "SET", "auth-delay", 0)
     for number, (kind, login) in enumerate(logins.items(), 1):
         spare = cluster.node("spare%d" % number, "join yes").start()
-        values = dict(group=number, leader="n%d" % (number % 3 + 1), node=spare.name, address="127.0.0.1:%d" % spare.tls,
+        values = dict(group=number, half=2 + 2 * number, leader="n%d" % (number % 3 + 1), node=spare.name, address="127.0.0.1:%d" % spare.tls,
                       cluster_port=spare.peer_port, id="0")
         for line, body, holds in ENDPOINTS:
             line = line.format(**values)

@@ -40,6 +40,7 @@ CASES = {
     "balance": ("", ""),
     "node drain": ("n4", "is drained"),
     "node remove": ("n4", "is no member any more"),
+    "group merge": ("2 1", "group 3 has the slots 0 to 16383"),
     "backup list": ("{site}/backups", "KEYS"),
     "backup verify": ("{site}/backups {key}", "whole, 1 keys"),
     "restore": ("{site}/backups --config {restored.file} {key}", "1 keys. Start"),

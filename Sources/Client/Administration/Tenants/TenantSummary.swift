@@ -59,7 +59,7 @@ struct TenantSummary: Sendable {
             if numbers["listening"] == 0 { closedEndpoints.append(node.address(port: port)) }
         }
         watchers += numbers["watchers"] ?? 0
-        // A split gives the new group a higher number.
+        // A split or a merge gives the new group a higher number.
         group = max(group, numbers["group"] ?? 0)
         // Leases and alarms change without a new revision, so the leader wins a tie.
         func rank(_ numbers: [String: Int]) -> (Int, Int) {

@@ -119,11 +119,18 @@ export function split(group) {
   const [first, last] = group.slots.split("-").map(Number);
   ask({
     title: `Split group ${group.number}?`, confirm: "Split",
-    text: "A new group takes its upper slots. Commands with keys in both become slower, and groups are never merged.",
+    text: "A new group takes its upper slots. Commands with keys in both become slower.",
     fields: [{name: "at", label: "First slot of the new group", type: "number", min: first + 128, max: last, step: 128, placeholder: "The middle"}],
     act: ({at}) => begin(`groups/${group.number}/split`, "POST", {at: at ? +at : undefined}),
   });
 }
+
+export const merge = (group, neighbors) => ask({
+  title: `Merge group ${group.number}?`, confirm: "Merge",
+  text: "A new group takes the slots of both. If they are on different nodes, the smaller one moves first.",
+  fields: [{name: "other", label: "With its neighbor", required: true, options: neighbors.map(each => String(each.number))}],
+  act: ({other}) => begin(`groups/${group.number}/merge`, "POST", {with: +other}),
+});
 
 export const backUp = () => ask({
   title: "Take a backup?", confirm: "Back up",

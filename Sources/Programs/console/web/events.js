@@ -10,7 +10,7 @@ const TOPICS = {
   "Warnings": event => event.level === "warning",
   "Nodes": event => /^(start|shutdown|fatal|joined|leaving|node-|groups-)/.test(event.kind),
   "Elections": event => event.kind === "leader",
-  "Moves and splits": event => /^(place|replica-removed|group-split|change-requested)$/.test(event.kind),
+  "Moves, splits and merges": event => /^(place|replica-removed|group-split|group-merged|merge-cancelled|change-requested)$/.test(event.kind),
   "Flushes": event => event.kind.startsWith("flush"),
   "Settings and users": event => /^(setting|users-)/.test(event.kind),
 };

@@ -1,6 +1,6 @@
 // Zones, nodes and replicas as one picture. Each leadership is an element of its own, so that it glides to its next node.
 
-import {addNode, drain, operationList, removeNode, split, transfer, undrain} from "./actions.js";
+import {addNode, drain, merge, operationList, removeNode, split, transfer, undrain} from "./actions.js";
 import {Source, changed, status, tone} from "./api.js";
 import {widthOf} from "./chart.js";
 import {badge, button, card, empty, h, meter, shown, table} from "./dom.js";
@@ -123,12 +123,13 @@ const facts = rows => h("dl", rows.filter(([, value]) => value || value === 0).m
 function nodeDetails(node) {
   return card(node.name, {key: "details", tools: badge(node.state, tone(node.state))},
     facts([["Address", node.address], ["Zone", node.zone], ["Host", node.host_label], ["Flags", node.flags.join(", ")],
-      ["Replicas", node.replicas], ["Leads", node.leads], ["Relayed to", node.relayed_to.join(", ")], ["File differs in", node.file_differs.join(", ")]]),
+      ["Copyset", node.copyset], ["Replicas", node.replicas], ["Leads", node.leads], ["Relayed to", node.relayed_to.join(", ")], ["File differs in", node.file_differs.join(", ")]]),
     h("footer", node.flags.includes("drained") ? button("Use again", () => undrain(node.name)) : button("Drain", () => drain(node.name)),
       button("Remove", () => removeNode(node.name), "danger")));
 }
 
-function groupDetails(group) {
+function groupDetails(group, {groups}) {
+  const neighbors = groups.filter((other, place) => other.number > 0 && Math.abs(place - groups.indexOf(group)) === 1);
   const [first, last] = group.slots.split("-").map(Number);
   const hasHeir = group.leader && group.replicas.some(replica => replica.role === "follower" && !replica.problem);
   return card(group.number ? `Group ${group.number}` : "System group", {key: "details", tools: badge(group.verdict, tone(group.verdict))},
@@ -136,7 +137,15 @@ function groupDetails(group) {
       ...group.replicas.map(replica => [replica.node, [replica.role, replica.problem ?? (replica.role !== "leader" && replica.lag != null && `lag ${replica.lag}`)].filter(Boolean).join(", ")]),
       ["Problem", !group.leader && group.problems[0]], ["Notice", group.notice]]),
     h("footer", button("Transfer leader", () => transfer(group), "", {disabled: !hasHeir}),
-      group.number > 0 && button("Split", () => split(group), "", {disabled: !group.leader || last - first < 255})));
+      group.number > 0 && button("Split", () => split(group), "", {disabled: !group.leader || last - first < 255}),
+      group.number > 0 && button("Merge", () => merge(group, neighbors), "", {disabled: !group.leader || !neighbors.length})));
+}
+
+function copysetTable(report) {
+  return table(["Copyset", "Nodes", "Groups#", "Size#"], report.copysets.map((names, place) => {
+    const held = report.groups.slice(1).filter(group => 2 * group.replicas.filter(replica => names.includes(replica.node)).length > group.replicas.length);
+    return [place + 1, names.join(" "), held.length, size(held.reduce((sum, group) => sum + group.bytes, 0))];
+  }));
 }
 
 function groupTable(report) {
@@ -148,7 +157,7 @@ function groupTable(report) {
 }
 
 function plan({steps}) {
-  const text = step => step.what === "notice" ? `Keys such as ${step.keys}: ${step.remedy}` : step.what === "split" ? "Split"
+  const text = step => step.what === "notice" ? `Keys such as ${step.keys}: ${step.remedy}` : step.what === "split" ? "Split" : step.what === "merge" ? "Merge"
     : `${step.what === "leader" ? "Leader" : "Replica"} ${[step.from.length && `from ${step.from.join(", ")}`, step.to.length && `to ${step.to.join(", ")}`].filter(Boolean).join(" ")}`;
   return steps.length ? h("ul.rows.fixed", {tabindex: 0, "aria-label": "Moves"}, steps.slice(0, 50).map(step =>
     h("li.split", h("span", h("strong", `Group ${step.group} `), text(step)), badge(step.reason.replace("under-way", "in progress").replaceAll("-", " "), step.reason === "under-way" ? "info" : ""))))
@@ -162,10 +171,11 @@ export function topology([kind, number]) {
     h("div.stack",
       card("Cluster", {note: report && `${plural(report.nodes.length, "node")} · ${plural(report.group_count, "group")}`, tools: button("Add node", addNode, "primary")},
         h("div", {id: "picture"}, shown(status, () => [ribbon(report, selected), picture(report, selected)])), key()),
+      report && card("Copysets", {class: "copysets last-if-narrow"}, copysetTable(report), h("small", report.growth)),
       report && card("Groups", {class: "last-if-narrow"}, groupTable(report))),
     h("div.stack",
-      selected ? (kind === "node" ? nodeDetails : groupDetails)(selected)
-        : card("Details", {key: "details"}, empty("Nothing selected", "Select a node to drain or remove it, or a group to split it or move its leader.")),
+      selected ? (kind === "node" ? nodeDetails : groupDetails)(selected, report)
+        : card("Details", {key: "details"}, empty("Nothing selected", "Select a node to drain or remove it, or a group to split it, merge it or move its leader.")),
       operationList(title => title !== "backup"),
       latestEvents(),
       card("Moves", {key: "moves"}, shown(balance.every(2000), plan))));

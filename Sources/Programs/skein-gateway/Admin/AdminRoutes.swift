@@ -56,6 +56,7 @@ struct AdminRoutes: Sendable {
         let cluster_port: Int?
     }
     private struct Split: Decodable { let at: Int? }
+    private struct Merge: Decodable { let with: Int }
     private struct Transfer: Decodable { let node: String }
     private struct NewBackup: Decodable { let keep: Int? }
     private struct Settings: Decodable {
@@ -144,6 +145,10 @@ struct AdminRoutes: Sendable {
         change(.post, "groups/{group}/split") {
             try await $0.admin.split(
                 try $0.group(), at: try await $0.body(Split.self, fields: ["at"]).at)
+        }
+        change(.post, "groups/{group}/merge") {
+            try await $0.admin.merge(
+                try $0.group(), with: try await $0.body(Merge.self, fields: ["with"]).with)
         }
         change(.post, "groups/{group}/transfer") {
             try await $0.admin.transfer(

@@ -385,6 +385,8 @@ enum InfoReport {
 
     private static func raft(_ engine: borrowing Engine) -> [String] {
         let health = HealthReport(engine)
+        let groups = engine.membership.map?.groups ?? []
+        let copysets = engine.membership.map.map { Copysets($0).sets.count } ?? 0
         var lines = [
             "raft_node_id:\(engine.membership.id.raw)",
             "raft_node_name:\(engine.context.configuration.nodeName)",
@@ -395,6 +397,9 @@ enum InfoReport {
             "raft_groups_active:\(engine.groups.replicas.active.count)",
             "raft_groups_retired:\(engine.context.map?.retiredGroups.count ?? 0)",
             "raft_num_nodes:\(engine.membership.members.count { !$0.isLeaving })",
+            "raft_num_groups:\(groups.count)",
+            "raft_num_copysets:\(copysets)",
+            "raft_merging_groups:\(groups.count { $0.partner != nil || $0.merge != nil })",
             "raft_health:\(health.verdict.rawValue)",
             "raft_unavailable_groups:\(health.cluster.unavailableCount)",
             "raft_degraded_groups:\(health.cluster.degradedCount)",
