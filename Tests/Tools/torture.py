@@ -1,5 +1,5 @@
 """Runs five real nodes on 127.0.0.1 to 127.0.0.5 under load and injects faults: kill -9, SIGSTOP, partitions and
-one-way cuts by firewall rules, full and stalled disks. Checks the clients' histories:
+one-way cuts by firewall rules, full and stalled disks, merges and splits. Checks the clients' histories:
   scripts/test torture                 one minute
   scripts/test torture --minutes 10
   scripts/test torture --faults mute,deaf,pair --seed 7

@@ -57,6 +57,9 @@ struct Campaign {
                 try play([draw(beside: false)])
             }
         }
+        guard available.contains(.merge) else { return }
+        print("merges=\(cluster.mergeCount)")
+        if cluster.mergeCount == 0 { findings.append("no groups were merged") }
     }
 
     private mutating func draw(beside another: Bool) -> Fault {
@@ -80,8 +83,14 @@ struct Campaign {
             victims.append(numbers.remove(at: Int(random.below(UInt64(numbers.count)))))
         }
         let partner = numbers[Int(random.below(UInt64(numbers.count)))]
-        let told = zip(faults, victims).map { "\($0.rawValue) n\($1)" }.joined(separator: ", ")
+        var told = zip(faults, victims).map { "\($0.rawValue) n\($1)" }.joined(separator: ", ")
         _ = board.takeWaits()
+        if faults == [.merge] || available.contains(.merge) && random.below(2) == 0 {
+            Regrouping(through: cluster[partner]).request(&random)
+            told += " after a merge or split"
+            // From 1 to 512 ms: some of its steps take one sync, and others wait for a timer.
+            TrueTime.pause(Double(1 << Int(random.below(10))) / 1000)
+        }
         for (fault, victim) in zip(faults, victims) {
             try cluster.begin(fault, on: victim, others: numbers, partner: partner)
         }

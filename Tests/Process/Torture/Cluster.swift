@@ -43,6 +43,9 @@ final class Cluster {
             + lost.map { "\($0.name) has ended by itself" }
     }
 
+    /// The merges that the members' logs report.
+    var mergeCount: Int { Set(members.flatMap(\.mergedGroups)).count }
+
     // MARK: Faults
 
     /// Starts a fault on a member. `others` are at least three members without a fault.
@@ -67,6 +70,7 @@ final class Cluster {
         case .fullDisk: try member.disk?.fill()
         case .stalledDisk: try member.disk?.freeze()
         case .killAll: for member in members { member.kill() }
+        case .merge: break  // `Campaign` has requested it.
         }
     }
 

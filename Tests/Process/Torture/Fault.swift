@@ -27,6 +27,9 @@ enum Fault: String, CaseIterable {
     case stalledDisk = "stalled-disk"
     /// kill -9 for all members at once; restarted at the end.
     case killAll = "kill-all"
+    /// Two groups are merged, or one is split so that there is something to merge. It has no victim, and begins just before
+    /// other faults.
+    case merge
 
     /// Whether only links are affected: every member runs and every disk works.
     var isCut: Bool {
@@ -38,8 +41,8 @@ enum Fault: String, CaseIterable {
 
     var needsDisk: Bool { self == .fullDisk || self == .stalledDisk }
 
-    /// Whether it affects all members, and so cannot be combined with another fault.
-    var isAlone: Bool { self == .ring || self == .killAll }
+    /// Whether it affects all members, and so is not drawn as one of two faults.
+    var isAlone: Bool { self == .ring || self == .killAll || self == .merge }
 
     /// How often it is chosen, relative to the others.
     var weight: Int {

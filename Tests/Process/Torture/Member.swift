@@ -96,10 +96,20 @@ final class Member {
         if let process, process.isRunning { Foundation.kill(process.processIdentifier, number) }
     }
 
+    private var logLines: [String] {
+        let text = (try? String(contentsOf: logFile, encoding: .utf8)) ?? ""
+        return text.split(separator: "\n").map(String.init)
+    }
+
+    /// The groups that it has built by a merge, as its log names them.
+    var mergedGroups: [Substring] {
+        logLines.filter { $0.contains(" group-merged ") }
+            .compactMap { $0.split(separator: " ").first { $0.hasPrefix("group=") } }
+    }
+
     /// Log lines that report a problem.
     var complaints: [String] {
-        let text = (try? String(contentsOf: logFile, encoding: .utf8)) ?? ""
-        return text.split(separator: "\n").map(String.init).filter { line in
+        logLines.filter { line in
             ["invariant broken", "fatal ", "Fatal error", "state-diverged", "lacks-state"]
                 .contains { line.contains($0) }
         }

@@ -59,7 +59,10 @@ struct Torture: ParsableCommand {
         let (available, firewall, hasDisks) = try allowed(in: root)
         let cluster = try Cluster(
             Self.members, basePort: basePort, in: root, server: server,
-            directives: ["wal-max-size 16mb", "replication-factor 5", "initial-groups \(groups)"]
+            directives: [
+                "wal-max-size 16mb", "replication-factor 5", "initial-groups \(groups)",
+                "auto-merge no",
+            ]
                 + directive,
             diskMegabytes: hasDisks ? Self.diskMegabytes : nil, firewall: firewall)
         try cluster.start()
@@ -124,7 +127,7 @@ struct Torture: ParsableCommand {
         }
         let available = Fault.allCases.filter {
             (wanted?.contains($0.rawValue) ?? true) && (firewall != nil || !$0.isCut)
-                && (hasDisks || !$0.needsDisk)
+                && (hasDisks || !$0.needsDisk) && ($0 != .merge || groups >= Regrouping.groupsMin)
         }
         guard !available.isEmpty else { throw ValidationError("no fault is left to be played") }
         return (available, firewall, hasDisks)
