@@ -64,7 +64,7 @@ def spawn_node(cleanup, parent, name, port, *directives):
     directory, secret = os.path.join(parent, name), os.path.join(parent, "cluster.secret")
     if os.path.exists(secret):
         directives = ("--cluster-secret-file", secret, *directives)
-    with open(directory + ".log", "w") as log:
+    with open(directory + ".log", "a") as log:
         return spawn(cleanup, SERVER, "--node-name", name, "--port", str(port), "--dir", directory, *directives,
                      stdout=log, stderr=log)
 

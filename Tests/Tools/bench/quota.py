@@ -6,6 +6,8 @@ import sys
 
 # Short, so that a throttled node pauses for milliseconds, and no heartbeat or lease notices.
 PERIOD_MICROSECONDS = 10_000
+# The kernel takes no smaller quota, so a share below 0.1 needs a longer period.
+QUOTA_MICROSECONDS_MIN = 1000
 
 
 def write(folder, name, value):
@@ -29,22 +31,23 @@ def hierarchy():
 
 
 def cap(cleanup, pid, cores):
-    """Limits all threads of the process together to `cores` (at least 0.1), until the `ExitStack` closes."""
+    """Limits all threads of the process together to `cores`, until the `ExitStack` closes."""
     root, is_v2 = hierarchy()
     with open("/proc/%d/cgroup" % pid) as file:
         origin = next(path for _, controllers, path in (line.strip().split(":", 2) for line in file)
                       if ("" if is_v2 else "cpu") in controllers.split(","))
     # In a container the mount may show only a part of the hierarchy.
     origin = root + origin if os.path.isdir(root + origin) else root
-    folder, quota = os.path.join(root, "skein-bench-%d" % pid), round(cores * PERIOD_MICROSECONDS)
+    folder, quota = os.path.join(root, "skein-bench-%d" % pid), max(QUOTA_MICROSECONDS_MIN, round(cores * PERIOD_MICROSECONDS))
+    period = round(quota / cores)
     if is_v2:
         write(root, "cgroup.subtree_control", "+cpu")
     os.mkdir(folder)
     cleanup.callback(os.rmdir, folder)
     if is_v2:
-        write(folder, "cpu.max", "%d %d" % (quota, PERIOD_MICROSECONDS))
+        write(folder, "cpu.max", "%d %d" % (quota, period))
     else:
-        write(folder, "cpu.cfs_period_us", PERIOD_MICROSECONDS)
+        write(folder, "cpu.cfs_period_us", period)
         write(folder, "cpu.cfs_quota_us", quota)
     write(folder, "cgroup.procs", pid)
 

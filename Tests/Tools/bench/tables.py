@@ -1,4 +1,4 @@
-"""Three comparisons that are fair on a small machine. Each prints a table of ratios, and fails if one is below its
+"""Comparisons that are fair on a small machine. Each prints a table of ratios, and fails if one is below its
 minimum."""
 
 import contextlib
@@ -8,11 +8,10 @@ import subprocess
 import sys
 
 from ..nodes import NEWER_SERVERS, Redis, Skein, newer_server
-from ..resp import encoded, table
-from . import quota
+from ..resp import encoded
 from .chart import bar_chart
 from .options import as_arguments, new_parser
-from .queues import fill, join, settle
+from .queues import settle
 from .throughput import VALUE
 from .timed import KEY, TimedContender, Workload, alternating, fill_keys
 
@@ -45,7 +44,6 @@ ROWS = {
     "eval-ro": ("EVAL_RO", Workload(["eval_ro", "return redis.call('get', KEYS[1])", "1", KEY])),
 }
 # The rows of each table, with the ratio that each must reach.
-NODES_MINIMA = {"set": 1.6, "set-p16": 1.6, "get": 1.6, "get-p16": 1.6, "mget": 0.7}
 GROUPS_MINIMA = {"set-p16": 0.75, "get-p16": 0.75, "mget": 0.5, "multi": 0.25, "add-job": 0.2}
 REDIS_MINIMA = {"set-1": 0.9, "set": 0.9, "set-p16": 0.9, "get": 1.0, "get-p16": 0.9, "script": 0.8, "eval-ro": 0.8}
 
@@ -66,9 +64,9 @@ def table_parser(mode, description, minima, clients):
     return parser
 
 
-def cluster(cleanup, options, name, count, *directives):
+def cluster(cleanup, options, name, count, *directives, binary=None):
     """Starts a cluster that has all keys of the workloads, with clients on all nodes."""
-    nodes = Skein(count, *as_arguments([*directives, *options.directive]), parent=options.dir)
+    nodes = Skein(count, *as_arguments([*directives, *options.directive]), parent=options.dir, binary=binary)
     cleanup.callback(nodes.stop)
     fill_keys(nodes.base)
     return TimedContender(name, nodes, list(nodes.ports), nodes.pids())
@@ -102,39 +100,6 @@ def compare(options, title, names, contenders_for):
         with open(options.chart, "w", encoding="utf-8") as file:
             file.write(bar_chart("Requests per second: " + title, names, rates))
     return "MISSED: " + ", ".join(missed) if missed else 0
-
-
-def nodes_table():
-    """Six nodes against three. Two clusters with default settings get the same data, and one then grows to six nodes.
-After that every node is capped at the same share of a core, as if each had a small machine of its own."""
-    parser = table_parser("--nodes-table", nodes_table.__doc__, NODES_MINIMA, clients=150)
-    parser.add_argument("--megabytes", type=int, default=200, metavar="N", help="of data (200)")
-    parser.add_argument("--cores", type=float, default=0.15, help="for each node, at least 0.1 (0.15)")
-    parser.add_argument("--settle", type=float, default=20, metavar="SECONDS",
-                        help="growth has ended when nothing has moved for this long (20)")
-    options = parser.parse_args()
-    quota.hierarchy()  # Fail before the long preparation.
-    with contextlib.ExitStack() as cleanup:
-        six, three = contenders = [cluster(cleanup, options, name, 3) for name in ("six nodes", "three nodes")]
-        for contender in contenders:
-            fill(contender.server, options.megabytes)
-        ports, pids = join(cleanup, six.server, 3)
-        six.ports += ports
-        six.pids += pids
-        replicas = settle(six.port, 6, options.settle)
-
-        def group_counts():
-            return tuple(len(table(contender.port, "SKEIN.GROUPS")) for contender in contenders)
-        groups = group_counts()
-        print("groups: %d on six nodes, %d on three; on the six, replicas %s, leaders %s" %
-              (*groups, replicas, [int(node["leading"]) for node in table(six.port, "SKEIN.NODES")]))
-        for pid in six.pids + three.pids:
-            quota.cap(cleanup, pid, options.cores)
-        status = compare(options, "%d MB, %g of a core per node" % (options.megabytes, options.cores),
-                         [six.name, three.name], lambda _: contenders)
-        if group_counts() != groups:
-            return "FAILED: groups split during the measurement: now %d on six nodes, %d on three" % group_counts()
-        return status
 
 
 def groups_table():

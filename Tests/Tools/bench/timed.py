@@ -1,5 +1,6 @@
 """Load that runs for a given time instead of a given number of requests, so that a slow server takes no longer."""
 
+import concurrent.futures
 import contextlib
 import selectors
 import subprocess
@@ -17,6 +18,8 @@ from .throughput import VALUE, Contender
 KEYS = 100_000
 KEY = "small:__rand_int__"  # redis-benchmark draws a number below KEYS for each occurrence
 WARM_UP_SECONDS = 0.3
+# Requests complete in waves of up to all those in flight. A run with fewer waves is extended, or one more would distort it.
+WAVES_MIN = 10
 
 
 def fill_keys(port):
@@ -132,17 +135,23 @@ class TimedContender(Contender):
         def count(port):
             line = info(port, "commandstats").get("cmdstat_" + command.lower(), "calls=0")
             return int(line.split(",")[0].split("=")[1])
-        return [(count(port), time.monotonic()) for port in self.ports]
+        # All at once, since each busy node takes a while to reply.
+        with concurrent.futures.ThreadPoolExecutor(len(self.ports)) as pool:
+            return list(pool.map(lambda port: (count(port), time.monotonic()), self.ports))
 
     def measure_for(self, seconds, workload, clients):
         """Returns (requests per second, CPU microseconds per request)."""
         command = workload.command[0]
-        idle = self.calls(command)
+        idle, in_flight = self.calls(command), (workload.clients or clients) * workload.pipeline
+
+        def sent_since(earlier):
+            return sum(now[0] - then[0] for then, now in zip(earlier, self.calls(command)))
         with running(workload, self.ports, clients):
-            wait(lambda: self.calls(command)[0][0] > idle[0][0], "%s executes no %s" % (self.name, command))
+            wait(lambda: sent_since(idle) > in_flight, "%s executes no %s" % (self.name, command))
             time.sleep(WARM_UP_SECONDS)
             first, used, begun = self.calls(command), self.cpu_seconds(), time.monotonic()
             time.sleep(seconds)
+            time.sleep(seconds * min(3, max(0, WAVES_MIN * in_flight / max(1, sent_since(first)) - 1)))
             cores = (self.cpu_seconds() - used) / (time.monotonic() - begun)
             rate = sum((calls - before) / (now - then) for (before, then), (calls, now) in zip(first, self.calls(command)))
         return rate, cores / rate * 1e6 if rate else float("inf")

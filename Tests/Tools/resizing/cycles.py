@@ -1,0 +1,96 @@
+"""Three nodes become nine and three again, and sixteen groups become one, while `Load` runs and nodes are killed.
+`scripts/bench --resizing` plays the same with more data, more kills and default settings."""
+
+import json
+import random
+import time
+
+from ..bench.loading import load, numbered
+from ..resp import call, table
+from ..trials import same, trial, wait
+from .cluster import Cluster
+from .load import Load
+
+# After a killed node is back, the cluster gets this many seconds for progress.
+KILL_PAUSE = 1.5
+
+
+def fill(cluster, megabytes):
+    load(cluster.port, numbered(0, megabytes * 1000, b"SET", b"key:@", b"x" * 1000))
+
+
+class Cycle:
+    """`kills` is the most for each phase, and `seconds` its time limit."""
+
+    def __init__(self, cluster, megabytes, kills, seconds):
+        fill(cluster, megabytes)
+        self.cluster, self.keys, self.kills, self.seconds = cluster, megabytes * 1000, kills, seconds
+        self.load, self.notes = Load(cluster.cleanup, cluster), []
+
+    def changing_nodes(self):
+        """The serving nodes that hold a group which is moving, splitting or merging."""
+        numbers = {number for group in self.cluster.groups() if group["state"] != "settled" for number in group["nodes"].split(",")}
+        names = {node["name"] for node in table(self.cluster.port, "SKEIN.NODES") if node["number"] in numbers}
+        return [node for node in self.cluster.serving if node.name in names]
+
+    def phase(self, name, is_reached):
+        """Waits until the groups satisfy `is_reached` and have settled. Kills a node just after they have changed."""
+        begun, killed, kill_at, groups = time.monotonic(), 0, 0, None
+
+        def step():
+            nonlocal killed, kill_at, groups
+            self.load.check()
+            for node in self.cluster.serving:
+                node.check()
+            before, groups = groups, [(group["number"], group["state"], group["nodes"]) for group in self.cluster.groups()]
+            if groups != before and killed < self.kills and time.monotonic() > kill_at and (victims := self.changing_nodes()):
+                time.sleep(random.random() ** 3 / 4)
+                self.cluster.crash(random.choice(victims))
+                killed, kill_at = killed + 1, time.monotonic() + KILL_PAUSE
+            return is_reached(self.cluster.groups()) and self.cluster.is_settled()
+        wait(step, "the cluster has settled with " + name, self.seconds)
+        self.notes.append("%s after %.0f s and %d kills (groups: %d)" % (name, time.monotonic() - begun, killed, len(self.cluster.groups())))
+
+    def grow(self):
+        self.cluster.add(6)
+        self.phase("nine nodes", lambda groups: len({node for group in groups for node in group["nodes"].split(",")}) == 9)
+        status = json.loads(self.cluster.tool("status", "--wait", "-o", "json"))
+        same([len(names) for names in status["copysets"]], [3, 3, 3], "the sizes of the copysets")
+        same({frozenset(replica["node"] for replica in group["replicas"]) for group in status["groups"][1:]},
+             set(map(frozenset, status["copysets"])), "the nodes of the groups")
+
+    def shrink(self):
+        leaving = random.sample(list(self.cluster.serving), 6)
+        for node in leaving:
+            del self.cluster.serving[node]
+        wait(lambda: all(client.node not in leaving for client in self.load.clients), "the clients have left those nodes")
+        for node in leaving:
+            same(call(self.cluster.port, "SKEIN.FORGET", node.name), b"+OK")
+        self.merge("three nodes")
+        for node in leaving:
+            node.kill()
+
+    def merge(self, name="one group"):
+        self.phase(name, lambda groups: len(groups) == 1)
+
+    def finish(self):
+        self.notes.append(self.load.finish())
+        assert not self.kills or any(node.kills for node in self.cluster.nodes), "no node was killed"
+        for first in range(0, self.keys, 1000):
+            same(call(self.cluster.port, "EXISTS", *["key:%012d" % number for number in range(first, first + 1000)]), b":1000", "the first keys")
+        return "; ".join(self.notes)
+
+
+@trial
+def three_nodes_to_nine_and_back(site):
+    cycle = Cycle(Cluster(site.cleanup, site.dir, "merge-after 1"), megabytes=8, kills=2, seconds=180)
+    cycle.grow()
+    cycle.shrink()
+    return cycle.finish()
+
+
+@trial
+def sixteen_groups_to_one(site):
+    cycle = Cycle(Cluster(site.cleanup, site.dir, "initial-groups 16", "merge-after 1"), megabytes=1, kills=3, seconds=180)
+    cycle.merge()
+    return cycle.finish()
