@@ -11,7 +11,8 @@ internal import UV
 /// The order matters: the log comes first, because its disk is slowest and works in parallel with
 /// the rest; then the peers, whose disks also work in parallel; the clients last.
 extension NodeHost {
-    func endTurn() {
+    /// - Parameter maySyncInline: the caller calls `LogLink.syncHeldBatch` next.
+    func endTurn(maySyncInline: Bool = false) {
         let now = SystemClock.reading()
         loop.resumeReads()
         liveness.stampLoop(now: now.boot)
@@ -20,6 +21,13 @@ extension NodeHost {
         // Read the clock again: the leases that this turn's reads relied on must still hold after
         // the last of them.
         engine.endTurn(now: SystemClock.reading())
+        tellLines()
+        logLink.policy.noteTurn(
+            hasOutput: !engine.outbox.sessionsToFlush.isEmpty, hasMoreWork: engine.hasMoreWork,
+            now: now.boot)
+        if let batch = engine.outbox.batch.take() {
+            logLink.write(batch, mayHold: maySyncInline, now: now.boot)
+        }
         carryOut()
         // Flushing may create work: output fell below a limit, or a session can continue.
         let isWorkLeft = engine.hasMoreWork || !engine.outbox.sessionsToClose.isEmpty
@@ -31,11 +39,6 @@ extension NodeHost {
     }
 
     private func carryOut() {
-        tellLines()
-        if !engine.outbox.auditLines.isEmpty {
-            auditLog?.append(exchange(&engine.outbox.auditLines, with: []))
-        }
-        if let batch = engine.outbox.batch.take() { logLink.write(batch) }
         readLog()
         if !engine.outbox.storeCommands.isEmpty {
             for command in engine.outbox.storeCommands { storeThreads?.carryOut(command) }
@@ -58,6 +61,9 @@ extension NodeHost {
     }
 
     private func tellLines() {
+        if !engine.outbox.auditLines.isEmpty {
+            auditLog?.append(exchange(&engine.outbox.auditLines, with: []))
+        }
         guard !engine.outbox.lines.isEmpty else { return }
         for line in exchange(&engine.outbox.lines, with: []) { writeLine(line.level, line.text) }
         // At once: an event may be the last thing that this process does.

@@ -69,7 +69,7 @@ public final class NodeHost {
     /// An absolute path; empty if the configuration came from elsewhere.
     let configurationFile: String
     private var secondsWithoutReserve = 0
-    private var exitReason: ExitReason?
+    private(set) var exitReason: ExitReason?
     private var shutdownTimer: Timer?
 
     init(
@@ -124,6 +124,7 @@ public final class NodeHost {
         livenessThread = try LivenessThread(
             LivenessSettings(configuration, self.engine, from: places.bind, credentials.peers),
             liveness, log: log)
+        logLink.policy.hasPeers = !self.engine.peerAddresses.isEmpty
         self.engine.outbox.arePeersNew = false
         turn.onTurn = { [unowned self] in endTurn() }
         turn.onSecond = { [unowned self] in secondPassed() }
@@ -187,7 +188,7 @@ public final class NodeHost {
     public func run() -> Int32 {
         secondPassed()
         manager.tell(.ready)
-        loop.run()
+        runLoop()
         letGo()
         switch exitReason {
         case .fatal(let reason):
@@ -237,8 +238,9 @@ public final class NodeHost {
         loop.stop()
     }
 
-    /// Tells the liveness thread that the membership, or this node's place in it, has changed.
+    /// Tells the log and the liveness thread that the membership, or this node's place in it, has changed.
     func tellPeers() {
+        logLink.policy.hasPeers = !engine.peerAddresses.isEmpty
         livenessThread.change(
             to: LivenessSettings(engine.configuration, engine, from: bind, credentials.peers))
     }

@@ -15,12 +15,15 @@ final class TurnTimers {
     private let idleHandle: IdleHandle
     private var scheduled = Instant.distantFuture
     private var beats = 0
+    private var skipsTurn = false
 
     init(_ loop: Loop) {
         // The timer needs no action: firing ends the sleep, and the end of the turn does the work.
         deadline = Timer(loop) {}
         idleHandle = IdleHandle(loop)
-        prepare = Prepare(loop) { [unowned self] in onTurn?() }
+        prepare = Prepare(loop) { [unowned self] in
+            if !exchange(&skipsTurn, with: false) { onTurn?() }
+        }
         beat = Timer(loop) { [unowned self] in beaten() }
         beat?.start(after: ServerLimits.idleTurn, every: ServerLimits.idleTurn)
     }
@@ -44,6 +47,12 @@ final class TurnTimers {
             deadline.start(after: instant > now ? instant - now : Interval(nanoseconds: 0))
         }
     }
+
+    /// Whether the last turn has left work.
+    var hasMoreWork: Bool { idleHandle.isActive }
+
+    /// Call after ending a turn outside the loop, so that waiting events come before the next slice of its work.
+    func pollBeforeMoreWork() { skipsTurn = hasMoreWork }
 
     func close() {
         prepare?.close()

@@ -3,7 +3,7 @@ internal import Configuration
 internal import UV
 internal import WAL
 
-/// The code that runs on the log thread; `LogThread` describes the rules.
+/// The code that writes the log, usually on the log thread; `LogThread` describes the rules.
 struct LogWorker: ~Copyable {
     private let options: LogThread.Options
     private let directory: DataDirectory
@@ -31,6 +31,8 @@ struct LogWorker: ~Copyable {
     private var written: UInt64 = 0
     private var synced: UInt64 = 0
     private var isFull = false
+    /// After a failure no thread may write or report anything.
+    private var hasEnded = false
     /// CLOCK_MONOTONIC; when the next sync of the mode `everysec` is due.
     private var nextSync: UInt64 = 0
 
@@ -59,39 +61,56 @@ struct LogWorker: ~Copyable {
         self.directory = directory
     }
 
-    mutating func run() {
-        var group: [LogThread.Queued] = []
-        do {
-            while try waitForWork(&group) {
-                if !group.isEmpty { try write(group) }
-                group.removeAll(keepingCapacity: true)
-            }
-            if synced < written { try sync() }
-            if written > 0 { report(.progress(written: written, synced: synced)) }
-        } catch let error as FileError {
-            report(.failed(error))
-        } catch {
-            // GivenUp: everything that was written is reported already.
-        }
-    }
+    /// What the log thread has found besides batches.
+    private typealias Woken = (stop: Bool, background: UInt64, error: FileError?)
 
-    /// Waits for batches or for the background sync. Returns false when stopping with an empty
-    /// queue.
-    private mutating func waitForWork(_ group: inout [LogThread.Queued]) throws -> Bool {
-        let before = synced
-        let deadline = syncer != nil && synced < written ? nextSync : nil
-        let woken: (stop: Bool, background: UInt64, error: FileError?)? =
-            monitor.wait(deadline: deadline) { state in
+    /// The body of the log thread. It leaves the worker unlocked while it waits for batches or for the background sync.
+    static func run(_ worker: Monitor<LogWorker>, _ monitor: Monitor<LogThread.State>) {
+        var group: [LogThread.Queued] = []
+        var synced: UInt64 = 0
+        var deadline: UInt64?
+        var hasEnded = false
+        while !hasEnded {
+            let woken = monitor.wait(deadline: deadline) { state -> Woken? in
                 if let error = state.backgroundError { return (true, 0, error) }
                 if !state.queue.isEmpty {
                     swap(&state.queue, &group)
                     state.queuedBytes = 0
-                } else if !state.isStopping, state.backgroundSynced <= before {
+                } else if !state.isStopping, state.backgroundSynced <= synced {
                     return nil
                 }
-                let stop = state.isStopping && group.isEmpty
-                return (stop, state.backgroundSynced, nil)
+                return (state.isStopping && group.isEmpty, state.backgroundSynced, nil)
             }
+            worker.withLock { worker in
+                worker.attempt { try $0.serve(woken, group) }
+                synced = worker.synced
+                deadline = worker.syncDeadline
+                hasEnded = worker.hasEnded
+            }
+            group.removeAll(keepingCapacity: true)
+        }
+    }
+
+    /// See `LogThread.writeInline`.
+    mutating func writeInline(_ batch: LogThread.Queued) -> LogThread.Event? {
+        attempt { try $0.write([batch]) }
+        return hasEnded ? nil : .progress(written: written, synced: synced)
+    }
+
+    private var syncDeadline: UInt64? { syncer != nil && synced < written ? nextSync : nil }
+
+    /// Runs `body` unless the log has ended. An error ends it.
+    private mutating func attempt(_ body: (inout LogWorker) throws -> Void) {
+        guard !hasEnded else { return }
+        do { try body(&self) } catch {
+            hasEnded = true
+            // After `GivenUp`, everything that was written is reported already.
+            if let error = error as? FileError { report(.failed(error)) }
+        }
+    }
+
+    /// - Parameter woken: nil at `syncDeadline`.
+    private mutating func serve(_ woken: Woken?, _ group: [LogThread.Queued]) throws {
         if let error = woken?.error { throw error }
         if let woken, woken.background > synced {
             synced = woken.background
@@ -101,13 +120,21 @@ struct LogWorker: ~Copyable {
             nextSync = monotonicNanoseconds() + Self.second
             syncer.sync(file, upTo: written)
         }
-        return woken?.stop != true
+        if !group.isEmpty {
+            try write(group)
+            report(.progress(written: written, synced: synced))
+        } else if woken?.stop == true {
+            if synced < written { try sync() }
+            if written > 0 { report(.progress(written: written, synced: synced)) }
+            hasEnded = true
+        }
     }
 
-    /// Writes a group of batches, syncs if the mode or one of the batches requires it, and reports.
+    /// Writes a group of batches, and syncs if the mode or one of the batches requires it.
     private mutating func write(_ group: [LogThread.Queued]) throws {
         var mustSync = options.mode == .always
-        options.syncStarted(bootInstant())
+        let begun = bootInstant()
+        options.syncStarted(begun)
         for queued in group {
             if let opening = queued.batch.opens { try open(opening, for: queued.batch) }
             try write(queued.batch)
@@ -115,12 +142,15 @@ struct LogWorker: ~Copyable {
         }
         if mustSync { try sync() }
         if isWrittenFileOurs, let writtenMark { writtenFile?.store(writtenMark) }
-        options.syncFinished(bootInstant())
+        let end = bootInstant()
+        options.syncFinished(end)
         monitor.withLock {
             $0.statistics.batches += UInt64(group.count)
-            if mustSync { $0.statistics.syncs += 1 }
+            guard mustSync else { return }
+            $0.statistics.syncs += 1
+            $0.recentSyncTime = Interval(
+                nanoseconds: (7 * $0.recentSyncTime.nanoseconds + (end - begun).nanoseconds) / 8)
         }
-        report(.progress(written: written, synced: synced))
     }
 
     private mutating func write(_ batch: borrowing WALBatch) throws {

@@ -14,6 +14,10 @@ final class LogLink {
         case read(LogReadID, LogFileReader.Reply)
     }
 
+    let syncsEveryBatch: Bool
+    var policy = InlineSyncPolicy()
+    /// The batch for `syncHeldBatch`.
+    private var held: LogThread.Queued?
     private unowned let host: NodeHost
     private let arrivals = Mailbox<Arrival>()
     private let writer: LogThread
@@ -28,6 +32,7 @@ final class LogLink {
         mode: AppendFsync, segmentBytes: Int, _ liveness: PairLiveness
     ) throws(UVError) {
         self.host = host
+        syncsEveryBatch = mode == .always
         var options = LogThread.Options()
         options.mode = mode
         options.segmentBytes = segmentBytes
@@ -41,7 +46,29 @@ final class LogLink {
         try arrivals.attach(to: host.loop) { [unowned self] in arrived($0) }
     }
 
-    func write(_ batch: consuming WALBatch) { writer.submit(batch) }
+    /// Gives a batch to the log thread, or holds it for `syncHeldBatch`.
+    func write(_ batch: consuming WALBatch, mayHold: Bool, now: Instant) {
+        invariant(held == nil, "a batch overtakes the held one")
+        let writer = writer
+        let isAdmitted = policy.admit(
+            batch.number, bytes: batch.bytes.count, syncTime: writer.recentSyncTime, now: now)
+        guard mayHold, isAdmitted, batch.opens == nil else { return writer.submit(batch) }
+        held = LogThread.Queued(batch)
+    }
+
+    /// Writes and syncs the held batch on this thread. The loop must not be running. Returns whether the standby
+    /// has run it meanwhile.
+    func syncHeldBatch(coveredBy standby: StandbyThread) -> Bool {
+        guard let batch = held.take() else { return false }
+        let progress = writer.writeInline(batch) { standby.leave() }
+        guard standby.reclaim() else {
+            if let progress { arrivals.post(.log(progress)) }
+            standby.awaitReturn()
+            return true
+        }
+        if let progress { arrived(.log(progress)) }
+        return false
+    }
 
     /// Passes on the files of segments that the engine's log has released.
     func release(_ segments: [UInt64]) {
@@ -58,6 +85,9 @@ final class LogLink {
     /// How long the syncs of the log took.
     var syncTimes: LatencyHistogram { writer.statistics().syncTimes }
 
+    /// Ends a wait for disk space. No batch may follow.
+    func beginStop() { writer.beginStop() }
+
     /// Writes and syncs the queued batches, then ends the threads.
     func stop() {
         reader.stop()
@@ -68,6 +98,9 @@ final class LogLink {
     private func arrived(_ arrival: Arrival) {
         switch arrival {
         case .log(.progress(let written, let synced)):
+            // The log thread's next report may overtake that of a stalled inline sync.
+            guard written >= policy.written else { return }
+            policy.noteWritten(upTo: written)
             host.engine.logDurable(written: written, synced: synced, now: SystemClock.reading())
         case .log(.low(let error)):
             host.say(

@@ -3,7 +3,7 @@ internal import Glibc
 internal import WAL
 
 /// A memory-mapped file that holds a mark of the log: storing a mark copies a few bytes to the page
-/// cache, without a system call. Log thread only.
+/// cache, without a system call. Owned by the `LogWorker`.
 ///
 /// Best effort: if the file cannot be created or mapped, there are no marks, and only the batches
 /// themselves can tell damage from a torn tail. If another program truncates the file, the next

@@ -62,13 +62,16 @@ public final class LogThread: Sendable {
         /// An error of that sync or of preparing the next segment; it ends the log.
         var backgroundError: FileError?
         var statistics = LogStatistics()
+        var recentSyncTime = Interval(nanoseconds: 0)
     }
 
     private let monitor: Monitor<State>
+    /// Locked by the thread that writes, for all of the write.
+    private let worker: Monitor<LogWorker>
     private let preparer: LogFilePreparer
     private let thread: JoinedThread
 
-    /// Starts the thread. `report` is called on it, and must only pass the event on.
+    /// Starts the thread. `report` is called on any thread, and must only pass the event on.
     ///
     /// - Parameter reserve: the disk space held back; nil for none.
     public init(
@@ -86,12 +89,13 @@ public final class LogThread: Sendable {
         self.preparer = preparer
         let syncer = options.mode == .everysec ? try LogFileSyncer(monitor) : nil
         self.monitor = monitor
-        thread = try JoinedThread(name: "skein-log") {
-            var worker = LogWorker(
+        let worker = Monitor(
+            LogWorker(
                 directory, options: options, monitor: monitor, preparer: preparer, reserve: reserve,
-                syncer: syncer,
-                report: report)
-            worker.run()
+                syncer: syncer, report: report))
+        self.worker = worker
+        thread = try JoinedThread(name: "skein-log") {
+            LogWorker.run(worker, monitor)
             preparer.stop()
             syncer?.stop()
         }
@@ -105,6 +109,20 @@ public final class LogThread: Sendable {
             state.queuedBytes += queued.batch.bytes.count
         }
     }
+
+    /// Writes a batch on the calling thread. All earlier batches must have been reported.
+    ///
+    /// - Parameter onStart: called before any I/O. From then on later batches may be submitted: they wait for this one.
+    /// - Returns: the `progress`, which is not reported as other events are; nil if the log has ended.
+    func writeInline(_ batch: Queued, onStart: () -> Void) -> Event? {
+        worker.withLock {
+            onStart()
+            return $0.writeInline(batch)
+        }
+    }
+
+    /// A moving average of about the last eight syncs, with their writes.
+    var recentSyncTime: Interval { monitor.withLock { $0.recentSyncTime } }
 
     /// Takes over the files of released segments (`WALWriter.takeReleased`), to reuse or remove
     /// them; any thread. The next recovery removes those that are left when the process ends.
@@ -124,7 +142,10 @@ public final class LogThread: Sendable {
     /// Writes and syncs the queue, in every mode, and ends the thread. Call it once, before the
     /// last reference goes. On a full disk the queue is dropped: none of it was reported.
     public func stop() {
-        monitor.update { $0.isStopping = true }
+        beginStop()
         thread.join()
     }
+
+    /// The part of `stop` that does not wait.
+    func beginStop() { monitor.update { $0.isStopping = true } }
 }
