@@ -43,6 +43,10 @@ extension Scenario {
                 return options
             }, play: mergeExpiredSession),
         Scenario(
+            "merge-frozen-child",
+            "a merged group is neither moved nor split until its parents are dropped",
+            options: { weighing(nodes: 4, groups: 1) }, play: reshapeMergedGroup),
+        Scenario(
             "merge-apart",
             "groups on different nodes come together first; a repair takes the plan back",
             options: { weighing(nodes: 6, groups: 2) }, play: mergeAcrossNodes),
@@ -213,6 +217,20 @@ extension Scenario {
         let repeated = try increment(1, in: 7)
         try stage.expect(repeated.isError, "a request is executed again: \(repeated.summary)")
         try stage.expect(try increment(9, in: 0) == .integer(8), "the other parent's reply is lost")
+    }
+
+    private static func reshapeMergedGroup(_ stage: Stage) throws(ScenarioError) {
+        let child = try stage.merge(1, try stage.halve(1))
+        let holders = stage.holders(of: child)
+        let reply = try stage.call(1, to: 1, ClientCommand("SKEIN.SPLIT", "\(child)"))
+        try stage.expect(reply.summary.contains("being merged"), "SKEIN.SPLIT: \(reply.summary)")
+        try stage.drain(holders[0])
+        try stage.wait("the move", within: .seconds(20)) {
+            stage.holders(of: child).contains { !holders.contains($0) }
+        }
+        stage.met("moves")
+        try stage.expect(
+            stage.simulation.map?.isDropped(1) == true, "the child has left its parents")
     }
 
     private static func mergeAcrossNodes(_ stage: Stage) throws(ScenarioError) {

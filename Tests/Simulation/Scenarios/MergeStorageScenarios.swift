@@ -32,11 +32,19 @@ extension Scenario {
         Scenario(
             "merge-generations",
             "a node misses several splits and merges: dropped groups do not come back, and free the log",
-            options: shortLogs, play: mergeRepeatedlyWithoutNode),
+            options: {
+                var options = threeNodes()
+                options.walMaxSize = 2 << 20
+                return options
+            }, play: mergeRepeatedlyWithoutNode),
         Scenario(
             "merge-restart-memory",
             "a node restarts with the child's snapshot and replays the parents: it keeps each key once",
             options: twoGroupsToMerge, play: restartWithChildAndParents),
+        Scenario(
+            "merge-interrupted-removal",
+            "power fails before the parents' removal is durable, and before their files are gone",
+            options: shortLogs, play: interruptRemoval),
         Scenario(
             "merge-relaxed-power-cut",
             "power fails everywhere with relaxed appendfsync: no parent forgets that it has retired",
@@ -65,6 +73,7 @@ extension Scenario {
         stage.allowSnapshots(false, on: [3])
         try stage.awaitRecovery()
         try stage.countEverywhere(to: 3)
+        try stage.call(1, ClientCommand("BGSAVE"))
         stage.pass(.seconds(10))
         try stage.expect(stage.reading(3, 1) != nil, "the parents do not wait for a running voter")
         stage.allowSnapshots(true, on: [3])
@@ -148,7 +157,7 @@ extension Scenario {
         try stage.expect(stage.count("group-created") == created, "a dropped group has come back")
         let newest = stage.nodes.map { stage.simulation.nodes[$0].disk.segments.last ?? 0 }
         for _ in 0..<30 {
-            try stage.fill([key("k", in: 0)], bytes: 10_000)
+            try stage.fill([key("k", in: 0)], bytes: 150_000)
             stage.pass(.milliseconds(300))
         }
         for (node, segment) in zip(stage.nodes, newest) {
@@ -169,6 +178,32 @@ extension Scenario {
         stage.met("replayed parents", times: stage.reading(3, 1)?.isRetired == true ? 2 : 0)
         let after = stage.simulation.nodes[3].process?.keyBytes ?? 0
         try stage.expect(after < before + 50_000, "the keys took \(before) bytes, and now \(after)")
+    }
+
+    private static func interruptRemoval(_ stage: Stage) throws(ScenarioError) {
+        let upper = try stage.halve(1)
+        try stage.countEverywhere(to: 1)
+        try stage.wait("snapshots of the upper half") {
+            stage.nodes.allSatisfy { hasSnapshot(of: upper, on: $0, stage) }
+        }
+        try stage.merge(1, upper, upTo: .saved)
+        let node = stage.simulation.nodes[try stage.bystander()]
+        try stage.merge(1, upper, upTo: .ending)
+        // Its log waits for space, while files can still be removed.
+        stage.simulation.fillDisk(of: node.number, for: .seconds(1), copiesOnWrite: true)
+        try stage.merge(1, upper, upTo: .dropped, on: node.number)
+        stage.pass(.milliseconds(100))
+        try stage.expect(
+            hasSnapshot(of: upper, on: node.number, stage),
+            "a snapshot is gone that a restart needs")
+        node.diskFullUntil = .zero
+        restartWithoutPower([node.number], stage)
+        stage.allowSnapshots(false, on: [node.number])
+        stage.pass(.seconds(2))
+        stage.met("files left behind", times: stage.count("snapshot-not-removed"))
+        restartWithoutPower([node.number], stage)
+        try stage.awaitMergesEnd()
+        try stage.countEverywhere(to: 2)
     }
 
     /// Otherwise one node could keep a child that was built from other keys than the next one.

@@ -517,6 +517,7 @@ extension Configuration {
             configuration.splitSize = options.splitSize
             configuration.splitShareSize = options.splitSize / 2
             configuration.splitLoad = 20
+            if let seconds = options.mergeAfterSeconds { configuration.mergeAfterSeconds = seconds }
             configuration.splitMaxGroups = max(8, options.groups + 4)
         }
         return configuration

@@ -17,8 +17,8 @@ public struct SwarmOptions: Sendable {
     public var replicationFactor = 7
     /// `split-size`, with `auto-split` and its other limits to match; 0: groups do not split by themselves.
     public var splitSize = 0
-    /// `auto-merge`, which needs a `splitSize`.
-    public var autoMerge = false
+    /// `merge-after`, which needs a `splitSize`; nil for the default, which is longer than a run.
+    public var mergeAfterSeconds: Int?
     /// `node-replace-after`; 0: never.
     public var replaceAfterSeconds = 0
     public var clients = 4
@@ -207,9 +207,10 @@ public struct SwarmOptions: Sendable {
         if !faults.disasters.isEmpty, random.happens(0.5) {
             faults.disasters += Array(repeating: .merge, count: 1 + faults.disasters.count / 3)
         }
-        autoMerge = random.happens(0.4)
+        guard random.happens(0.4) else { return }
+        mergeAfterSeconds = random.integer(1...8)
         // Groups of this size are small enough to merge.
-        if autoMerge, splitSize == 0 { splitSize = 1 << 20 }
+        if splitSize == 0 { splitSize = 1 << 20 }
     }
 
     func zone(of node: Int) -> String { node <= zones.count ? zones[node - 1] : "" }
@@ -304,7 +305,7 @@ public struct SwarmOptions: Sendable {
         ask(.healedCore, if: nodes > 2)
         ask(.replicaDropped, if: replicationFactor < nodes)
         ask(.groupSplit, if: splitSize > 0)
-        ask(.mergedUnasked, if: autoMerge)
+        ask(.mergedUnasked, if: mergeAfterSeconds != nil)
         ask(.upgraded, if: mixesVersions)
         ask(.versionsMixed, if: mixesVersions && isCluster)
         ask(.versionRaised, if: mixesVersions)
@@ -326,7 +327,7 @@ public struct SwarmOptions: Sendable {
         // A node may lose its directory only if a majority of the others has all data.
         spares = 0
         splitSize = 0
-        autoMerge = false
+        mergeAfterSeconds = nil
         faults.disasters.removeAll { [.join, .forget, .wipe, .split, .merge].contains($0) }
         // The same rule as in `init(seed:)`: one truncated log and two logs without their unsynced
         // entries are more than five nodes survive.
@@ -374,7 +375,8 @@ public struct SwarmOptions: Sendable {
 
     private var placeSummary: String {
         let list = witnesses.map { "\($0)" }.joined(separator: ",")
-        return (autoMerge ? "auto-merge " : "") + (list.isEmpty ? "" : "witnesses=\(list) ")
+        return (mergeAfterSeconds.map { "merge-after=\($0) " } ?? "")
+            + (list.isEmpty ? "" : "witnesses=\(list) ")
             + (zones.isEmpty ? "" : "zones=\(zones.joined()) ")
     }
 
