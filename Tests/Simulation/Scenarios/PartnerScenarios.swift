@@ -32,6 +32,10 @@ extension Scenario {
         Scenario(
             "shared-reads-large", "a partner's reply comes in pieces, and its keys expire",
             options: fiveNodes, play: readLargeValue),
+        Scenario(
+            "shared-reads-regroup",
+            "GET and MGET at followers stay current through a split, a merge and a move",
+            options: fiveNodes, play: readThroughChanges),
     ]
 
     private static func fiveNodes() -> SwarmOptions {
@@ -193,6 +197,37 @@ extension Scenario {
         }
         let values = try stage.awaitReplies(2).map(\.number)
         try stage.expect(values == [0, 1], "the read and the write got \(values)")
+    }
+
+    private static func readThroughChanges(_ stage: Stage) throws(ScenarioError) {
+        let roles = try Roles(stage)
+        let simulation = stage.simulation
+        for client in 2...5 {
+            try stage.connect(client, to: client < 4 ? roles.outsider : roles.partner)
+        }
+        // After the split the keys are in different groups.
+        let both = ClientCommand("MGET", "a", "b")
+        func keepReading(_ command: String, until isDone: () -> Bool) throws(ScenarioError) {
+            let before = sharedReads(stage)
+            for round in 0..<2000 where round < 40 || !isDone() {
+                if round % 40 == 0, !isDone() { simulation.operate(command) }
+                let value = try stage.call(1, increment).number
+                for client in 2...5 { stage.send(client, read, read, read, both) }
+                for client in 2...5 {
+                    let replies = try stage.awaitReplies(client)
+                    try stage.expect(
+                        replies.map { ($0.elements.first ?? $0).number }
+                            == Array(repeating: value, count: 4),
+                        "during \(command) reads got \(replies.map(\.summary))")
+                }
+                stage.pass(.milliseconds(20))
+            }
+            try stage.expect(isDone(), "\(command) did not end")
+            stage.met("follower reads during \(command)", times: sharedReads(stage) - before)
+        }
+        try keepReading("SKEIN.SPLIT 1 8192") { stage.leader(of: 2) != nil }
+        try keepReading("SKEIN.MERGE 1 2") { stage.leader(of: 3) != nil }
+        try keepReading("SKEIN.DRAIN \(roles.partner)") { stage.reading(roles.partner, 3) == nil }
     }
 
     private static func meterReads(_ stage: Stage) throws(ScenarioError) {

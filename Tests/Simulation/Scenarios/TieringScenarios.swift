@@ -50,6 +50,10 @@ extension Scenario {
             "reads, writes, transactions and scripts on cold values block no loop, and delay no hot read",
             options: { tiered(latency: .milliseconds(50)) }, play: loadAhead),
         Scenario(
+            "tiering-follower-order",
+            "at a follower, a hot read does not overtake its own client's cold one",
+            options: { tiered(latency: .milliseconds(50)) }, play: keepOrderAtFollower),
+        Scenario(
             "tiering-snapshot",
             "a snapshot gets the cold values that are overwritten while it is written",
             options: {
@@ -134,6 +138,19 @@ extension Scenario {
         stage.pass(.seconds(2))
         stage.met("cold values", times: Int(try stage.info("cold_values", of: leader)))
         return leader
+    }
+
+    private static func keepOrderAtFollower(_ stage: Stage) throws(ScenarioError) {
+        let follower = stage.others(than: try prepare(stage))[0]
+        try stage.call(1, ClientCommand("INCR", "n"))
+        try stage.call(2, to: follower, ClientCommand("READONLY"))
+        stage.send(
+            2, ClientCommand("MGET", "n", name(0), name(1), name(2)), ClientCommand("GET", "n"))
+        stage.pass(.milliseconds(10))
+        try stage.call(1, ClientCommand("INCR", "n"))
+        let values = try stage.awaitReplies(2).map { ($0.elements.first ?? $0).number }
+        try stage.require(values.first == 2, "the first read did not wait")
+        try stage.expect(values.last == 2, "the second read saw an older state than the first")
     }
 
     private static func expectValues(_ stage: Stage, _ numbers: Range<Int>, client: Int = 1)
