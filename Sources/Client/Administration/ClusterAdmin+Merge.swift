@@ -45,10 +45,12 @@ extension ClusterAdmin {
         guard owners.map({ $0["number"] }) == pair.map({ $0["number"] }) else {
             throw AdminError(.refused, "another merge or a split has come first")
         }
-        // Repeated, because a repair or a failover may have cancelled it.
-        do { _ = try await link.call(request) } catch let error as AdminError {
-            guard error.kind == .refused else { throw error }
-            return .init(0, of: 3, error.description)
+        // A repair or a failover may have cancelled it. It is not repeated needlessly, since each request is an event.
+        if owners.allSatisfy({ $0["state"] == "settled" }) {
+            do { _ = try await link.call(request) } catch let error as AdminError {
+                guard error.kind == .refused else { throw error }
+                return .init(0, of: 3, error.description)
+            }
         }
         return owners[0]["nodes"] == owners[1]["nodes"]
             ? .init(1, of: 3, "the groups wait for their replicas and transactions")
