@@ -18,6 +18,8 @@ ACCOUNTS = ["account:%d" % number for number in range(40)]
 PAUSE_SECONDS = 0.04
 # A group is not split if that would part the keys of more than one command in 32. So plain writes accompany such commands.
 CACHE_WRITES = 64
+# A busy node may refuse parts of a deeper pipeline (queue-wait-limit).
+PIPELINE_MAX = 16
 
 
 class RoamingClient:
@@ -56,7 +58,8 @@ class RoamingClient:
         return self.many([words])
 
     def fill_cache(self):
-        self.many([["SET", "cache:%d" % random.randrange(1000), "x"] for _ in range(CACHE_WRITES)])
+        for _ in range(CACHE_WRITES // PIPELINE_MAX):
+            self.many([["SET", "cache:%d" % random.randrange(1000), "x"] for _ in range(PIPELINE_MAX)])
 
     def once(self, *commands):
         """Executes a command, or several as a transaction, exactly once."""
