@@ -143,17 +143,15 @@ extension Scenario {
             5, ClientCommand("SET", key("large", in: 0), String(repeating: "x", count: 40_000)))
         stage.pass(.milliseconds(50))
         stage.isolate(origin)
-        stage.pass(.seconds(1))
-        try stage.merge(1, 2)
-        try stage.wait("the parents to be dropped", within: .seconds(40)) {
-            stage.others(than: origin).allSatisfy { stage.reading($0, 1) == nil }
-        }
-        // What the links hold back must not arrive.
+        // That ends the links, and what they hold back.
         for node in stage.others(than: origin) {
             stage.kill(node, powerCut: true)
             stage.start(node)
         }
-        stage.pass(.seconds(2))
+        try stage.merge(1, 2)
+        try stage.wait("the parents to be dropped", within: .seconds(30)) {
+            stage.others(than: origin).allSatisfy { stage.reading($0, 1) == nil }
+        }
         try stage.call(6, to: leader, ClientCommand("XADD", stream, "1-1", "f", "v"))
         stage.rejoin(origin)
         for client in 1...5 {
