@@ -11,7 +11,7 @@ extension PlacementPlanner {
                 if let decision = moveOneReplicaHome(group) { return decision }
             }
         }
-        // A node that is short of memory goes first, then the most burdened one.
+        // A node that is short of memory goes first, then the heaviest one.
         let nodes = candidates.map { (cost(of: $0).weight, $0) }.sorted(by: <).map(\.1)
         guard ranges.homes.isEmpty, let lightest = nodes.first(where: canReceive) else {
             return nil
@@ -52,15 +52,15 @@ extension PlacementPlanner {
         return Decision(group: group.id, target: team, reason: reason)
     }
 
-    /// The teams that have space for a group, the least burdened first.
+    /// The teams that have space for a group, the lightest first.
     private func welcoming(_ group: ClusterMap.Group, among teams: [[UInt16]]) -> [[UInt16]] {
-        func burden(_ team: [UInt16]) -> Int { team.reduce(0) { $0 + cost(of: $1).weight } }
+        func weight(_ team: [UInt16]) -> Int { team.reduce(0) { $0 + cost(of: $1).weight } }
         let size = size(of: group)
         return teams.filter { team in
             arriving(group, at: team).allSatisfy {
                 welcomes($0, size) && !conditions.stalled.contains($0)
             }
-        }.sorted { burden($0) < burden($1) }
+        }.sorted { weight($0) < weight($1) }
     }
 
     /// Why a group must leave nodes that are no team; nil if they are one.
@@ -157,7 +157,7 @@ extension PlacementPlanner {
         return team.flatMap { move(group, to: $0, .memory) }
     }
 
-    /// Moves a group to the least burdened team for which that pays.
+    /// Moves a group to the lightest team for which that pays.
     private func deal(_ at: Int, from source: UInt16) -> Decision? {
         let group = groups[at]
         for team in welcoming(group, among: teams.filter { !$0.contains(source) }) {

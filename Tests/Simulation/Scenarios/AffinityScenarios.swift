@@ -13,7 +13,7 @@ extension Scenario {
         Scenario(
             "affinity-kinds",
             "scripts, writes and waits keep their keys together, and the rest of the group is split off",
-            options: { weighing(nodes: 6, groups: 4) }, play: splitPointsMove),
+            options: { weighing(nodes: 7, groups: 4) }, play: splitPointsMove),
         Scenario(
             "affinity-fades",
             "rare multi-key commands prevent no split, and neither do frequent ones that have ended",
@@ -154,7 +154,9 @@ extension Scenario {
         stage.met("splits that were refused")
         let mostlySingle = [both] + (0..<99).map { ClientCommand("PERSIST", keys[$0 % 16]) }
         try repeatedly(stage, mostlySingle, times: 8, seconds: 9)
-        try stage.expect(stage.placements.count == 2, "no split: \(stage.placements)")
+        try stage.expect(stage.placements.count > 1, "no split: \(stage.placements)")
+        try stage.awaitBalance()
+        try stage.expect(stage.placements.count == 4, "no ring: \(stage.placements)")
         try stage.expect(try notices(stage, at: 1).isEmpty, "the notice has stayed")
     }
 

@@ -38,6 +38,10 @@ extension Scenario {
         try stage.fill(keys, bytes: 1000)
         try stage.awaitBalance()
         try expectGroups(stage, 3)
+        for node in stage.nodes {
+            try stage.call(1, ClientCommand("SKEIN.TRANSFER", "\(node)", "\(node)"))
+        }
+        stage.pass(.seconds(1))
         // The other leaders suggest splits while there is space for them, and the suggestions arrive when there is none.
         let system = stage.leader(of: 0) ?? 1
         for node in stage.others(than: system) {
@@ -64,8 +68,11 @@ extension Scenario {
         let keys = stage.keys(inParts: 2)
         try stage.connect(1, to: 1)
         splitAutomatically(stage, "split-load 10")
-        try stage.read([keys[0]], times: 50, seconds: 10)
-        try expectGroups(stage, 1)
+        for merges in ["no", "yes"] {
+            splitAutomatically(stage, "auto-merge \(merges)")
+            try stage.read([keys[0]], times: 50, seconds: 7)
+            try expectGroups(stage, 1)
+        }
         try stage.read(keys, times: 50, seconds: 15)
         try expectGroups(stage, 2)
         stage.met("splits by load")

@@ -18,7 +18,7 @@ extension Scenario {
                 return options
             }, play: replaceWithinSet),
         Scenario(
-            "copysets-patience",
+            "copysets-merge-after",
             "an operator's groups, and those that were large, merge after merge-after and no sooner",
             options: { weighing(nodes: 3, groups: 4) }, play: mergeLater),
     ]
