@@ -10,7 +10,7 @@ public import Replication
 /// to.
 public struct Route: ~Copyable {
     public private(set) var writes = CommandQueue()
-    var reads = CommandQueue(1)
+    private(set) var reads = CommandQueue(1)
     /// Reads that this node's own replica serves as a follower, or `sharing.partner` if there is one.
     var followerReads = CommandQueue(2)
     var sharing = ReadSharing()
@@ -63,13 +63,11 @@ public struct Route: ~Copyable {
     }
 
     /// Whether anything is ready to be sent.
-    var hasUnsent: Bool {
-        hasUnsentCommands || hasUnsentPieces || reads.unsent > 0 || followerReads.unsent > 0
-    }
+    var hasUnsent: Bool { hasUnsentCommands || hasUnsentPieces || followerReads.unsent > 0 }
 
-    /// Whether writes or news of waiters are ready to be sent.
+    /// Whether commands are ready to be sent to the leader.
     var hasUnsentCommands: Bool {
-        writes.unsent > 0 || blocked.hasNews
+        writes.unsent > 0 || reads.unsent > 0 || blocked.hasNews
     }
 
     var hasUnsentPieces: Bool { largeCommands.hasUnsentPieces }

@@ -221,11 +221,8 @@ extension Router {
         // Writes must not block reads: a read may be the SCRIPT KILL for the script that makes the leader refuse
         // writes.
         while routes[group].reads.unsent > 0,
-            routes[group].writes.unsent > 0
-                || !batches(routes[group].reads, of: group, to: peer, peers, context),
             peers.queuedBytes(in: .client, to: peer) < Self.linkQueueBytes * 3 / 2
         {
-            routes[group].reads.unansweredSince = instant
             forwardRun(.reads, of: group, to: target, &peers, context)
         }
         while routes[group].writes.unsent > 0,
@@ -273,10 +270,7 @@ extension Router {
     ) {
         guard intake.replicas[group].reader.needsReadIndex(now: context.now.boot),
             let target = routes[group].target,
-            target.node != context.id, peers.isLinked(target.node),
-            !batches(
-                behind: intake.replicas[group].reader.readIndex.unansweredSince, of: group,
-                to: target.node, peers, context)
+            target.node != context.id, peers.isLinked(target.node)
         else { return }
         let (number, wantsTime) = intake.requestReadIndex(in: group, now: context.now.boot)
         let request = ReadIndexFrame(
@@ -301,7 +295,7 @@ extension Router {
             guard let target = routes[group].target, routes[group].hasUnsent else { continue }
             if target.node == context.id
                 ? mayRouteHere(group, backpressure, replicas, context)
-                : mayForward(group, to: target.node, peers, context)
+                : mayForward(group, to: target.node, peers)
             {
                 return true
             }
@@ -327,21 +321,14 @@ extension Router {
             || !backpressure.batches(bytes: routes[group].writes.unsentBytes)
     }
 
-    private func mayForward(
-        _ group: GroupID, to peer: NodeID, _ peers: borrowing Peers,
-        _ context: borrowing NodeContext
-    ) -> Bool {
-        let reader = routes[group].sharing.partner ?? peer
+    private func mayForward(_ group: GroupID, to peer: NodeID, _ peers: borrowing Peers) -> Bool {
         if routes[group].followerReads.unsent > 0,
-            !batches(routes[group].followerReads, of: group, to: reader, peers, context),
-            peers.queuedBytes(in: .client, to: reader) < Self.linkQueueBytes
+            peers.queuedBytes(in: .client, to: routes[group].sharing.partner ?? peer)
+                < Self.linkQueueBytes
         {
             return true
         }
-        let hasReads =
-            routes[group].reads.unsent > 0
-            && !batches(routes[group].reads, of: group, to: peer, peers, context)
-        if hasReads || routes[group].hasUnsentCommands,
+        if routes[group].hasUnsentCommands,
             peers.queuedBytes(in: .client, to: peer) < Self.linkQueueBytes
         {
             return true

@@ -165,7 +165,6 @@ public struct Router: ~Copyable {
         var deadline = coordinated.deadline
         for group in routes.active {
             if let retryAt = routes[group].retryAt { deadline = min(deadline, retryAt) }
-            deadline = min(deadline, readBatchDeadline(of: group, replicas, now: context.now.boot))
             if !routes[group].isIdle {
                 deadline = min(deadline, context.now.boot + context.configuration.electionTimeout)
             }

@@ -1,4 +1,4 @@
-public import Bytes
+internal import Bytes
 public import PeerProtocol
 public import Raft
 
@@ -22,8 +22,6 @@ public struct ReadIndexRequests {
     /// Number of this follower's last request; the numbers rise as long as the process lives.
     private(set) var asked: UInt64 = 0
     private(set) var askedAt = Instant(nanoseconds: 0)
-    /// When the last request was made, unless a reply has arrived since.
-    public internal(set) var unansweredSince: Instant?
     /// A read met a key that has expired by the leader's clock, but not by the log's time.
     var isTimeWanted = false
     var freshness = Freshness()
@@ -46,7 +44,6 @@ public struct ReadIndexRequests {
     mutating func ask(now: Instant, applied: LogIndex) -> UInt64 {
         asked += 1
         askedAt = now
-        unansweredSince = now
         freshness.asked(asked, now: now, applied: applied)
         return asked
     }

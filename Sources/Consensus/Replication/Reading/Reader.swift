@@ -70,7 +70,6 @@ public struct Reader: ~Copyable {
     }
 
     mutating func receive(_ reply: ReadIndexReplyFrame) {
-        readIndex.unansweredSince = nil
         readIndex.freshness.replied(to: reply.number, index: reply.index)
         backlog.confirm(round: reply.number, index: reply.index, clock: reply.clock)
     }

@@ -154,13 +154,11 @@ extension Router {
         let origin = context.origin
         let batchBytes = context.limits.batchBytes
         while routes[group].followerReads.unsent > 0,
-            !batches(routes[group].followerReads, of: group, to: partner, peers, context),
             peers.queuedBytes(in: .client, to: partner) < Self.linkQueueBytes
         {
             let header = ForwardHeader(
                 group: group.raw, term: term, stream: routes[group].followerReads.stream,
                 position: routes[group].followerReads.position)
-            routes[group].followerReads.unansweredSince = context.now.boot
             peers.send(.partnerRead, to: partner, in: .client) {
                 header.encode(into: &$0)
                 _ = routes[group].takeRun(

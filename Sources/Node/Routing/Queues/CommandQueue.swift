@@ -62,8 +62,6 @@ public struct CommandQueue: ~Copyable {
     /// When the oldest command's reply, or a piece of it, last arrived; or when the first command
     /// was queued.
     private var repliedAt = Instant(nanoseconds: 0)
-    /// When reads were last sent to a peer, unless a reply has arrived since.
-    var unansweredSince: Instant?
     /// The reply rate while the queue is long.
     private var rate = ReplyRate()
 
@@ -175,7 +173,6 @@ public struct CommandQueue: ~Copyable {
         sent = 0
         sentBytes = 0
         held.restart()
-        unansweredSince = nil
         progressAt = now
     }
 
@@ -289,7 +286,6 @@ public struct CommandQueue: ~Copyable {
     ) -> Item? {
         guard awaits(sequence) else { return nil }
         replied.insert(sequence..<sequence + 1)
-        unansweredSince = nil
         if !givenUp.isEmpty, lastGivenUp < replied.floor { givenUp.removeAll() }
         if sequence < head {
             (progressAt, repliedAt) = (now, now)
