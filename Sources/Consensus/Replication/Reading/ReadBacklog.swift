@@ -3,6 +3,7 @@ internal import Commands
 internal import DequeModule
 internal import RESP
 internal import Raft
+internal import Store
 internal import Tiering
 
 /// Reads that wait at the leader, or at a follower that serves them itself, in the order of their
@@ -124,6 +125,22 @@ struct ReadBacklog: ~Copyable {
             at -= 1
             items[at].clock = clock
         }
+    }
+
+    /// Loads the keys of the first reads into the processor's caches. Returns for how many reads, at least 1.
+    func prefetchKeys(_ state: inout ReplicatedState) -> Int {
+        let count = min(items.count, KeyPrefetch.keysMax)
+        guard count > 1 else { return 1 }
+        var start = 0
+        for at in 0..<count {
+            let item = items[at]
+            guard item.index <= state.applied else { break }
+            try? state.addNextKey(
+                of: bytes.readable.extracting(start..<start + item.length), in: item.database)
+            start += item.length
+        }
+        state.nextKeys.load(from: state.context.keyspace)
+        return count
     }
 
     /// Executes the first read.

@@ -148,6 +148,7 @@ public struct Reader: ~Copyable {
     ) -> Int64? {
         if defersPeers, backlog.first?.origin != delivery.here { return nil }
         let round = clock == nil ? .max : core.confirmedReadRound
+        var prefetched = 0
         while let item = backlog.first {
             guard item.round > 0, item.round <= round, item.index <= state.applied else {
                 return nil
@@ -155,6 +156,8 @@ public struct Reader: ~Copyable {
             if clock != nil, let held = item.clock, held > state.context.keyspace.logTime {
                 return held
             }
+            if prefetched == 0 { prefetched = backlog.prefetchKeys(&state) }
+            prefetched -= 1
             if !item.wasParked, let tier = state.tier, tier.valueCount > 0 || backlog.hasParked,
                 backlog.requestValuesOfFirst(&state) > 0 || backlog.followsParked(item)
             {

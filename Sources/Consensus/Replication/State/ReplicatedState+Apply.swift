@@ -192,11 +192,16 @@ extension ReplicatedState {
     private mutating func addNextKey(_ reader: inout ByteReader) throws(DecodeError) {
         let command = try LoggedCommand(from: &reader)
         guard command.kind == .command, command.flags.isSubset(of: .resp3) else { return }
-        var arguments = ByteReader(command.arguments)
+        try addNextKey(of: command.arguments, in: Int(command.database))
+    }
+
+    /// Adds the first argument of an encoded command, which usually is its key, to `nextKeys`.
+    mutating func addNextKey(of encoded: Span<UInt8>, in database: Int) throws(DecodeError) {
+        var arguments = ByteReader(encoded)
         guard try arguments.readCount() > 1 else { return }
         _ = try arguments.readLengthPrefixed()
         nextKeys.add(
-            try arguments.readLengthPrefixed(), in: Int(command.database), of: context.keyspace)
+            try arguments.readLengthPrefixed(), in: database, of: context.keyspace)
     }
 
     private mutating func apply(

@@ -84,8 +84,16 @@ extension ReplicatedState {
         guard Self.owns(command, spec, slots) else { return .changed }
         context.mode = .read
         context.prepare(operation.version == .three ? .resp3 : [], database: operation.database)
+        if command.count > 2 { prefetchKeys(of: command, spec) }
         withLength { $0.appendStamp(of: command, spec, position) }
         return withLength { $0.execute(read: operation, command, spec) }
+    }
+
+    private mutating func prefetchKeys(of command: Request, _ spec: CommandSpec) {
+        spec.keys.forEachKey(of: command) {
+            nextKeys.add(command[$0], in: context.database, of: context.keyspace)
+        }
+        nextKeys.load(from: context.keyspace)
     }
 
     private mutating func execute(

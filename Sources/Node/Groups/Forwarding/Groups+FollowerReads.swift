@@ -105,7 +105,12 @@ extension Groups {
         var arguments = ByteReader(command.arguments)
         _ = try arguments.readCount()
         let step = try arguments.readLengthPrefixed()
-        var reply = ByteBuffer()
+        var reply = scratch.take()
+        reply.truncate(to: 0)
+        defer {
+            reply.removeAll(keepingCapacityUpTo: PeerLimits.frameBytesMax)
+            swap(&reply, &scratch)
+        }
         guard peers.longReplyBytes == 0,
             replicas[group].perform(
                 readStep: step, needsLease: false, limit: context.replyLimit, context.moment,
