@@ -22,6 +22,7 @@ def arguments():
     parser = table_parser("--resizing", __doc__, MINIMA, clients=150)
     parser.add_argument("--only", choices=("nodes", "groups"), help="one of the two")
     parser.add_argument("--megabytes", type=int, default=50, metavar="N", help="of data (50)")
+    parser.add_argument("--cycles", type=int, default=3, metavar="N", help="times from three nodes to nine and back (3)")
     parser.add_argument("--kills", type=int, default=8, metavar="N", help="at most, on each way (8)")
     parser.add_argument("--cores", type=float, default=0.3, help="for each node while throughput is measured (0.3)")
     return parser.parse_args()
@@ -38,7 +39,7 @@ def capped(cleanup, options, name, cluster):
 def play(cleanup, options, directory, kind):
     resized = Cluster(cleanup, directory, *options.directive, *["initial-groups 16"] * (kind == "groups"))
     cycle = Cycle(resized, options.megabytes, options.kills, seconds=900)
-    for phase in [cycle.merge] if kind == "groups" else [cycle.grow, cycle.shrink]:
+    for phase in [cycle.merge] if kind == "groups" else [cycle.grow, cycle.shrink] * options.cycles:
         phase()
     print(cycle.finish(), flush=True)
     fresh = Cluster(cleanup, directory, *options.directive)

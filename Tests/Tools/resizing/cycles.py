@@ -12,7 +12,7 @@ from .cluster import Cluster
 from .load import Load
 
 # After a killed node is back, the cluster gets this many seconds for progress.
-KILL_PAUSE = 1.5
+KILL_PAUSE = 0.5
 
 
 def fill(cluster, megabytes):
@@ -25,7 +25,7 @@ class Cycle:
     def __init__(self, cluster, megabytes, kills, seconds):
         fill(cluster, megabytes)
         self.cluster, self.keys, self.kills, self.seconds = cluster, megabytes * 1000, kills, seconds
-        self.load, self.notes = Load(cluster.cleanup, cluster), []
+        self.load, self.notes, self.killed = Load(cluster.cleanup, cluster), [], 0
 
     def changing_nodes(self):
         """The serving nodes that hold a group which is moving, splitting or merging."""
@@ -49,6 +49,7 @@ class Cycle:
                 killed, kill_at = killed + 1, time.monotonic() + KILL_PAUSE
             return is_reached(self.cluster.groups()) and self.cluster.is_settled()
         wait(step, "the cluster has settled with " + name, self.seconds)
+        self.killed += killed
         self.notes.append("%s after %.0f s and %d kills (groups: %d)" % (name, time.monotonic() - begun, killed, len(self.cluster.groups())))
 
     def grow(self):
@@ -75,7 +76,7 @@ class Cycle:
 
     def finish(self):
         self.notes.append(self.load.finish())
-        assert not self.kills or any(node.kills for node in self.cluster.nodes), "no node was killed"
+        assert self.killed or not self.kills, "no node was killed"
         for first in range(0, self.keys, 1000):
             same(call(self.cluster.port, "EXISTS", *["key:%012d" % number for number in range(first, first + 1000)]), b":1000", "the first keys")
         return "; ".join(self.notes)
