@@ -112,10 +112,10 @@ extension Router {
             !routes[group].sharing.isPaused(now: context.now.boot),
             routes[group].sharing.partner != nil || context.configuration.followerReads != .yes
         else { return false }
-        let patience = min(
+        let timeout = min(
             context.configuration.electionTimeout,
             Interval(nanoseconds: context.configuration.requestTimeout.nanoseconds / 4))
-        return since + patience <= context.now.boot
+        return since + timeout <= context.now.boot
     }
 
     /// The replica whose rank in the group equals this node's in its own, which may be the leader; nil if that one is unfit.
