@@ -139,6 +139,7 @@ extension Membership {
         guard let map = map, map.applying(change) != nil, control.replicas[.system].isLeader,
             control.replicas[.system].core.committedInTerm,
             roster.mayPropose(applied: control.replicas[.system].state.applied)
+                || mayOvertake(change, control.replicas)
         else { return false }
         if case .add(let new, let replaced?) = change {
             let node = NodeID(replaced)
@@ -165,6 +166,17 @@ extension Membership {
         roster.proposes(in: control.replicas[.system].core.lastIndex)
         return true
     }
+
+    /// Whether a change need not wait for those in flight. Two groups stay closed until their merge is decided, and the
+    /// reports of other merges would starve it. A second copy has no effect.
+    private func mayOvertake(_ change: NodeChange, _ replicas: borrowing LocalReplicas) -> Bool {
+        guard case .merge = change, roster.mayPropose(applied: replicas[.system].core.lastIndex)
+        else { return false }
+        return replicas[.system].core.lastIndex - replicas[.system].state.applied
+            < Self.changesInFlightMax
+    }
+
+    private static let changesInFlightMax: LogIndex = 16
 
     mutating func considerSuggestion(
         toSplit group: UInt32, at slot: HashSlot, _ control: inout LeaderControl,

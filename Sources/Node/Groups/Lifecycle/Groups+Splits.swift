@@ -193,8 +193,11 @@ extension Groups {
             !replicas[group].state.hasLocks(olderThan: drainTimeout(context), context.moment)
         else { return false }
         let commit = replicas[group].core.commit
+        // A link can outlast its node for minutes, and the plan of a merge would time out.
+        let isMerging = map.isMerging(group.raw)
         return replicas[group].core.followers.allSatisfy {
-            !peers.isLinked($0.id) || $0.state == .replicate && $0.match + Self.lagMax >= commit
+            !peers.isLinked($0.id) || isMerging && !context.reaches($0.id)
+                || $0.state == .replicate && $0.match + Self.lagMax >= commit
         }
     }
 

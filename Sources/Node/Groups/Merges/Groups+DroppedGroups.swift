@@ -35,7 +35,9 @@ extension Groups {
         let needsWitness = 2 * merge.savedOn.count { !map.isWitness($0) } <= voters.count
         for node in voters where !merge.savedOn.contains(node) {
             if map.member(node).map({ $0.isAway || $0.isLeaving }) ?? true { continue }
-            let isDown = peers.isUnlinked(NodeID(node), for: EngineLimits.linkTimeout, context)
+            let isDown =
+                peers.isUnlinked(NodeID(node), for: EngineLimits.linkTimeout, context)
+                || peers.isLinked(NodeID(node)) && !context.reaches(NodeID(node))
             guard needsWitness ? isDown && isUrgent : isDown || isUrgent else { return }
         }
         if merges.ending.insert(group).inserted {

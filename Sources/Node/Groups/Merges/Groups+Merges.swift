@@ -90,12 +90,12 @@ extension Groups {
         return 2 * able > voters.count
     }
 
-    /// The disk space of a node; nil if it is not linked.
+    /// The disk space of a node; nil if it cannot be reached.
     func space(on node: UInt16, _ peers: borrowing Peers, _ context: borrowing NodeContext)
         -> LogSpace?
     {
         if node == context.id.raw { return context.capacity.onDisk }
-        guard peers.isLinked(NodeID(node)), let at = peers.index(of: NodeID(node)) else {
+        guard context.reaches(NodeID(node)), let at = peers.index(of: NodeID(node)) else {
             return nil
         }
         return peers[at].space
