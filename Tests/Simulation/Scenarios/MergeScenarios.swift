@@ -159,10 +159,11 @@ extension Scenario {
     }
 
     private static func mergeBehindLostReply(_ stage: Stage) throws(ScenarioError) {
-        try stage.merge(1, try stage.halve(1), upTo: .planned)
         guard let origin = stage.nodes.first(where: { stage.reading($0, 1) == nil }) else {
             throw .precondition("all nodes have the group")
         }
+        try stage.drain(origin)
+        _ = try stage.halve(1)
         stash(.kinds([.reply]), to: origin, stage)
         try stage.connect(1, to: origin)
         stage.send(1, ClientCommand("INCR", key("n", in: 0)))

@@ -119,7 +119,8 @@ extension Groups {
             snapshots.groups[group].newestIndex > 0
         else { return }
         // One parent may have been split off the other, and will never have a snapshot of its own.
-        for parent in merge.parents where hasUnsavedSplits(parent, besides: merge.parents[1].id) {
+        for parent in merge.parents
+        where hasUnsavedSplits(parent, besides: merge.parents[1].id, context) {
             return
         }
         if merges.submittedAt.updateValue(context.now.boot, forKey: group) == nil {
@@ -129,11 +130,21 @@ extension Groups {
     }
 
     /// Whether a parent's log may be this node's only copy of a group that was split off it.
-    private func hasUnsavedSplits(_ parent: ClusterMap.Group, besides sibling: UInt32) -> Bool {
+    private func hasUnsavedSplits(
+        _ parent: ClusterMap.Group, besides sibling: UInt32, _ context: borrowing NodeContext
+    ) -> Bool {
         let group = GroupID(parent.id)
         guard replicas.contains(group) else { return recovered.holdsEntries(of: group) }
-        return splits.unsaved.contains { $0.value == group && $0.key.raw != sibling }
-            || !replicas[group].lacksState && replicas[group].core.lastIndex > 0
-                && replicas[group].state.slots != parent.slots
+        if splits.unsaved.contains(where: { $0.value == group && $0.key.raw != sibling }) {
+            return true
+        }
+        guard !replicas[group].lacksState, let slots = replicas[group].state.slots else {
+            return false
+        }
+        // The replica may never get as far as its splits. That matters only for a group whose entries wait for them.
+        return (context.map?.allGroups ?? []).contains {
+            $0.id != sibling && slots.contains($0.slots.first)
+                && recovered.holdsEntries(of: GroupID($0.id))
+        }
     }
 }
