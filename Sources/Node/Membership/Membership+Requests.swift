@@ -138,7 +138,7 @@ extension Membership {
     ) -> Bool {
         guard let map = map, map.applying(change) != nil, control.replicas[.system].isLeader,
             control.replicas[.system].core.committedInTerm,
-            roster.mayPropose(applied: control.replicas[.system].state.applied)
+            roster.mayPropose(control.replicas[.system])
                 || mayOvertake(change, control.replicas)
         else { return false }
         if case .add(let new, let replaced?) = change {
@@ -163,15 +163,15 @@ extension Membership {
         guard control.propose(.nodes, payload.readable, context.moment) else {
             return false
         }
-        roster.proposes(in: control.replicas[.system].core.lastIndex)
+        roster.proposes(
+            in: control.replicas[.system].core.lastIndex, term: control.replicas[.system].core.term)
         return true
     }
 
     /// Whether a change need not wait for those in flight. Two groups stay closed until their merge is decided, and the
     /// reports of other merges would starve it. A second copy has no effect.
     private func mayOvertake(_ change: NodeChange, _ replicas: borrowing LocalReplicas) -> Bool {
-        guard case .merge = change, roster.mayPropose(applied: replicas[.system].core.lastIndex)
-        else { return false }
+        guard case .merge = change else { return false }
         return replicas[.system].core.lastIndex - replicas[.system].state.applied
             < Self.changesInFlightMax
     }

@@ -45,11 +45,6 @@ public struct NodeBeginning {
         guard bytes.first ?? 0 >= ClusterMap.formatVersion else {
             throw .unreadable("an older build made it, in a format that this one does not read")
         }
-        if let format = bytes.first, format != ClusterMap.formatVersion {
-            throw .unreadable(
-                "its cluster map has format \(format), and this version of Skein reads only format \(ClusterMap.formatVersion)"
-            )
-        }
         let map: ClusterMap
         do throws(DecodeError) {
             map = try ClusterMap(decoding: bytes.span)

@@ -4,6 +4,7 @@ internal import Configuration
 internal import NodeCore
 internal import PeerProtocol
 internal import Raft
+internal import Replication
 
 /// The cluster's nodes, as this node knows them.
 public struct Roster {
@@ -28,6 +29,8 @@ public struct Roster {
 
     /// The system group's log index of the last `NodeChange` that this node proposed.
     private var proposed: LogIndex = 0
+    /// Its term. The entry may be lost in a later one, and the log shorter.
+    private var proposedIn: Term = 0
 
     init(
         versions: ClosedRange<UInt32>, map: ClusterMap?, members: [Member], seen: [SeenStart]
@@ -102,15 +105,17 @@ public struct Roster {
     // MARK: Proposals
 
     /// Changes are proposed one at a time.
-    ///
-    /// - Parameter applied: the last entry of the system group that this node has applied.
-    func mayPropose(applied: LogIndex) -> Bool { proposed <= applied }
+    func mayPropose(_ system: borrowing Replica) -> Bool {
+        proposed <= system.state.applied
+            || system.core.log.term(at: system.state.applied) ?? 0 > proposedIn
+    }
 
     /// Records the log index of a `NodeChange` that was just proposed.
-    mutating func proposes(in entry: LogIndex) {
+    mutating func proposes(in entry: LogIndex, term: Term) {
         invariant(map != nil, "a change of the nodes before genesis")
-        invariant(entry >= proposed, "a change of the nodes before the previous one")
-        proposed = entry
+        invariant(
+            term > proposedIn || entry >= proposed, "a change of the nodes before the previous one")
+        (proposed, proposedIn) = (entry, term)
     }
 
     func checkInvariants() {
