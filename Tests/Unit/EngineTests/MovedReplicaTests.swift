@@ -119,7 +119,10 @@ import Testing
     }
 
     @Test func `a node whose disk a copy has filled is not sent another one at once`() throws {
-        let cluster = try EngineCluster(nodes: 3, groups: 2, seed: 1) { $0.replicationFactor = 3 }
+        let cluster = try EngineCluster(nodes: 3, groups: 2, seed: 1) {
+            $0.replicationFactor = 3
+            $0.autoMerge = false
+        }
         try #require(cluster.run { cluster.isServing(groups: 2) })
         let (new, client) = (try cluster.addNode(), try cluster.open(0))
         func copies() -> Int { cluster.nodes[new].process!.engine.replicas.count - 1 }
