@@ -137,14 +137,13 @@ extension Scenario {
     }
 
     private static func coordinatorCutOff(_ stage: Stage) throws(ScenarioError) {
-        // Repeat the elections if one node has won them all.
-        for _ in 0..<8 where Set((1...4).map { stage.leader(of: $0) }).count == 1 {
-            let leader = try stage.waitForLeader()
-            stage.kill(leader)
-            stage.start(leader)
-            stage.pass(.seconds(2))
-        }
         for (round, moment) in try moments(stage, of: setAll(0)).enumerated() {
+            // Groups on the same nodes get one leader from time to time.
+            if Set((1...4).map { stage.leader(of: $0) }).count == 1 {
+                let heir = stage.others(than: try stage.waitForLeader())[0]
+                try stage.call(1, ClientCommand("SKEIN.TRANSFER", "2", "\(heir)"))
+                try stage.wait("the transfer") { stage.leader(of: 2) == heir }
+            }
             guard let home = stage.leader(of: 1),
                 let other = (2...4).compactMap({ stage.leader(of: $0) }).first(where: { $0 != home }
                 )
