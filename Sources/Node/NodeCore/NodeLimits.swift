@@ -53,6 +53,8 @@ public struct NodeLimits: Equatable, Sendable {
     public var defragmentSteps = EngineLimits.defragmentStepsPerTurn
     /// A leader counts as busy once this many more reads have had to queue for it than have not: see `ReadPressure`.
     public var busyReads = 64
+    /// The longest wait for a follower's reply before its reads go to the leader, and for how long all reads then do.
+    public var recallMilliseconds = 3000
 
     public init() {}
 
@@ -89,6 +91,7 @@ public struct NodeLimits: Equatable, Sendable {
             ("chunk", logChunkBytes), ("names", namesAtOnce),
             ("size", slightBytes), ("rate", slightRate),
             ("holes", defragmentBytes), ("steps", defragmentSteps), ("busy", busyReads),
+            ("recall", recallMilliseconds),
         ]
     }
 

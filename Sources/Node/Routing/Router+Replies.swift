@@ -53,7 +53,7 @@ extension Router {
         if routes[group].sharing.partner != nil,
             refused.stream == routes[group].followerReads.stream
         {
-            return routes[group].sharing.pause(now: context.now.boot)
+            return routes[group].sharing.pause(context)
         }
         guard routes[group].target?.term == refused.term,
             refused.stream == routes[group].writes.stream

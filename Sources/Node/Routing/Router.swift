@@ -94,7 +94,7 @@ public struct Router: ~Copyable {
     public mutating func linkChanged(_ peer: NodeID, _ context: borrowing NodeContext) {
         busyNotices.forget(peer)
         for group in routes.ids where routes[group].sharing.partner == peer {
-            routes[group].sharing.pause(now: context.now.boot)
+            routes[group].sharing.pause(context)
         }
         for group in routes.ids where routes[group].target?.node == peer {
             routes[group].restart(now: context.now.boot)

@@ -5,8 +5,6 @@ internal import Raft
 
 /// Whether a route's reads go to a follower instead of the leader, and to which.
 struct ReadSharing {
-    /// For how long the leader gets all reads after a follower has failed to serve some.
-    private static let pauseTime = Interval.seconds(3)
     /// How often the partner is chosen again, to follow the map and the peers' health.
     private static let reviewInterval = Interval.milliseconds(100)
 
@@ -18,7 +16,10 @@ struct ReadSharing {
 
     func isPaused(now: Instant) -> Bool { now < pausedUntil }
 
-    mutating func pause(now: Instant) { pausedUntil = now + Self.pauseTime }
+    /// Leaves all reads to the leader for a while, because a follower has failed to serve some.
+    mutating func pause(_ context: borrowing NodeContext) {
+        pausedUntil = context.now.boot + .milliseconds(Int64(context.limits.recallMilliseconds))
+    }
 
     /// Whether new reads should go to a follower.
     func isWanted(_ context: borrowing NodeContext) -> Bool {

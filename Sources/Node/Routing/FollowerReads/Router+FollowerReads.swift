@@ -89,7 +89,7 @@ extension Router {
     ) {
         let now = context.now.boot
         if isStalled(group, context) {
-            routes[group].sharing.pause(now: now)
+            routes[group].sharing.pause(context)
             recallReads(group, &context)
         }
         var partner = routes[group].sharing.partner
@@ -114,6 +114,7 @@ extension Router {
         else { return false }
         let timeout = min(
             context.configuration.electionTimeout,
+            .milliseconds(Int64(context.limits.recallMilliseconds)),
             Interval(nanoseconds: context.configuration.requestTimeout.nanoseconds / 4))
         return since + timeout <= context.now.boot
     }

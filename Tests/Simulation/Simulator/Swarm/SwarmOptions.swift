@@ -197,6 +197,12 @@ public struct SwarmOptions: Sendable {
         if later.happens(0.3) { workloads.append(.etcd) }
         // Few reads of a run overlap. With 1, each that does sends the next ones to a follower.
         limits.busyReads = later.pick([1, 1, 3, limits.busyReads])
+        var reads = SeededGenerator(seed: seed ^ 0x7265_6164)
+        limits.recallMilliseconds = reads.pick([1, 1, 10, limits.recallMilliseconds])
+        // Only nodes without the keys have partners.
+        if replicationFactor < nodes + spares || !witnesses.isEmpty, reads.happens(0.4) {
+            followerReads = true
+        }
         tiering = TieringOptions(seed: seed, hasFaults: !faults.disasters.isEmpty)
         drawMerges(&later)
     }
