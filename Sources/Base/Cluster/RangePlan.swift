@@ -26,7 +26,7 @@ public struct RangePlan: Sendable {
 
     private let map: ClusterMap
     private let conditions: Conditions
-    private let teams: [Copysets.Team]
+    let teams: [Copysets.Team]
     /// The metrics of all groups together; nil if some are unknown.
     private let total: GroupLoad?
 
@@ -208,4 +208,25 @@ public struct RangePlan: Sendable {
         }
         return pair.map { .planMerge(group: $0.upper.id, with: $0.lower.id) }
     }
+}
+
+// For `BorderBackoff`.
+extension RangePlan {
+    /// Where the teams' ranges begin; nil unless there is a tiling, and no group has to split or move for it.
+    var reachedBorders: [HashSlot]? {
+        guard case .tiled = mode, map.groups.allSatisfy(stays) else { return nil }
+        return zip(map.groups, map.groups.dropFirst()).compactMap { lower, upper in
+            lower.placement.target == upper.placement.target ? nil : upper.slots.first
+        }
+    }
+
+    var isAnyNodeShortOfMemory: Bool {
+        conditions.memoryLimits.contains { node, limit in
+            let held = map.groups.filter { $0.placement.target.contains(node) }
+            let bytes = GroupLoad(sumOf: held.compactMap { conditions.loads[$0.id] }).bytes
+            return !map.isWitness(node) && bytes > limit / 1000 * PlacementPlanner.fillMax
+        }
+    }
+
+    mutating func postponeCuts() { cuts = [:] }
 }

@@ -19,6 +19,7 @@ struct LoadBoard {
     private var periodBegan: Instant?
     /// Since when the layout has been manual without another split, as far as this process has seen.
     private var manualSince: Instant?
+    var borderBackoff = BorderBackoff()
 
     /// How long after a move a group is not moved again for its size or load. Its metrics have settled by then.
     private static let coolDown = Interval.seconds(60)

@@ -259,9 +259,12 @@ extension Membership {
             loads.mustPlan = true
             leadsTooMany = true
         }
-        context.cluster.ranges =
-            context.configuration.autoSplit
-            ? RangePlan(map, conditions(replicas, peers, context)) : nil
+        context.cluster.ranges = nil
+        if context.configuration.autoSplit {
+            var ranges = RangePlan(map, conditions(replicas, peers, context))
+            loads.borderBackoff.apply(to: &ranges, now: context.now.boot)
+            context.cluster.ranges = ranges
+        }
         if loads.mustPlan, replicas[.system].isLeader { context.reconcile(at: context.now.boot) }
     }
 
