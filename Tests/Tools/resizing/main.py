@@ -2,9 +2,9 @@
 
 from .. import trials
 from ..migration.support import Site
-from . import cycles, files
+from . import cycles, disk, files
 
-MODULES = cycles, files  # they register the trials
+MODULES = cycles, disk, files  # they register the trials
 
 
 def main():

@@ -120,8 +120,8 @@ extension Groups {
             return false
         }
         if replicas[group].applier.loggedBytes >= context.walBytesMax / 3 { return true }
-        // Its first snapshot has failed. Until it has one, its parent can neither write nor receive any.
-        if splits.unsaved[group] != nil, context.capacity.onDisk == .ample { return true }
+        // Its first snapshot has failed. Until it has one, its parents' logs stay, even if they fill the disk.
+        if splits.unsaved[group] != nil { return true }
         if waitsToCut(group) { return false }
         if context.capacity.onDisk != .ample, wal.oldestHolder == group,
             newest == 0 || wal.firstIndex(of: group) > newest
