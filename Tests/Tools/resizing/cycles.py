@@ -8,7 +8,7 @@ import time
 from ..bench.loading import load, numbered
 from ..resp import call, table
 from ..trials import same, trial, wait
-from .cluster import Cluster
+from .cluster import Cluster, Node
 from .load import Load
 
 # After a killed node is back, the cluster gets this many seconds for progress.
@@ -95,3 +95,10 @@ def sixteen_groups_to_one(site):
     cycle = Cycle(Cluster(site.cleanup, site.dir, "initial-groups 16", "merge-after 1"), megabytes=1, kills=3, seconds=180)
     cycle.merge()
     return cycle.finish()
+
+
+@trial
+def long_request_timeout_does_not_prolong_a_merge(site):
+    node = Node(site.cleanup, site.dir, "patient", "initial-groups 2", "request-timeout 3600000").start().wait_until_serving()
+    same(call(node.port, "SKEIN.MERGE", 1, 2), b":0")
+    wait(lambda: [group["state"] for group in table(node.port, "SKEIN.GROUPS")] == ["settled"], "the merge has ended", 40)

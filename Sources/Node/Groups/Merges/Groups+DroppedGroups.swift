@@ -13,6 +13,11 @@ extension Groups {
     /// How long the parents wait for a voter's snapshot at most. Their logs pin the WAL meanwhile.
     private static let saveTimeout = Interval.seconds(600)
 
+    /// How long the parents stay to repeat lost replies. A long `request-timeout` must not pin the WAL or hold up repair.
+    private static func replyTime(_ context: borrowing NodeContext) -> Interval {
+        min(context.configuration.requestTimeout, .seconds(15))
+    }
+
     /// Asks to drop the parents, as the system group's leader.
     mutating func considerEnding(
         _ child: ClusterMap.Group, _ merge: ClusterMap.Merge, _ map: ClusterMap,
@@ -21,10 +26,10 @@ extension Groups {
     ) {
         guard child.parent == nil else { return }
         let group = GroupID(child.id)
-        // Both parents have retired by now. Each command that they have executed times out before they go.
+        // Both parents have retired by now.
         let age = merges.age(of: group, now: context.now.boot)
         let voters = child.placement.voters
-        guard replicas[.system].isLeader, age >= context.configuration.requestTimeout,
+        guard replicas[.system].isLeader, age >= Self.replyTime(context),
             2 * merge.savedOn.count > voters.count
         else { return }
         var isUrgent = age >= Self.saveTimeout || wal.heldBytes / 2 > context.walBytesMax
