@@ -58,7 +58,7 @@ def spawn(cleanup, *command, **options):
     return process
 
 
-def spawn_node(cleanup, parent, name, port, *directives):
+def spawn_node(cleanup, parent, name, port, *directives, **options):
     """Starts a single node, for example one that joins a cluster. Its log is NAME.log in `parent`. If
     `parent` is the directory of a `Skein`, it gets that cluster's secret."""
     directory, secret = os.path.join(parent, name), os.path.join(parent, "cluster.secret")
@@ -66,7 +66,7 @@ def spawn_node(cleanup, parent, name, port, *directives):
         directives = ("--cluster-secret-file", secret, *directives)
     with open(directory + ".log", "a") as log:
         return spawn(cleanup, SERVER, "--node-name", name, "--port", str(port), "--dir", directory, *directives,
-                     stdout=log, stderr=log)
+                     stdout=log, stderr=log, **options)
 
 
 class Skein:

@@ -16,7 +16,9 @@ class Node:
         self.dir, self.port, self.process, self.kills = os.path.join(parent, name), nodes.free_port(), None, 0
 
     def start(self):
-        self.process = nodes.spawn_node(self.cleanup, self.parent, self.name, self.port, *as_arguments(self.directives))
+        # As scripts/cluster does: Linux shares a busy processor among sessions, and all nodes together would get one share.
+        self.process = nodes.spawn_node(self.cleanup, self.parent, self.name, self.port, *as_arguments(self.directives),
+                                        start_new_session=True)
         return self
 
     def wait_until_serving(self):

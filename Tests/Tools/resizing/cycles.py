@@ -1,11 +1,12 @@
 """Three nodes become nine and three again, and sixteen groups become one, while `Load` runs and nodes are killed.
 `scripts/bench --resizing` plays the same with more data, more kills and default settings."""
 
+import contextlib
 import json
 import random
 import time
 
-from ..bench.loading import load, numbered
+from ..migration.support import Client
 from ..resp import call, table
 from ..trials import same, trial, wait
 from .cluster import Cluster, Node
@@ -16,7 +17,10 @@ KILL_PAUSE = 0.5
 
 
 def fill(cluster, megabytes):
-    load(cluster.port, numbered(0, megabytes * 1000, b"SET", b"key:@", b"x" * 1000))
+    client = Client(cluster.port)
+    with contextlib.closing(client.connection):
+        for first in range(0, megabytes * 1000, 250):
+            same(set(client.many([["SET", "key:%012d" % number, "x" * 1000] for number in range(first, first + 250)])), {"OK"})
 
 
 class Cycle:
@@ -92,7 +96,8 @@ def three_nodes_to_nine_and_back(site):
 
 @trial
 def sixteen_groups_to_one(site):
-    cycle = Cycle(Cluster(site.cleanup, site.dir, "initial-groups 16", "merge-after 1"), megabytes=1, kills=3, seconds=180)
+    cycle = Cycle(Cluster(site.cleanup, site.dir, "initial-groups 16"), megabytes=1, kills=3, seconds=180)
+    same(call(cycle.cluster.port, "CONFIG", "SET", "merge-after", 1), b"+OK")
     cycle.merge()
     return cycle.finish()
 

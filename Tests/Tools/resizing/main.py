@@ -8,4 +8,4 @@ MODULES = cycles, disk, files  # they register the trials
 
 
 def main():
-    return trials.main("resizing", __doc__, Site, jobs=3)
+    return trials.main("resizing", __doc__, Site, jobs=2)
