@@ -35,7 +35,11 @@ extension Scenario {
         Scenario(
             "shared-reads-regroup",
             "GET and MGET at followers stay current through a split, a merge and a move",
-            options: fiveNodes, play: readThroughChanges),
+            options: {
+                var options = fiveNodes()
+                options.limits.busyReads = 1
+                return options
+            }, play: readThroughChanges),
     ]
 
     private static func fiveNodes() -> SwarmOptions {
@@ -202,17 +206,25 @@ extension Scenario {
     private static func readThroughChanges(_ stage: Stage) throws(ScenarioError) {
         let roles = try Roles(stage)
         let simulation = stage.simulation
-        for client in 2...5 {
-            try stage.connect(client, to: client < 4 ? roles.outsider : roles.partner)
+        func follower(of group: UInt32) -> Int {
+            stage.nodes.first { stage.reading($0, group)?.isLeader == false } ?? roles.partner
         }
         // After the split the keys are in different groups.
         let both = ClientCommand("MGET", "a", "b")
-        func keepReading(_ command: String, until isDone: () -> Bool) throws(ScenarioError) {
+        func keepReading(_ group: UInt32, _ command: String, until isDone: () -> Bool)
+            throws(ScenarioError)
+        {
+            let near = follower(of: group)
+            let far = stage.nodes.last { stage.reading($0, group) == nil } ?? roles.outsider
+            for client in 2...5 { try stage.connect(client, to: client < 4 ? far : near) }
             let before = sharedReads(stage)
             for round in 0..<2000 where round < 40 || !isDone() {
-                if round % 40 == 0, !isDone() { simulation.operate(command) }
+                if round % 40 == 10, !isDone() { simulation.operate(command) }
                 let value = try stage.call(1, increment).number
+                for node in [near, far] { try stage.holdLoop(node) }
                 for client in 2...5 { stage.send(client, read, read, read, both) }
+                stage.pass(.milliseconds(2))
+                for node in [near, far] { stage.goOn(node) }
                 for client in 2...5 {
                     let replies = try stage.awaitReplies(client)
                     try stage.expect(
@@ -225,9 +237,11 @@ extension Scenario {
             try stage.expect(isDone(), "\(command) did not end")
             stage.met("follower reads during \(command)", times: sharedReads(stage) - before)
         }
-        try keepReading("SKEIN.SPLIT 1 8192") { stage.leader(of: 2) != nil }
-        try keepReading("SKEIN.MERGE 1 2") { stage.leader(of: 3) != nil }
-        try keepReading("SKEIN.DRAIN \(roles.partner)") { stage.reading(roles.partner, 3) == nil }
+        try keepReading(1, "SKEIN.SPLIT 1 8192") { stage.leader(of: 2) != nil }
+        try keepReading(2, "SKEIN.MERGE 1 2") { stage.leader(of: 3) != nil }
+        stage.pass(.milliseconds(500))
+        let drained = follower(of: 3)
+        try keepReading(3, "SKEIN.DRAIN \(drained)") { stage.reading(drained, 3) == nil }
     }
 
     private static func meterReads(_ stage: Stage) throws(ScenarioError) {
