@@ -59,7 +59,8 @@ class Cycle:
     def grow(self):
         self.cluster.add(6)
         self.phase("nine nodes", lambda groups: len({node for group in groups for node in group["nodes"].split(",")}) == 9)
-        status = json.loads(self.cluster.tool("status", "--wait", "-o", "json"))
+        # What it has waited for comes before the document.
+        status = json.loads("{" + self.cluster.tool("status", "--wait", "-o", "json").partition("{")[2])
         same([len(names) for names in status["copysets"]], [3, 3, 3], "the sizes of the copysets")
         same({frozenset(replica["node"] for replica in group["replicas"]) for group in status["groups"][1:]},
              set(map(frozenset, status["copysets"])), "the nodes of the groups")
