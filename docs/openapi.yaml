@@ -1226,7 +1226,7 @@ components:
         nodes: { type: array, items: { $ref: '#/components/schemas/NodeStatus' } }
         group_count: { type: integer }
         copysets: { type: array, items: { type: array, items: { type: string } }, description: The names of the nodes of each }
-        nodes_until_copyset: { type: [integer, 'null'], description: 'How many more nodes add write throughput; null if nodes alone do not' }
+        nodes_until_copyset: { type: [integer, 'null'], description: 'How many more nodes add write throughput; null while a witness holds groups' }
         growth: { type: string, description: The same in words }
         groups_needing_attention: { type: array, items: { $ref: '#/components/schemas/GroupStatus' } }
         groups: { type: array, items: { $ref: '#/components/schemas/GroupStatus' } }

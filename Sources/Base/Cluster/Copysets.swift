@@ -55,8 +55,12 @@ public struct Copysets: Sendable {
         return sets.firstIndex { $0.contains(node) }.map { $0 + 1 } ?? 0
     }
 
-    /// How many more nodes, on suitable hosts and in suitable zones, make another set.
+    /// How many more nodes, on suitable hosts and in suitable zones, make another set. It is 0 while a witness holds
+    /// groups, since a new node may take its place instead.
     public var nodesUntilNext: Int {
+        guard !teams.contains(where: { $0.nodes.contains(where: rules.isWitness) }) else {
+            return 0
+        }
         let size = rules.replicationFactor
         guard rules.width == size else {
             return max(size - rules.width, (sets.count + 1) * size - sets.joined().count)

@@ -150,6 +150,25 @@ public struct PlacementPlanner {
         }
     }
 
+    /// Why a group must not move to these nodes at an operator's request; nil if it may. A receiver that stalls would
+    /// have the group copied there and back, and one that overflows would evict keys or refuse writes.
+    public static func refusal(
+        ofMoving group: ClusterMap.Group, to nodes: [UInt16], _ map: ClusterMap,
+        _ conditions: Conditions
+    ) -> String? {
+        let planner = PlacementPlanner(map, conditions)
+        for node in nodes where !group.placement.target.contains(node) {
+            let move = "group \(group.id) would move to \(map.member(node)?.name ?? "a node")"
+            if conditions.unavailable.contains(node) {
+                return "\(move), which is down or short of disk space"
+            }
+            if planner.fill(of: node, adding: planner.size(of: group)) > fillMax {
+                return "\(move), which has too little memory for it"
+            }
+        }
+        return nil
+    }
+
     private func next() -> Decision? {
         for group in groups where !splitting.contains(group.id) {
             let placement = group.placement

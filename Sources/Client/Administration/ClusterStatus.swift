@@ -91,7 +91,7 @@ public struct ClusterStatus: Sendable {
     public let scarceMachines: Int?
     /// The replicas that each group can have, if the nodes are too few for `replicationFactor`; otherwise nil.
     let scarceReplicas: Int?
-    /// How many more nodes make another copyset; nil if nodes alone do not.
+    /// How many more nodes make another copyset; nil while a witness holds groups.
     let nodesUntilCopyset: Int?
     let hasImporter: Bool
     /// They do not affect the verdict.

@@ -72,7 +72,8 @@ struct Group: ParsableCommand {
             abstract: "Replaces two groups with adjacent slots by one.",
             discussion: """
                 Sends SKEIN.MERGE, and waits until the new group serves. It gets a new number. If the two are on different \
-                nodes, the smaller one moves first. Unless auto-split is off, a group that is too large is split again.
+                nodes, the smaller one moves first. Unless auto-split is off, a group that is too large, or that the \
+                nodes should share, is split again within seconds.
                 """)
 
         @OptionGroup var member: Member

@@ -2,9 +2,9 @@
 
 from .. import trials
 from ..migration.support import Site
-from . import cycles, disk, files
+from . import by_hand, cycles, disk, files
 
-MODULES = cycles, disk, files  # they register the trials
+MODULES = by_hand, cycles, disk, files  # they register the trials
 
 
 def main():

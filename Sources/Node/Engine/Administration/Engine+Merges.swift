@@ -1,5 +1,8 @@
+internal import Bytes
 internal import Clients
 internal import Cluster
+internal import Groups
+internal import Membership
 internal import NodeCore
 internal import PeerProtocol
 internal import RESP
@@ -17,7 +20,7 @@ extension Engine {
             else { return reply(index, "ERR Unknown group \(request.shown(at))") }
             pair.append(group)
         }
-        var ids = pair.map(\.id)
+        let ids = pair.map(\.id)
         let parents = map.successor(of: ids[0])?.merge?.parents.map(\.id)
         if pair[0].partner == ids[1] || parents?.sorted() == ids.sorted() {
             let first = min(pair[0].slots.first, pair[1].slots.first)
@@ -27,7 +30,14 @@ extension Engine {
             return reply(index, "ERR The groups cannot be merged: \(reason)")
         }
         let loads = context.cluster.loads
-        ids.sort { loads[$0]?.load.bytes ?? 0 < loads[$1]?.load.bytes ?? 0 }
-        return submit(.planMerge(group: ids[0], with: ids[1]), index)
+        pair.sort { loads[$0.id]?.load.bytes ?? 0 < loads[$1.id]?.load.bytes ?? 0 }
+        let conditions = membership.conditions(
+            for: map, now: context.now.boot, groups.replicas, peers, context)
+        if let reason = PlacementPlanner.refusal(
+            ofMoving: pair[0], to: pair[1].placement.voters, map, conditions)
+        {
+            return reply(index, "ERR The groups cannot be merged: \(reason)")
+        }
+        return submit(.planMerge(group: pair[0].id, with: pair[1].id), index)
     }
 }
