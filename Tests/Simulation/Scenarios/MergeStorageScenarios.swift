@@ -73,8 +73,11 @@ extension Scenario {
         stage.allowSnapshots(false, on: [3])
         try stage.awaitRecovery()
         try stage.countEverywhere(to: 3)
-        try stage.call(1, ClientCommand("BGSAVE"))
-        stage.pass(.seconds(10))
+        stage.pass(.seconds(5))
+        stage.met(
+            "saves of all groups", times: try stage.call(1, ClientCommand("BGSAVE")).isError ? 0 : 1
+        )
+        stage.pass(.seconds(5))
         try stage.expect(stage.reading(3, 1) != nil, "the parents do not wait for a running voter")
         stage.allowSnapshots(true, on: [3])
     }
@@ -102,6 +105,8 @@ extension Scenario {
         try stage.merge(1, 2, upTo: .decided)
         stage.kill(2)
         try stage.awaitService(of: 3)
+        try stage.expect(
+            stage.count("group-merged", on: 3) == 1, "the witness has not built the child")
         try stage.countEverywhere(to: 2)
         stage.pass(.seconds(10))
         stage.met("children with keys on one disk", times: stage.count("merge-saved") == 2 ? 1 : 0)
