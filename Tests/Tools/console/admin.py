@@ -163,4 +163,4 @@ def description(site):
     output = run("env", "-C", site.dir, os.path.join(ROOT, ".build/schemathesis/bin/schemathesis"), "--config-file", here + "/schemathesis.toml", "run",
                  "--checks", "all", "--no-color", *[word for tag in ("admin", "console", "watch") for word in ("--include-tag", tag)],
                  "--url", cluster.gateways[0].url, os.path.join(ROOT, "docs/openapi.yaml"))
-    assert "Tested: 26" in output, output
+    assert "Tested: 27" in output, output
