@@ -210,12 +210,15 @@ def value_of(client, name, kind, fields_expire):
 
 def wait_until_equal(ours, theirs, seconds=20):
     """Waits until two functions return the same contents, which takes until the short expiries have passed."""
-    deadline = time.monotonic() + seconds * SLOWDOWN
+    begun = time.monotonic()
+    deadline = begun + seconds * SLOWDOWN
     while (one := ours()) != (other := theirs()):
         differing = [key for key in {*one, *other} if one.get(key) != other.get(key)]
-        assert time.monotonic() < deadline, "%d keys differ, such as %r: %.300r and %.300r" % (
+        # On a busy machine, one pass can begin before the expiries and end after the deadline.
+        assert begun < deadline, "%d keys differ, such as %r: %.300r and %.300r" % (
             len(differing), differing[0], one.get(differing[0]), other.get(differing[0]))
         time.sleep(0.3)
+        begun = time.monotonic()
     assert len(one) > 100, "only %d keys were compared" % len(one)
 
 
