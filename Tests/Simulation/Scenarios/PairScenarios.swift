@@ -66,6 +66,12 @@ extension Scenario {
         try stage.expect(!reply.isError, "\(words): \(reply.summary)")
     }
 
+    private static func limitMemory(to bytes: Int, _ stage: Stage) throws(ScenarioError) {
+        for node in stage.nodes {
+            try operate(stage, "CONFIG", "SET", "maxmemory", "\(bytes)", at: node)
+        }
+    }
+
     private static func restartEachNode(_ stage: Stage) throws(ScenarioError) {
         for node in stage.nodes {
             stage.kill(node)
@@ -102,11 +108,7 @@ extension Scenario {
     private static func splitGroups(_ stage: Stage) throws(ScenarioError) {
         for group in 1...2 as ClosedRange<UInt32> {
             // The new group's tables need memory.
-            for node in stage.nodes {
-                try operate(
-                    stage, "CONFIG", "SET", "maxmemory", "\((2 + group) * 285_000 + 30_000)",
-                    at: node)
-            }
+            try limitMemory(to: Int(2 + group) * 285_000 + 30_000, stage)
             try operate(stage, "SKEIN.SPLIT", "\(group)")
             try stage.wait("the new group") { stage.leader(of: 2 + group) != nil }
             stage.pass(.seconds(1))
@@ -114,6 +116,10 @@ extension Scenario {
     }
 
     private static func mergeGroups(_ stage: Stage) throws(ScenarioError) {
+        // SKEIN.MERGE does not move a group to a node that it would fill.
+        try limitMemory(to: 2 * stage.simulation.options.maxMemory, stage)
+        try stage.merge(1, 2, upTo: .planned)
+        try limitMemory(to: stage.simulation.options.maxMemory, stage)
         let child = try stage.merge(1, 2)
         try stage.awaitMergesEnd()
         try stage.merge(child, try stage.halve(child))
@@ -133,9 +139,7 @@ extension Scenario {
         for policy in ["noeviction", "volatile-ttl"] {
             try operate(stage, "CONFIG", "SET", "maxmemory-policy", policy)
             for limit in [1000, stage.simulation.options.maxMemory] {
-                for node in stage.nodes {
-                    try operate(stage, "CONFIG", "SET", "maxmemory", "\(limit)", at: node)
-                }
+                try limitMemory(to: limit, stage)
                 stage.pass(.milliseconds(1500))
             }
         }

@@ -61,10 +61,10 @@ extension DirectoryMergeTests {
     @Test(arguments: [false, true], [false, true])
     func `writes to a merged group are kept`(hasSnapshot: Bool, isInPlace: Bool) throws {
         let cluster = try merging(seed: 1)
-        try run(cluster, untilEvent: "merge-saved")
+        let node = cluster.nodes[0]
+        try #require(cluster.run { node.snapshots.files.keys.contains { $0.hasPrefix("g3-") } })
         try write(2, cluster)
         cluster.run(milliseconds: 200)
-        let node = cluster.nodes[0]
         cluster.stop(0)
         node.snapshots.files = node.snapshots.files.filter {
             hasSnapshot || !$0.key.hasPrefix("g3-")

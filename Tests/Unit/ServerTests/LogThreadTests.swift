@@ -59,15 +59,15 @@ import Testing
         var writer = log.takeWriter()
         let thread = try LogThread(directory, options(segmentBytes: bytes)) { _ in }
         // The large batch passes the filled part, and fills nothing itself.
-        submit(20, to: thread, &writer, payloadBytes: 5000, from: 1)
-        submit(1, to: thread, &writer, payloadBytes: 300_000, from: 21)
-        submit(80, to: thread, &writer, payloadBytes: 5000, from: 22)
+        submit(45, to: thread, &writer, payloadBytes: 5000, from: 1)
+        submit(1, to: thread, &writer, payloadBytes: 60_000, from: 46)
+        submit(100, to: thread, &writer, payloadBytes: 5000, from: 47)
         thread.stop()
         #expect(thread.statistics().segmentsOpened == 1)
         #expect(contents(ofFile: base.path + "/" + segmentFileName(1))?.count == bytes)
         let recovered = try directory.recoverLog(parameters(2, segmentBytes: bytes))
         let groups = recovered.groups
-        #expect(groups.first?.lastIndex == 101)
+        #expect(groups.first?.lastIndex == 146)
     }
 
     @Test func `finished segments are truncated to what they use`() throws {
