@@ -126,11 +126,12 @@ def redis_table():
     """One node against the faster of Redis and Valkey with appendfsync always. EVAL_RO goes to the leader of three
 nodes."""
     parser = table_parser("--redis-table", redis_table.__doc__, REDIS_MINIMA, clients=50)
-    for name, version in NEWER_SERVERS.items():
-        parser.add_argument("--" + name, metavar="PATH", help="%s-server (%s, installed with micromamba)" % (name, version))
+    names = "redis", "valkey"
+    for name in names:
+        parser.add_argument("--" + name, metavar="PATH", help="%s-server (%s, installed with micromamba)" % (name, NEWER_SERVERS[name]))
     options = parser.parse_args()
     with contextlib.ExitStack() as cleanup:
-        rivals = [rival(cleanup, options, name) for name in NEWER_SERVERS]
+        rivals = [rival(cleanup, options, name) for name in names]
         single = cluster(cleanup, options, "skein", 1)
 
         def contenders_for(test):
