@@ -37,7 +37,11 @@ def arguments():
     parser.add_argument("--cores", type=float, default=0.1, help="for each node (0.1)")
     parser.add_argument("--settle", type=float, default=6, metavar="SECONDS",
                         help="growth has ended when nothing has moved for this long (6)")
+    parser.add_argument("--separate", action="store_true",
+                        help="add separate clusters of three instead of nodes: what this machine allows at best")
     options = parser.parse_args()
+    if options.separate and any(size % 3 for size in options.sizes):
+        parser.error("--separate needs --sizes that are multiples of three")
     if options.sizes[0] < 3:
         parser.error("the cluster begins with three nodes")
     return options
@@ -86,6 +90,13 @@ class Table:
               (size, time.monotonic() - begun - self.options.settle, len(groups), "; ".join(groups)))
         print("data: %s MB, at most %.0f %% from the mean" % (" ".join("%.0f" % each for each in used), 100 * unevenness),
               self.judge(unevenness <= UNEVENNESS_MAX, "even data on %d nodes" % size))
+
+    def add_clusters(self, size):
+        while len(self.grown.ports) < size:
+            added = self.start("separate")
+            self.grown.ports += added.ports
+            self.grown.pids += added.pids
+        print("\n%d separate clusters" % (size // 3))
 
     def judge(self, holds, what):
         self.missed += [what] * (not holds)
@@ -141,7 +152,7 @@ def main():
         results = Table(cleanup, options)
         for size in options.sizes:
             if size > 3:
-                results.grow(size)
+                (results.add_clusters if options.separate else results.grow)(size)
             if size > 3 or options.baseline:
                 results.measure(size)
     if options.chart and results.rates:
