@@ -196,6 +196,8 @@ extension Scenario {
         let simulation = stage.simulation
         try stage.connect(1, to: old)
         try stage.call(1, ClientCommand("SET", "z", "1"))
+        // A new leader has no lease until its next heartbeats are answered.
+        stage.pass(.milliseconds(200))
         stage.send(1, ClientCommand("GET", "z"))
         try stage.wait("the GET to reach the leader's turn") {
             guard let process = simulation.nodes[old].process else { return false }
