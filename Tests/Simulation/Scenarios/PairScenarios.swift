@@ -116,13 +116,16 @@ extension Scenario {
     }
 
     private static func mergeGroups(_ stage: Stage) throws(ScenarioError) {
-        // SKEIN.MERGE does not move a group to a node that it would fill.
-        try limitMemory(to: 2 * stage.simulation.options.maxMemory, stage)
-        try stage.merge(1, 2, upTo: .planned)
-        try limitMemory(to: stage.simulation.options.maxMemory, stage)
-        let child = try stage.merge(1, 2)
+        func merge(_ lower: UInt32, _ upper: UInt32) throws(ScenarioError) -> UInt32 {
+            // SKEIN.MERGE does not move a group to a node that it would fill.
+            try limitMemory(to: 2 * stage.simulation.options.maxMemory, stage)
+            try stage.merge(lower, upper, upTo: .planned)
+            try limitMemory(to: stage.simulation.options.maxMemory, stage)
+            return try stage.merge(lower, upper)
+        }
+        let child = try merge(1, 2)
         try stage.awaitMergesEnd()
-        try stage.merge(child, try stage.halve(child))
+        _ = try merge(child, try stage.halve(child))
     }
 
     private static func moveReplicas(_ stage: Stage) throws(ScenarioError) {
