@@ -13,6 +13,7 @@ extension Scenario {
         + transactionScenarios + quiescenceScenarios + splitOutageScenarios + affinityScenarios
         + importScenarios + applyScenarios + mergeScenarios + mergeStorageScenarios
         + mergeStepScenarios + mergeClientScenarios + mergeLateClientScenarios
+        + mergeCapacityScenarios + mergeProgressScenarios
         + unloggedReadScenarios + trackingScenarios + changeScenarios + evictionScenarios
         + tieringScenarios + pairScenarios + etcdScenarios + copysetScenarios
 }

@@ -21,6 +21,44 @@ extension Scenario {
             "copysets-merge-after",
             "an operator's groups, and those that were large, merge after merge-after and no sooner",
             options: { weighing(nodes: 3, groups: 4) }, play: mergeLater),
+        Scenario(
+            "copysets-waves", "borders stop following waves of data, but follow a lasting change",
+            options: singleReplicas
+        ) { (stage) throws(ScenarioError) in
+            try outlastWaves(stage)
+            try awaitSplit(stage, within: .seconds(20))
+        },
+        Scenario(
+            "copysets-waves-newcomer", "after such waves, a new node gets its range at once",
+            options: singleReplicas
+        ) { (stage) throws(ScenarioError) in
+            try outlastWaves(stage)
+            try stage.drain(3, "OFF")
+            try awaitSplit(stage, within: .seconds(4))
+        },
+        Scenario(
+            "copysets-waves-memory", "after such waves, a lack of memory shifts a border at once",
+            options: singleReplicas
+        ) { (stage) throws(ScenarioError) in
+            try outlastWaves(stage)
+            for node in 1...2 { stage.simulation.operate("CONFIG SET maxmemory 25000", at: node) }
+            try awaitSplit(stage, within: .seconds(4))
+            for node in 1...2 { stage.simulation.operate("CONFIG SET maxmemory 0", at: node) }
+        },
+        Scenario(
+            "copysets-witness", "no further copyset is promised while a witness holds groups",
+            options: {
+                var options = weighing(nodes: 3, groups: 1)
+                options.witnesses = [3]
+                return options
+            }
+        ) { (stage) throws(ScenarioError) in
+            let status = try stage.call(1, to: 1, ClientCommand("SKEIN.STATUS")).elements.first
+            let field = status?.elements.drop { $0 != text("nodes-until-copyset") }
+            let count = field?.dropFirst().first?.number
+            stage.met("witnesses with a group", times: stage.holders().contains(3) ? 1 : 0)
+            try stage.expect(count == 0, "\(count ?? -1) more nodes are to make a copyset")
+        },
     ]
 
     private static func shape(_ stage: Stage, _ directives: String) {
@@ -85,5 +123,38 @@ extension Scenario {
         try stage.fill(keys, bytes: 1)
         try expectGroups(2, after: 10, "groups merge right after their peak")
         try expectGroups(1, after: 25, "small groups stay apart")
+    }
+
+    private static func singleReplicas() -> SwarmOptions {
+        var options = weighing(nodes: 3, groups: 1, factor: 1)
+        options.requestTimeout = .seconds(1)
+        return options
+    }
+
+    /// Fills and empties a key on two nodes until their border stays. Then fills it beyond any wave.
+    private static func outlastWaves(_ stage: Stage) throws(ScenarioError) {
+        let keys = stage.keys(inParts: 20)
+        func splits(inWaves waves: Int) throws(ScenarioError) -> Int {
+            let before = stage.simulation.counts[.groupSplit]
+            for half in 0..<2 * waves {
+                try stage.fill([keys[0]], bytes: half % 2 == 0 ? 10_000 : 1000)
+                stage.pass(.seconds(12))
+            }
+            return stage.simulation.counts[.groupSplit] - before
+        }
+        try stage.drain(3)
+        try stage.fill(keys, bytes: 1000)
+        shape(stage, "split-share-size 7000")
+        try awaitTeams(stage, [1], [2])
+        stage.met("shifted borders", times: try splits(inWaves: 3))
+        try stage.expect(try splits(inWaves: 1) == 0, "the border follows every wave")
+        try stage.fill([keys[0]], bytes: 15_000)
+    }
+
+    private static func awaitSplit(_ stage: Stage, within bound: Interval) throws(ScenarioError) {
+        let before = stage.simulation.counts[.groupSplit]
+        try stage.wait("a new border", within: bound) {
+            stage.simulation.counts[.groupSplit] > before
+        }
     }
 }

@@ -23,6 +23,10 @@ extension Scenario {
         Scenario(
             "merge-client-orphan", "locks are released although their home group has been dropped",
             options: { weighing(nodes: 4, groups: 4, factor: 1) }, play: orphanOfDroppedGroup),
+        Scenario(
+            "merge-client-flush",
+            "FLUSHALL during a merge reaches one parent late, and still deletes all keys",
+            options: withShortLinger, play: flushDuringMerge),
     ]
 
     /// Two adjacent groups with different leaders: the lower one, its leader, and that of the upper one.
@@ -164,5 +168,20 @@ extension Scenario {
         let count = try stage.call(1, ClientCommand("GET", keys[0]))
         try stage.expect(count.number == 1, "one INCR has made \(count.summary)")
         stage.met("commands for a dropped group", times: 5)
+    }
+
+    private static func flushDuringMerge(_ stage: Stage) throws(ScenarioError) {
+        try stage.call(1, to: 1, setAll(1))
+        let (group, origin, leader) = try neighbors(stage)
+        try stage.connect(1, to: origin)
+        try stage.merge(group, group + 1, upTo: .lowerClosed)
+        stage.simulation.network.stash(.kinds([.forward]), from: origin, to: leader)
+        stage.send(1, ClientCommand("FLUSHALL"))
+        try stage.merge(group, group + 1)
+        release(from: origin, to: leader, stage)
+        let replies = try stage.awaitReplies(1)
+        try stage.expect(replies == [.simple("OK")], "FLUSHALL: \(replies.map(\.summary))")
+        let size = try stage.call(1, ClientCommand("DBSIZE"))
+        try stage.expect(size == .integer(0), "DBSIZE: \(size.summary)")
     }
 }

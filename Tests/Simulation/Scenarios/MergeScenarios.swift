@@ -50,6 +50,10 @@ extension Scenario {
             "merge-apart",
             "groups on different nodes come together first; a repair takes the plan back",
             options: { weighing(nodes: 6, groups: 2) }, play: mergeAcrossNodes),
+        Scenario(
+            "merge-later-time",
+            "clocks are set between the parents' last entries: the child begins with the later log time",
+            options: twoGroupsToMerge, play: mergeAcrossClockChange),
     ]
 
     static func twoGroupsToMerge() -> SwarmOptions {
@@ -246,5 +250,33 @@ extension Scenario {
         try stage.expect(stage.simulation.groupCount == 2, "the plan has outlived a move")
         try stage.finishMerge(1, 2)
         try stage.countEverywhere(to: 2)
+    }
+
+    /// Only a stale read sees the child before its first entry brings a new time.
+    private static func mergeAcrossClockChange(_ stage: Stage) throws(ScenarioError) {
+        let hour: Int64 = 3_600_000
+        let expiry = ClientCommand("PEXPIRETIME", key("k", in: 7))
+        try stage.call(1, to: 1, ClientCommand("SET", key("k", in: 7), "x", "EX", "600"))
+        let before = try stage.call(1, expiry).number ?? 0
+        try stage.merge(1, 2, upTo: .upperClosed)
+        // Group 2 must be closed when it stalls, and the merge not yet decided.
+        stage.stall(0)
+        stage.pass(.milliseconds(50))
+        stage.stall(2, 3)
+        guard let leader = stage.leader(of: 2) else { throw .precondition("no leader") }
+        try stage.wait("group 1 to retire") { stage.count("group-retired") == 3 }
+        for node in stage.nodes { stage.simulation.nodes[node].clock.jumpWall(milliseconds: hour) }
+        stage.pass(.seconds(3))
+        // Its entry is lost, and the next leader writes a later one.
+        stage.kill(leader)
+        stage.stall(3)
+        let node = stage.others(than: leader)[0]
+        try stage.wait("the child") { stage.reading(node, 3) != nil }
+        try stage.call(1, to: node, ClientCommand("SKEIN.CONSISTENCY", "EVENTUAL"))
+        let shift = (try stage.call(1, expiry).number ?? 0) - before
+        stage.met("children without an entry", times: stage.leader(of: 3) == nil ? 1 : 0)
+        try stage.expect(abs(shift - hour) < 1000, "the expiry date has moved by \(shift) ms")
+        for node in stage.nodes { stage.simulation.nodes[node].clock.healWall() }
+        releaseStashes(stage)
     }
 }
