@@ -91,21 +91,35 @@ extension Scenario {
         stage.pass(.seconds(12))
         try stage.awaitBalance()
         stage.pass(.seconds(2))
-        stage.simulation.network.stash(.kinds([.loads]), from: 2, to: 1)
+        let leader = try stage.waitForLeader()
+        let peer = leader % 3 + 1
+        stage.simulation.network.stash(.kinds([.loads]), from: leader, to: peer)
         stage.pass(.seconds(3))
         try stage.expect(
-            stage.simulation.network.stashed(from: 2, to: 1) == 0, "idle groups report")
+            stage.simulation.network.stashed(from: leader, to: peer) == 0, "idle groups report")
     }
 
     private static func balanceWavering(_ stage: Stage) throws(ScenarioError) {
+        /// Scripts that only read soon run as reads, which do not count as a leader's work.
+        func runScripts(on keys: [String], seconds: Int) throws(ScenarioError) {
+            let script = "return redis.call('INCR', KEYS[1])"
+            for _ in 0..<seconds {
+                stage.send(1, keys.map { ClientCommand("EVAL", script, "1", $0) })
+                let error = try stage.awaitReplies(1).first(where: \.isError)
+                try stage.expect(error == nil, "a script: \(error?.summary ?? "")")
+                stage.pass(.seconds(1))
+            }
+        }
         let keys = stage.keys(inParts: 4)
         try stage.connect(1, to: 1)
         try stage.awaitBalance()
-        try stage.read(keys, times: 30, seconds: 20, inScripts: true)
+        let steady = keys.flatMap { Array(repeating: $0, count: 30) }
+        try runScripts(on: steady, seconds: 20)
         let before = terms(stage)
-        for busier in keys {
-            let reads = Array(repeating: keys, count: 6).flatMap { $0 } + [busier]
-            try stage.read(reads, times: 5, seconds: 12, inScripts: true)
+        // Only a node that leads two groups could gain by giving one away.
+        let leaders = (1...UInt32(4)).map { stage.leader(of: $0) }
+        for (busier, node) in zip(keys, leaders) where leaders.count(where: { $0 == node }) > 1 {
+            try runScripts(on: steady + Array(repeating: busier, count: 5), seconds: 20)
             stage.met("changes of the load")
         }
         try stage.expect(terms(stage) == before, "leaders follow every change of the load")

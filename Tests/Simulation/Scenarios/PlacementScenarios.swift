@@ -66,8 +66,11 @@ extension Scenario {
         }
         try stage.connect(1, to: 2)
         try expectZones(3, "at first")
+        // The zone's other node cannot take a replica at first.
+        stage.kill(6)
         try stage.drain(5)
-        for _ in 0..<100 {
+        for step in 0..<100 {
+            if step == 15 { stage.start(6) }
             stage.pass(.milliseconds(100))
             // Each line ends with the nodes that the group is to be on, ascending.
             try stage.expect(
