@@ -117,7 +117,9 @@ import UV
         let told = lines.compactMap { line in
             line.firstMatch(of: #/# log-lines-dropped count=(\d+) /#).flatMap { Int($0.1) }
         }
-        #expect(kept > 200 && told == [1000 - kept])
+        // If the writer first runs when the buffer is already full, the buffer overflows twice.
+        #expect(kept > 200 && (1...2).contains(told.count), "kept \(kept), dropped \(told)")
+        #expect(told.reduce(kept, +) == 1000, "kept \(kept), dropped \(told)")
         #expect(lines.last?.hasSuffix("* afterwards") == true)
     }
 
