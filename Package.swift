@@ -93,6 +93,7 @@ let packages: [(url: String, from: Version)] = [
     ("https://github.com/apple/swift-metrics", "2.7.0"),
     ("https://github.com/apple/swift-distributed-tracing", "1.3.0"),
     ("https://github.com/swift-server/swift-service-lifecycle", "2.8.0"),
+    ("https://github.com/swift-server/async-http-client", "1.37.0"),
     ("https://github.com/hummingbird-project/hummingbird", "2.28.0"),
 ]
 
@@ -209,6 +210,7 @@ let targets: [Target] = [
             "Peers", "Coordination", "WAL", "Snapshot", "Tiering",
         ]),
 
+    library("Sources/Host/ObjectStorage", []),
     library("Sources/Host/UV", ["CLibuv", "COpenSSL", "Bytes"]),
     library("Sources/Host/StorageEngines", ["Tiering", "UV", "Cryptography", "Bytes", "CRocksDB"]),
     pure(
@@ -261,6 +263,7 @@ let targets: [Target] = [
     program(
         "skein-admin", at: "Sources/Programs/skein",
         [
+            "ObjectStorage",
             "Server", "Recovery", "Engine", "NodeCore", "UV", "Commands", "Store", "Cluster",
             "Configuration", "Cryptography", "RESP", "Bytes", "Administration", "JSONValue",
             arguments,
@@ -278,6 +281,11 @@ let targets: [Target] = [
             .enableUpcomingFeature("ExistentialAny"),
             .enableUpcomingFeature("InternalImportsByDefault"),
         ]),
+    program(
+        "skein-s3", at: "Sources/Programs/skein-s3",
+        ["ObjectStorage", "COpenSSL", nioSSL]
+            + products("AsyncHTTPClient", of: "async-http-client")
+            + products("NIOCore", "NIOPosix", "NIOHTTP1", of: "swift-nio")),
 
     .target(name: "TestSupport", path: "Tests/Support", swiftSettings: common),
     tests("Unit/BytesTests", ["Bytes"]),
@@ -301,6 +309,7 @@ let targets: [Target] = [
     tests("Unit/RoutingTests", ["Routing"]),
     tests("Unit/ClientsTests", ["Clients"]),
     tests("Unit/EngineTests", ["Engine", "Simulator", "Administration"]),
+    tests("Unit/ObjectStorageTests", ["ObjectStorage"]),
     tests("Unit/UVTests", ["UV"]),
     tests("Unit/ServerTests", ["Server"]),
     tests("Unit/EtcdAPITests", ["EtcdAPI"]),
@@ -334,11 +343,12 @@ let isDependency =
 // and `Store` for all others.
 let nio: Set = [
     "Skein", "skein-gateway", "CConsole", "ClientTests", "GatewayCore", "Protos", "RPC", "EtcdAPI",
-    "EtcdAPITests",
+    "EtcdAPITests", "skein-s3",
 ]
 var kept = Set(targets.map(\.name))
 switch isDependency ? "Skein" : environment["SKEIN_ONLY"] ?? "" {
-case "": break
+// async-http-client brings a module named `Configuration`, so it cannot share a build with ours.
+case "": kept.remove("skein-s3")
 case "NIO": kept = nio
 case "Store": kept.subtract(nio)
 case let list: kept = Set(list.split(separator: ",").map(String.init))

@@ -51,12 +51,17 @@ need() {
 need_to_build() {
     command -v swift >/dev/null 2>&1 || fail "no swift here: install Swift 6.3 from https://swift.org/install/linux"
     need /usr/include/uv.h libuv1-dev /usr/include/lz4.h liblz4-dev /usr/include/xxhash.h libxxhash-dev \
-        /usr/include/openssl/ssl.h libssl-dev /usr/include/lua5.1/lua.h liblua5.1-0-dev \
+        /usr/include/openssl/ssl.h libssl-dev /usr/include/lua5.1/lua.h liblua5.1-0-dev /usr/include/zlib.h zlib1g-dev \
         "/usr/lib/$(uname -m)-linux-gnu/libmimalloc.so" libmimalloc-dev /usr/include/rocksdb/c.h librocksdb-dev
 }
 need_redis_cli() { need redis-cli redis-tools; }
 need_redis_server() { need redis-server redis-server redis-cli redis-tools; }
 need_storage_engines() { need /usr/include/rocksdb/c.h librocksdb-dev /usr/include/sqlite3.h libsqlite3-dev; }
+need_minio() {
+    [ -x "$root/.build/minio/bin/minio" ] ||
+        micromamba create --quiet --yes --prefix "$root/.build/minio" --override-channels --channel conda-forge minio-server >&2 ||
+        fail "could not install MinIO from conda-forge, which needs micromamba"
+}
 need_python() { need python3 python3; }
 # need_pypi NAME PIP-ARGUMENT...: installs packages into the virtual environment .build/NAME, and makes it the tools'
 # interpreter. It is made anew when the arguments, or the files that they name, have changed.
@@ -103,15 +108,15 @@ build_release() {
 }
 all_programs="skein-server skein skein-sim skein-torture"
 
-# build_gateway: builds the HTTP gateway, and links it beside the server, where nodes look for it.
-build_gateway() { need_to_build && build_nio --product skein-gateway && link_gateway; }
-link_gateway() { ln -sf "$root/.build/nio/release/skein-gateway" "$root/.build/release/skein-gateway"; }
+# build_beside PRODUCT: builds skein-gateway or skein-s3, and links it beside the other programs, where they look for it.
+build_beside() { need_to_build && build_nio --product "$1" && link_beside "$1"; }
+link_beside() { ln -sf "$root/.build/nio/release/$1" "$root/.build/release/$1"; }
 
 # need_programs PRODUCT...: brings the server and these programs up to date, unless SKEIN_SERVER names other binaries.
 need_programs() {
     [ -z "${SKEIN_SERVER:-}" ] || { [ -x "$server" ] && return 0; } || fail "SKEIN_SERVER=$server is not there"
     for program in skein-server "$@"; do
-        if [ "$program" = skein-gateway ]; then build_gateway; else build_release "$program"; fi >&2
+        case "$program" in skein-gateway | skein-s3) build_beside "$program" ;; *) build_release "$program" ;; esac >&2
     done
 }
 

@@ -52,6 +52,7 @@ SUBCOMMANDS = {
     "migration": ("migration.main:main", "import, export, eviction, tracking and newer commands, with real Redis and Valkey"),
     "mutate": ("mutate:main", "deliberate bugs that the simulator must find"),
     "resizing": ("resizing.main:main", "clusters that grow, shrink and merge groups under load and kills; their backups and recovery"),
+    "s3": ("s3:main", "the S3 client against MinIO: conditional writes, faults, credentials and TLS"),
     "security": ("security.main:main", "attacks on all ports; TLS, users, tokens and encrypted files"),
     "security --fuzz": ("security.fuzzing:main", "random tokens, headers, paths and bodies for the HTTP gateway, without a login"),
     "tiering": ("tiering:main", "nodes with more data than memory: snapshots, damage, full disks and a change of engine"),

@@ -8,5 +8,5 @@ case "${1:-}" in
         need_programs skein-gateway
         need haproxy haproxy
         need_redis_cli ;;
-    package) need_programs skein skein-gateway ;;
+    package) need_programs skein skein-gateway skein-s3 ;;
 esac

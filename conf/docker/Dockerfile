@@ -1,4 +1,4 @@
-# An image with a node, the administration tool, the HTTP gateway and redis-cli. Build it in the repository's folder:
+# An image with a node, the administration tool, the HTTP gateway, the S3 client and redis-cli. Build it in the repository's folder:
 #
 #   docker build -f conf/docker/Dockerfile -t skein --build-arg SKEIN_COMMIT="$(git rev-parse --short=12 HEAD)" .
 #
@@ -7,7 +7,7 @@
 FROM swift:6.3-bookworm AS build
 RUN apt-get update \
     && apt-get install -y --no-install-recommends libuv1-dev liblz4-dev libxxhash-dev liblua5.1-0-dev libssl-dev \
-        librocksdb-dev \
+        librocksdb-dev zlib1g-dev \
     && rm -rf /var/lib/apt/lists/*
 WORKDIR /src
 COPY . .
@@ -18,7 +18,7 @@ RUN --mount=type=cache,sharing=locked,target=/src/.build scripts/build --install
 FROM debian:bookworm-slim
 RUN apt-get update \
     && apt-get install -y --no-install-recommends libuv1 liblz4-1 libssl3 libstdc++6 redis-tools \
-        librocksdb7.8 libsqlite3-0 \
+        librocksdb7.8 libsqlite3-0 zlib1g ca-certificates \
     && rm -rf /var/lib/apt/lists/* \
     && groupadd --gid 1000 skein \
     && useradd --uid 1000 --gid skein --no-create-home --home-dir /data --shell /usr/sbin/nologin skein \

@@ -47,7 +47,7 @@ def main():
         output(ROOT + "/scripts/build", "--package", work, env=dict(os.environ, SKEIN_SERVER=SERVER))
         with tarfile.open(*glob.glob(work + "/*.tar.gz")) as archive:
             names = {name.partition("/")[2] for name in archive.getnames()}
-        expect({"bin/skein", "bin/skein-server", "bin/skein-gateway", "skein.conf", "skein-server.service"} <= names,
+        expect({"bin/skein", "bin/skein-server", "bin/skein-gateway", "bin/skein-s3", "skein.conf", "skein-server.service"} <= names,
                "the tarball has the programs, the configuration and the unit")
 
         install(*glob.glob(work + "/*.deb"), root)

@@ -29,7 +29,7 @@ EVERYTHING = {
     "service": {"type": "LoadBalancer", "annotations": {"a": "b"}}, "dataStorage": {"className": "local"},
     "resources": {"requests": {"memory": "1Gi"}, "limits": {"memory": "1Gi"}}, "affinity": {"nodeAffinity": {}},
     "nodeSelector": {"disk": "nvme"}, "tolerations": [{"key": "store", "operator": "Exists"}],
-    "priorityClassName": "high", "podAnnotations": {"a": "b"}, "podLabels": {"a": "b"},
+    "priorityClassName": "high", "serviceAccount": {"name": "archiver"}, "podAnnotations": {"a": "b"}, "podLabels": {"a": "b"},
     "clusterSecret": {"existingSecret": "ours"}, "extraEnv": [{"name": "SKEIN_USER", "value": "operator"}],
     "extraVolumes": [{"name": "tls", "secret": {"secretName": "tls"}}],
     "extraVolumeMounts": [{"name": "tls", "mountPath": "/tls"}],

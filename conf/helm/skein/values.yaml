@@ -31,7 +31,12 @@ clusterSecret:
 extraVolumes: []
 extraVolumeMounts: []
 # If clients need a password, set SKEIN_PASSWORD (and SKEIN_USER) here: a node that stops runs `skein status`.
+# An archive in S3 takes the AWS_* variables (docs/object-storage.md).
 extraEnv: []
+
+serviceAccount:
+  # An existing account, whose web identity gives access to an archive in S3. Empty: the namespace's default
+  name: ""
 
 service:
   # For clients. They may use any node, so this is one address for all.

@@ -30,6 +30,9 @@ spec:
         {{- end }}
     spec:
       automountServiceAccountToken: false
+      {{- with .Values.serviceAccount.name }}
+      serviceAccountName: {{ . }}
+      {{- end }}
       enableServiceLinks: false
       # Beyond stopWaitSeconds: five seconds for preStop, three for the node, the rest for slow disks.
       terminationGracePeriodSeconds: {{ add 40 .Values.stopWaitSeconds }}

@@ -1,0 +1,121 @@
+internal import Dispatch
+internal import Glibc
+internal import Synchronization
+
+/// An S3 bucket, reached through `skein-s3` so that this program needs no HTTP client.
+///
+/// Each call in flight has a process to itself. Processes are started on demand, and reused.
+final class SubprocessStore: ObjectStore {
+    private typealias Message = StoreChannel.Message
+
+    let url: String
+    private let idle = Mutex<[S3Process]>([])
+    /// Limits the processes. Further calls wait.
+    private let permits = DispatchSemaphore(value: 8)
+
+    init(url: String) { self.url = url }
+
+    func get(_ name: String) throws(ObjectStoreError) -> [UInt8]? {
+        let reply = try call(Message(word: .get, text: name))
+        return reply.word == .yes ? reply.body : nil
+    }
+
+    func put(_ name: String, _ bytes: [UInt8]) throws(ObjectStoreError) {
+        _ = try call(Message(word: .put, text: name, body: bytes))
+    }
+
+    func create(_ name: String, _ bytes: [UInt8]) throws(ObjectStoreError) -> Bool {
+        try call(Message(word: .create, text: name, body: bytes)).word == .yes
+    }
+
+    func delete(_ name: String) throws(ObjectStoreError) {
+        _ = try call(Message(word: .delete, text: name))
+    }
+
+    func list(_ prefix: String, after: String?) throws(ObjectStoreError) -> [ObjectInfo] {
+        let reply = try call(Message(word: .list, text: prefix, body: Array((after ?? "").utf8)))
+        var objects: [ObjectInfo] = []
+        for line in reply.body.split(separator: UInt8(ascii: "\n")) {
+            objects.append(try ObjectInfo(line: line))
+        }
+        return objects
+    }
+
+    private func call(_ request: Message) throws(ObjectStoreError) -> Message {
+        permits.wait()
+        defer { permits.signal() }
+        // A process whose channel fails is not put back, which ends it.
+        let process = try takeProcess()
+        try process.channel.send(request)
+        let reply = try process.channel.receive()
+        idle.withLock { $0.append(process) }
+        guard reply.word != .error else { throw ObjectStoreError(reply.text) }
+        return reply
+    }
+
+    private func takeProcess() throws(ObjectStoreError) -> S3Process {
+        while let process = idle.withLock({ $0.popLast() }) {
+            if process.isRunning { return process }
+        }
+        return try S3Process(url: url)
+    }
+}
+
+/// A running `skein-s3`, whose standard input is a socket. It inherits the environment, and with that the credentials.
+private final class S3Process: Sendable {
+    /// Only for a process that hangs, or a server that trickles: `skein-s3` notices silence much sooner.
+    private static let callTimeoutSeconds = 1800
+
+    private let id: pid_t
+    private let socket: Int32
+
+    init(url: String) throws(ObjectStoreError) {
+        var ends: [Int32] = [-1, -1]
+        guard socketpair(AF_UNIX, Int32(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue), 0, &ends) == 0
+        else { throw ObjectStoreError(errno, "create", "a socket") }
+        defer { close(ends[1]) }
+        var timeout = timeval(tv_sec: Self.callTimeoutSeconds, tv_usec: 0)
+        for option in [SO_RCVTIMEO, SO_SNDTIMEO] {
+            setsockopt(ends[0], SOL_SOCKET, option, &timeout, socklen_t(MemoryLayout<timeval>.size))
+        }
+
+        var actions = posix_spawn_file_actions_t()
+        posix_spawn_file_actions_init(&actions)
+        defer { posix_spawn_file_actions_destroy(&actions) }
+        posix_spawn_file_actions_adddup2(&actions, ends[1], STDIN_FILENO)
+        let program = Self.program
+        let words: [UnsafeMutablePointer<CChar>?] = [strdup(program), strdup(url), nil]
+        defer { for word in words { free(word) } }
+        var id: pid_t = 0
+        let code = posix_spawnp(&id, program, &actions, nil, words, environ)
+        guard code == 0 else {
+            close(ends[0])
+            throw ObjectStoreError(code, "start", "\(program) (scripts/build --s3 builds it)")
+        }
+        self.id = id
+        socket = ends[0]
+    }
+
+    deinit {
+        close(socket)
+        kill(id, SIGKILL)
+        while waitpid(id, nil, 0) < 0, errno == EINTR {}
+    }
+
+    var channel: StoreChannel { StoreChannel(socket: socket) }
+
+    var isRunning: Bool {
+        var hangup = pollfd(fd: socket, events: 0, revents: 0)
+        return poll(&hangup, 1, 0) == 0
+    }
+
+    /// `SKEIN_S3`, or the file beside this program, or else a name to look up in `PATH`.
+    private static var program: String {
+        if let path = getenv("SKEIN_S3") { return String(cString: path) }
+        var path = [UInt8](repeating: 0, count: Int(PATH_MAX))
+        _ = readlink("/proc/self/exe", &path, Int(PATH_MAX))
+        let folder = path.prefix(path.lastIndex(of: UInt8(ascii: "/")) ?? 0)
+        let beside = String(decoding: folder, as: UTF8.self) + "/skein-s3"
+        return access(beside, X_OK) == 0 ? beside : "skein-s3"
+    }
+}

@@ -1,0 +1,234 @@
+"""skein-s3 against MinIO: objects, listings, conditional writes, faults, credentials and TLS."""
+
+import concurrent.futures
+import os
+import pathlib
+import re
+import socket
+import ssl
+import time
+import urllib.parse
+from xml.etree import ElementTree
+
+from . import SERVER, SLOWDOWN, nodes, trials
+from .object_stores import Reply, error, open_storage, serve
+from .trials import run, same, trial, wait
+
+PROGRAM = os.environ.get("SKEIN_S3") or os.path.join(os.path.dirname(SERVER), "skein-s3")
+YES, NO = ("yes", b""), ("no", b"")
+
+
+class Site:
+    def __init__(self, directory, cleanup):
+        self.directory = pathlib.Path(directory)
+        self.cleanup = cleanup
+        self.storage = cleanup.enter_context(open_storage("minio", directory))
+
+    def temporary_credentials(self):
+        """The XML with a new session's keys."""
+        return self.storage.call("POST", "/", body=b"Action=AssumeRole&Version=2011-06-15", service="sts")
+
+    def next_requests(self, *faults):
+        """Has each function respond to one request, and MinIO to the rest."""
+        pending = iter(faults)
+        self.storage.respond = lambda request: next(pending, self.storage.forward)(request)
+
+
+class Client:
+    """A skein-s3 process. StoreChannel.swift describes its messages."""
+
+    def __init__(self, site, url=None, **environment):
+        self.secrets = site.storage.secrets
+        self.socket, other = socket.socketpair()
+        self.socket.settimeout(60 * SLOWDOWN)
+        self.input = site.cleanup.enter_context(self.socket).makefile("rb")
+        with other:
+            self.process = nodes.spawn(site.cleanup, PROGRAM, url or site.storage.url, stdin=other,
+                                       env={"HOME": site.directory, **site.storage.environment, **environment})
+
+    def send(self, word, text, body=b""):
+        self.socket.sendall((("%s %d %d" % (word, len(text), len(body))).ljust(32) + text).encode() + body)
+
+    def __call__(self, *request):
+        self.send(*request)
+        word, *lengths = self.input.read(32).decode().split()
+        return word, self.input.read(sum(map(int, lengths)))
+
+    def names(self, prefix, after=""):
+        word, lines = self("list", prefix, after.encode())
+        same(word, "yes", lines)
+        return lines.decode().split()[::3]
+
+    def fails(self, reason, *request):
+        word, text = self(*request)
+        assert word == "error" and reason.encode() in text, (word, text)
+        assert not any(secret.encode() in text for secret in self.secrets), text
+
+
+def at_once(function, items):
+    with concurrent.futures.ThreadPoolExecutor(8) as pool:
+        return list(pool.map(function, items))
+
+
+@trial
+def stalls(site):
+    # One server takes the request and never replies. The other never reads, so that the upload blocks.
+    deaf = site.cleanup.enter_context(socket.create_server(("127.0.0.1", 0)))
+    client, blocked = Client(site), Client(site, "s3://backups?endpoint=http://%s:%d" % deaf.getsockname())
+    site.storage.stall()
+    begun = time.monotonic()
+    at_once(lambda each: each.fails("timed out", "put", "a", bytes(16 << 20)), [client, blocked])
+    assert time.monotonic() - begun < 30 * SLOWDOWN
+    site.storage.heal()
+    same(client("put", "b", b"1"), YES)
+
+    blocked.send("put", "a")
+    blocked.socket.shutdown(socket.SHUT_RDWR)
+    same(blocked.process.wait(5 * SLOWDOWN), 0, "it ends with its parent, in the middle of a request")
+
+
+@trial
+def slow_upload(site):
+    listener = site.cleanup.enter_context(socket.create_server(("127.0.0.1", 0)))
+    listener.settimeout(30 * SLOWDOWN)
+    client = Client(site, "s3://backups?endpoint=http://%s:%d" % listener.getsockname())
+    client.send("put", "a", bytes(30 << 20))
+    with listener.accept()[0] as connection, connection.makefile("rb") as stream:
+        while stream.readline().strip():
+            pass
+        for _ in range(30):
+            same(len(stream.read(1 << 20)), 1 << 20, "an upload that makes progress does not time out")
+            time.sleep(0.45)
+        connection.sendall(b"HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n")
+        same(client.input.read(3), b"yes")
+
+
+@trial
+def objects(site):
+    client = Client(site)
+    for size in 0, 1, 128 << 10, (9 << 20) + 1:
+        data = os.urandom(size)
+        same(client("put", "a/b", data), YES)
+        assert site.storage.read("a/b") == data and client("get", "a/b") == ("yes", data), size
+    name, listed, modified = client("list", "")[1].split()
+    same((name, int(listed)), (b"a/b", size))
+    assert abs(int(modified) / 1000 - time.time()) < 60
+    same(Client(site, "s3://backups", AWS_ENDPOINT_URL=site.storage.endpoint + "/").names(""), ["archive/a/b"])
+    same(Client(site, site.storage.url + "/{bucket}").names(""), ["a/b"])
+    same([client("delete", "a/b"), client("delete", "a/b"), client("get", "a/b")], [YES, YES, NO])
+    Client(site, site.storage.url.replace("backups", "missing")).fails("NoSuchBucket", "get", "a")
+
+
+@trial
+def listings(site):
+    names = ["a", *("m/%04d" % number for number in range(1003)), "z"]
+    at_once(lambda name: site.storage.write(name, b""), names + ["m/<Key>not & ours"])
+    site.storage.call("PUT", "/backups/archive2/a")
+    client = Client(site)
+    for prefix, after in ("", ""), ("m/", "m/0001"), ("m/10", "a"), ("m/", "m/1002"), ("a", "m"), ("q/", ""):
+        same(client.names(prefix, after), [name for name in names if name.startswith(prefix) and name > after], prefix)
+    for pattern in rb"<Contents>.*", rb"<Size>0</Size>", rb"<IsTruncated>false</IsTruncated>":
+        site.next_requests(lambda request: Reply(200, re.sub(pattern, b"", site.storage.forward(request).body)))
+        client.fails("invalid", "list", "z")
+
+
+@trial
+def conditional_writes(site):
+    clients = [Client(site) for _ in range(4)]
+    for name in "abcde":
+        replies = at_once(lambda number: clients[number]("create", name, bytes([number])), range(4))
+        same(sorted(replies), [NO, NO, NO, YES])
+        same(site.storage.read(name), bytes([replies.index(YES)]))
+
+    def lose_reply(request):
+        site.storage.forward(request)
+
+    for data, expected in (b"first", YES), (b"second", NO):
+        site.next_requests(lose_reply)
+        same(clients[0]("create", "lost", data), expected, "after a lost reply")
+    direct = Client(site, "s3://backups/archive?endpoint=http://" + site.storage.host)
+    same(direct("create", "lost", bytes(16 << 20)), NO, "refused before the upload has ended")
+
+
+@trial
+def errors(site):
+    client = Client(site)
+    site.next_requests(lambda _: error(503, "SlowDown"), lambda _: None, lambda _: error(409, "ConditionalRequestConflict"))
+    same(client("create", "a", b"1"), YES)
+    site.next_requests(lambda request: site.storage.forward(request._replace(body=b"3")))
+    client.fails("XAmzContentSHA256Mismatch", "put", "a", b"2")
+    site.next_requests(lambda _: Reply(404, b"<html>no such route</html>"))
+    client.fails("HTTP 404", "get", "a")
+    site.storage.fail()
+    client.fails("HTTP 503", "get", "a")
+    site.storage.heal()
+    same(client("get", "a"), ("yes", b"1"))
+    Client(site, "s3://backups?endpoint=http://127.0.0.1:%d" % nodes.free_port()).fails("cannot reach", "get", "a")
+    for endpoint in "host", "ftp://host", "http://host:99999", "http://":
+        Client(site, "s3://backups?endpoint=" + endpoint).fails("an endpoint must be", "get", "a")
+    Client(site, "s3://backups?region=example.com/").fails("region is invalid", "get", "a")
+
+
+@trial
+def credentials(site):
+    Client(site, AWS_SECRET_ACCESS_KEY="wrong").fails("SignatureDoesNotMatch", "get", "a")
+    Client(site, AWS_SESSION_TOKEN=site.storage.secret_key + "\1").fails("header", "get", "a")
+    session = ElementTree.fromstring(site.temporary_credentials())
+    keys = {"AWS_" + name: session.findtext(".//{*}" + name.title().replace("_", ""))
+            for name in ("ACCESS_KEY_ID", "SECRET_ACCESS_KEY", "SESSION_TOKEN")}
+    same(Client(site, **keys)("put", "a"), YES)
+
+    client = Client(site, AWS_ACCESS_KEY_ID="", AWS_PROFILE="archiver")
+    client.fails("no S3 credentials", "get", "a")
+    path = site.directory / ".aws/credentials"
+    path.parent.mkdir()
+    path.write_text("# ours\n[archiver]\r\n" + "".join("%s = %s\r\n" % (name.lower(), value) for name, value in keys.items())
+                    + "[default]\naws_access_key_id=other\naws_secret_access_key=other\n")
+    same(client("get", "a"), YES, "a file that appears later")
+    Client(site, AWS_ACCESS_KEY_ID="", HOME="/", AWS_SHARED_CREDENTIALS_FILE=path).fails("InvalidAccessKeyId", "get", "a")
+
+
+@trial
+def web_identity(site):
+    """A token service of the test's own hands out sessions of MinIO, and says that they end after some seconds."""
+    def exchange(request):
+        fields = dict(urllib.parse.parse_qsl(request.body.decode()))
+        same((fields["Action"], fields["RoleArn"]), ("AssumeRoleWithWebIdentity", "arn:aws:iam::1:role/skein"))
+        seen.append(fields["WebIdentityToken"])
+        if seen[-1] == "revoked":
+            return Reply(400, b"<Error><Code>InvalidIdentityToken</Code><Message>revoked</Message></Error>")
+        session = site.temporary_credentials()
+        expiry = time.strftime("%FT%TZ", time.gmtime(time.time() + 7 * SLOWDOWN))
+        return Reply(200, re.sub(rb"(?<=<Expiration>)[^<]*", expiry.encode(), session))
+
+    seen, token = [], site.directory / "token"
+    client = Client(site, AWS_ACCESS_KEY_ID="", AWS_WEB_IDENTITY_TOKEN_FILE=token, AWS_ROLE_ARN="arn:aws:iam::1:role/skein",
+                    AWS_ENDPOINT_URL_STS="http://127.0.0.1:%d" % serve(site.cleanup, exchange))
+    token.write_text("first+/=\n")
+    same([client("put", "a"), client("get", "a"), seen], [YES, YES, ["first+/="]])
+    token.write_text("revoked")
+    site.storage.secrets.append("revoked")
+    wait(lambda: same(client("get", "a"), YES, "while the session lasts") or "revoked" in seen, "it asks for a new session")
+    wait(lambda: client("get", "a") != YES, "the session ends")
+    client.fails("InvalidIdentityToken", "get", "a")
+    token.write_text("second")
+    same(client("get", "a"), YES)
+
+
+@trial
+def tls(site):
+    certificate, key = site.directory / "certificate.pem", site.directory / "key.pem"
+    run("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN=localhost",
+        "-addext", "subjectAltName=DNS:localhost", "-out", certificate, "-keyout", key)
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(certificate, key)
+    url = "s3://backups/archive?endpoint=https://localhost:%d" % serve(site.cleanup, site.storage.forward, context)
+    Client(site, url).fails("CERTIFICATE_VERIFY_FAILED", "put", "untrusted")
+    Client(site, url.replace("localhost", "127.0.0.1"), AWS_CA_BUNDLE=certificate).fails("Hostname", "put", "misnamed")
+    Client(site, url, AWS_CA_BUNDLE=site.directory / "missing").fails("cannot reach", "put", "unchecked")
+    same(Client(site, url, AWS_CA_BUNDLE=certificate)("put", "trusted", bytes(1 << 20)), YES)
+    same(site.storage.names(), ["trusted"])
+
+
+def main():
+    return trials.main("s3", __doc__, Site, jobs=4)
