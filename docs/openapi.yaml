@@ -1231,6 +1231,22 @@ components:
         groups_needing_attention: { type: array, items: { $ref: '#/components/schemas/GroupStatus' } }
         groups: { type: array, items: { $ref: '#/components/schemas/GroupStatus' } }
         tenants: { type: array, items: { $ref: '#/components/schemas/Tenant' }, description: Only if there are etcd tenants }
+        archive: { $ref: '#/components/schemas/Archive' }
+    Archive:
+      type: [object, 'null']
+      description: Null without archive-url. Times are seconds since 1970.
+      required: [url, node, lag_ms, lagging, error, warning, gaps, last_cut_time, last_base_time, last_verified_time]
+      properties:
+        url: { type: string }
+        node: { type: [string, 'null'], description: The node that hosts the archiver }
+        lag_ms: { type: integer, description: The age of the oldest write that cannot be restored; 0 if there is none }
+        lagging: { type: boolean }
+        error: { type: [string, 'null'] }
+        warning: { type: [string, 'null'] }
+        gaps: { type: integer }
+        last_cut_time: { type: [integer, 'null'] }
+        last_base_time: { type: [integer, 'null'] }
+        last_verified_time: { type: [integer, 'null'] }
     Tenant:
       type: object
       description: As its most current replica has it. Numbers are null if no node that replied has its data

@@ -174,3 +174,19 @@ tests:
         exp_samples:
           - {labels: '{alertname="SkeinEtcdQuotaNearlyFull",tenant="a"}', value: 1}
           - {labels: '{alertname="SkeinEtcdNoSpace",tenant="b"}', value: 1}
+
+  - name: one archive is stalled, one fails while its cluster is idle, and one keeps up
+    interval: 1m
+    input_series:
+      - {series: 'skein_archive_lag_seconds{job="skein-a",instance="n1"}', values: "0x20"}
+      - {series: 'skein_archive_lag_seconds{job="skein-a",instance="n4"}', values: "0+60x20"}
+      - {series: 'skein_archive_lag_seconds{job="skein-b",instance="n1"}', values: "0x20"}
+      - {series: 'skein_archive_failing{job="skein-b",instance="n1"}', values: "1x20"}
+      - {series: 'skein_archive_lag_seconds{job="skein-c",instance="n1"}', values: "2x20"}
+      - {series: 'skein_archive_failing{job="skein-c",instance="n1"}', values: "0x20"}
+    promql_expr_test:
+      - expr: 'count by (alertname, job) (ALERTS{alertstate="firing"})'
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="SkeinArchiveLagging",job="skein-a"}', value: 1}
+          - {labels: '{alertname="SkeinArchiverFailing",job="skein-b"}', value: 1}

@@ -168,6 +168,24 @@ groups:
           summary: "{{ $labels.follower }} is {{ $value | humanize }} entries behind in group {{ $labels.group }}"
           description: "It cannot take over, and the cluster has one copy less."
 
+  - name: skein-archive
+    rules:
+      - alert: SkeinArchiveLagging
+        expr: max without (instance) (skein_archive_lag_seconds{job=~".*skein.*"}) > 60
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "The archive of {{ $labels.job }} lags by {{ $value | humanizeDuration }}"
+          description: "Newer writes cannot be restored. 'skein status' says why."
+
+      - alert: SkeinArchiverFailing
+        expr: max without (instance) (skein_archive_failing{job=~".*skein.*"}) == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The archiver of {{ $labels.job }} fails"
+          description: "'skein status' shows its error."
+
   - name: skein-etcd-tenants
     rules:
       - alert: SkeinEtcdQuotaNearlyFull

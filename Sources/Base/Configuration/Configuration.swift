@@ -87,6 +87,7 @@ public struct Configuration: Sendable, Equatable {
     public var access = AccessDirectives()
     public var gateway = GatewayDirectives()
     public var etcd = EtcdDirectives()
+    public var archive = ArchiveDirectives()
     /// `encryption-key-file`.
     public var encryptionKeyFile = ""
 

@@ -23,6 +23,9 @@ extension ClusterStatus {
         }
         parts.append("\(nodes.count { $0.state == "up" }) of \(nodes.count) nodes up")
         if nodes.contains(where: { !$0.relayed.isEmpty }) { parts.append("some links are relayed") }
+        if let archive, archive.warning != nil {
+            parts.append(archive.isLagging ? "the archive lags" : "the archiver fails")
+        }
         return parts.joined(separator: ", ")
     }
 
@@ -72,6 +75,7 @@ extension ClusterStatus {
                 "too few nodes: \(scarceReplicas) for replication-factor \(replicationFactor). Add a node, or lower the factor"
             )
         }
+        if let warning = archive?.warning { lines.append(warning) }
         return lines + tenants.flatMap(\.warnings)
     }
 
@@ -106,7 +110,7 @@ extension ClusterStatus {
             "copysets": .array(copysets.map { JSON($0) }),
             "nodes_until_copyset": JSON(nodesUntilCopyset), "growth": .string(growth),
             "groups_needing_attention": .array(groupsNeedingAttention.map(\.json)),
-            "groups": .array(groups.map(\.json)),
+            "groups": .array(groups.map(\.json)), "archive": archive?.json ?? .null,
         ]
         return tenants.isEmpty
             ? report : .object(report.fields + [("tenants", .array(tenants.map(\.json)))])

@@ -96,6 +96,8 @@ public struct ClusterStatus: Sendable {
     let hasImporter: Bool
     /// They do not affect the verdict.
     let tenants: [TenantSummary]
+    /// Nil without `archive-url`. It does not affect the verdict.
+    public let archive: ArchiveSummary?
 
     /// The reports of the nodes that take part in the cluster, by node number.
     private var reports: [Int: NodeStatus] = [:]
@@ -114,6 +116,7 @@ public struct ClusterStatus: Sendable {
         nodesUntilCopyset = map.nodesUntilCopyset > 0 ? map.nodesUntilCopyset : nil
         hasImporter = replies.contains(where: \.hasImporter)
         tenants = TenantSummary.all(in: replies.filter(\.reason.isEmpty))
+        archive = ArchiveSummary(replies.filter(\.reason.isEmpty))
         for reply in replies where reply.reason.isEmpty { reports[reply.number] = reply }
         let heard = Set(reports.values.flatMap { $0.members.filter(\.isHeard).map(\.number) })
         let newestSettings = replies.map(\.settingsVersion).max() ?? 0

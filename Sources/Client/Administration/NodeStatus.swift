@@ -92,6 +92,8 @@ public struct NodeStatus: Sendable {
     private(set) var notices: [Int: String] = [:]
     /// By name, which is ASCII: the numbers of the etcd tenants that it serves or has a replica of.
     private(set) var tenants: [String: [String: Int]] = [:]
+    /// The fields of `INFO archive`, without their prefix; empty without `archive-url`.
+    private(set) var archive: [String: String] = [:]
 
     /// Parses the lines of the reply, with numbers given as text; nil if they are not a SKEIN.STATUS reply.
     public init?(_ lines: [[String: String]]) {
@@ -163,6 +165,7 @@ public struct NodeStatus: Sendable {
                 commit: line.integer("commit"), unapplied: line.integer("unapplied"),
                 leader: line.integer("leader"), leads: line.integer("leads") == 1,
                 followers: followers)
+        case "archive": archive = line
         case "notice": notices[number] = line.text("text")
         case "tenant": tenants[line.text("name")] = line.compactMapValues { Int($0) }
         default: break

@@ -125,7 +125,7 @@ public struct Selector: Sendable {
         case .node(.changes):
             let prefix = request[1].copied
             return readsAll(from: prefix, upTo: prefix) ? nil : Denial(.key, prefix)
-        case .node(.snapshot), .node(.sync):
+        case .node(.snapshot), .node(.sync), .node(.archive):
             return readsAllKeys ? nil : Denial(.key, Array("*".utf8))
         case .keyed where spec.crossGroup == .sort:
             return readsAllKeys ? nil : Self.sortDenial(of: request)

@@ -102,11 +102,11 @@ public final class User: Sendable {
     }
 
     /// A user outside the table, who may run only these commands. A blank in its name keeps it apart from all others.
-    public convenience init(builtIn name: String, commands: [String]) {
+    public convenience init(builtIn name: String, commands: [String], rules others: [String] = []) {
         var rules = Rules(hasAllChannels: false)
-        for command in commands {
-            guard (try? rules.apply(Array("+\(command)".utf8), hasAllChannels: false)) != nil else {
-                invariantFailed("\(command) is no command")
+        for rule in commands.map({ "+\($0)" }) + others {
+            guard (try? rules.apply(Array(rule.utf8), hasAllChannels: false)) != nil else {
+                invariantFailed("\(rule) is no rule")
             }
         }
         self.init(Array(name.utf8), rules)

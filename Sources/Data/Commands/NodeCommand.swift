@@ -19,6 +19,8 @@ public enum NodeCommand: Sendable {
     case groups, split, merge, drain, balance
     /// SKEIN.IMPORT
     case importing
+    /// SKEIN.ARCHIVE
+    case archive
     case health
     case status, scopes, metrics, events, hotKeys, largestKeys
     /// SKEIN.ASK, SKEIN.TAG and SKEIN.CHANGES.
@@ -82,7 +84,7 @@ public enum NodeCommand: Sendable {
     public var needsCurrentUsers: Bool {
         switch self {
         case .snapshot, .meet, .forget, .transfer, .split, .merge, .drain, .config(.set),
-            .config(.rewrite),
+            .config(.rewrite), .archive,
             .sync, .migrate, .failover, .changes, .largestKeys, .hotKeys, .tenantRights, .tenants:
             true
         default: false

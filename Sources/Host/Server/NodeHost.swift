@@ -55,6 +55,7 @@ public final class NodeHost {
     private let reserve: DiskReserve
     private let manager = ServiceManager()
     private var frontEnds: FrontEnds?
+    private var archiver: ArchiverKeeper?
     private var joining: JoinRequest?
     private var mustRecordJoin = false
 
@@ -94,6 +95,7 @@ public final class NodeHost {
         triedSources = credentials.sources
         secrets.seed = secureRandomBytes(32)
         secrets.gatewayToken = secureRandomBytes(32).hexadecimal
+        secrets.archiverToken = secureRandomBytes(32).hexadecimal
         auditLog =
             configuration.access.auditFile.isEmpty
             ? nil : try AuditLog(path: configuration.access.auditFile, Logger(sink))
@@ -137,11 +139,17 @@ public final class NodeHost {
             + clients.addresses(secure: true).map { "tls://\($0)" }
     }
 
-    /// Starts the HTTP gateway and the etcd front end, if the configuration asks for them.
+    /// Starts the HTTP gateway and the etcd front end, if the configuration asks for them. The archiver follows
+    /// when this node is to host it.
     public func startFrontEnds() throws(UVError) {
+        let addresses = clients.addresses(secure: engine.configuration.port == 0)
+        if !addresses.isEmpty {
+            archiver = ArchiverKeeper(
+                program: facts.programBeside("skein"), node: GatewayKeeper.nearest(addresses),
+                token: secrets.archiverToken, log)
+        }
         frontEnds = FrontEnds(
-            program: facts.programBeside("skein-gateway"),
-            addresses: clients.addresses(secure: engine.configuration.port == 0),
+            program: facts.programBeside("skein-gateway"), addresses: addresses,
             token: secrets.gatewayToken, log)
         try frontEnds?.follow(engine.configuration)
     }
@@ -227,6 +235,7 @@ public final class NodeHost {
         log.notice("shutdown reason=\(reason)")
         manager.tell(.stopping)
         frontEnds.take()?.stop()
+        archiver.take()?.stop()
         engine.shutdown(now: SystemClock.reading())
         shutdownTimer = Timer(loop) { [unowned self] in stop(.shutdown) }
         shutdownTimer?.start(after: ServerLimits.shutdownTime)
@@ -311,6 +320,9 @@ public final class NodeHost {
         do { try frontEnds?.follow(engine.configuration) } catch {
             say(.warning, "gateway-not-started error=\"\(error)\"")
         }
+        do { try archiver?.follow(engine.configuration, isHost: engine.hostsArchiver) } catch {
+            say(.warning, "archiver-not-started error=\"\(error)\"")
+        }
         links.probeDirectPaths()
         var facts = facts.reading()
         facts.clientsMax = DescriptorLimit.clientsMax(
@@ -353,6 +365,7 @@ public final class NodeHost {
         for watcher in signals { watcher.close() }
         shutdownTimer?.close()
         frontEnds.take()?.stop()
+        archiver.take()?.stop()
         joining?.stop()
         turn.close()
         clients.closeAll()

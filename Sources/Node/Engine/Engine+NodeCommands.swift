@@ -124,7 +124,7 @@ extension Engine {
         case .status:
             let lines = StatusReport.lines(self, secure: clients.sessions[index].info.isSecure)
             return reply(index) { ClusterReport.write(lines, to: &$0) }
-        case .metrics, .events, .hotKeys:
+        case .metrics, .events, .hotKeys, .archive:
             let bytes = replyAboutSelf(
                 request, user: clients.userName(index), clients.sessions[index].resp)
             return reply(index) { $0.raw(bytes.span) }

@@ -38,6 +38,7 @@ public struct Engine: ~Copyable {
     var clients: Clients
     var inquiries = Inquiries()
     var etcdWatchers = WatcherCounts()
+    var archive: ArchiveWatch?
     /// Filled by `endTurn`.
     public var outbox = Outbox()
     /// The latest time at which the host must call `tick`.
@@ -205,6 +206,7 @@ public struct Engine: ~Copyable {
                 .diskTotal: facts.diskTotalBytes,
             ], now: now)
         context.watchOutages(groups.replicas)
+        watchArchive()
     }
 
     /// Gives the engine the host's secrets, at the start and whenever they change.

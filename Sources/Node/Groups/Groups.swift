@@ -38,6 +38,9 @@ public struct Groups: ~Copyable {
     var recovered: RecoveredDirectory
     var splits = Splits()
     var merges = Merges()
+    var archiveReads = ArchiveReads()
+    /// What the archive has, while the log is kept for it: see `truncationLimit`.
+    public var awaitedArchive: ArchiveProgress?
     /// Attempts to change the members of each group.
     var memberChanges = GroupTable<MemberChange>()
     /// Groups whose replica on this node is due to be removed.
@@ -153,18 +156,25 @@ public struct Groups: ~Copyable {
         _ entry: LogFetches.Entry, succeeded: Bool, _ context: inout NodeContext
     ) {
         guard replicas.contains(entry.group) else { return }
+        let fetch: LogFetch
+        switch entry.reader {
+        case .replica(let asked): fetch = asked
+        case .archiver(let range):
+            return archiveReads.finish(
+                .entries(entry.group, range), succeeded ? SharedBytes(entry.takeRecords()) : nil)
+        }
         let records = entry.takeRecords()
         let failure =
-            switch entry.fetch.purpose {
+            switch fetch.purpose {
             case .apply:
                 succeeded
-                    ? replicas[entry.group].applyFetched(records.readable, of: entry.fetch)
-                    : replicas[entry.group].applyFetched(nil, of: entry.fetch)
+                    ? replicas[entry.group].applyFetched(records.readable, of: fetch)
+                    : replicas[entry.group].applyFetched(nil, of: fetch)
             case .follower:
                 succeeded
                     ? replicas[entry.group].fetched(
-                        records.readable, of: entry.fetch, now: context.now.boot)
-                    : replicas[entry.group].fetched(nil, of: entry.fetch, now: context.now.boot)
+                        records.readable, of: fetch, now: context.now.boot)
+                    : replicas[entry.group].fetched(nil, of: fetch, now: context.now.boot)
             }
         if let failure { context.fail(failure) }
     }

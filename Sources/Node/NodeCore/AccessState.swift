@@ -23,6 +23,8 @@ public struct AccessState {
 public struct HostSecrets: Sendable {
     /// The user with which a new node asks to join. No ACL user can have this name.
     public static let joinUser = "skein join"
+    /// The user of the archiver that this node has started.
+    public static let archiverUser = "skein archiver"
 
     /// Random bytes, from which ACL GENPASS derives its passwords.
     public var seed: [UInt8] = []
@@ -30,6 +32,8 @@ public struct HostSecrets: Sendable {
     public var joinTokens: [String] = []
     /// With this secret the node's front ends act for their callers (`SKEIN.PROXY`). If it is empty, none can.
     public var gatewayToken = ""
+    /// The password of `archiverUser`; if it is empty, there is none.
+    public var archiverToken = ""
 
     public init() {}
 }

@@ -172,5 +172,18 @@ extension Metrics {
         Row(
             "raft_degraded_groups", "skein_degraded_groups", "Groups that serve, but lack a replica"
         ),
+
+        Row("archive_enabled", "skein_archive_enabled", "Whether archive-url is set"),
+        Row(
+            "archive_lag_ms", "skein_archive_lag_seconds",
+            "Age of the node's oldest write that the archive cannot restore", scale: 1e-3),
+        Row("archive_failing", "skein_archive_failing", "Whether the archiver fails or is silent"),
+        Row("archive_gaps", "skein_archive_gaps", "Periods that the archive cannot restore"),
+        Row(
+            "archive_last_base_time", "skein_archive_last_base_timestamp_seconds",
+            "When the newest base backup was taken, since 1970"),
+        Row(
+            "archive_last_verified_time", "skein_archive_last_verified_timestamp_seconds",
+            "When the archive last passed a verification, since 1970"),
     ]
 }

@@ -127,7 +127,9 @@ struct Status: ParsableCommand {
                 if hasStorage { row += storage(of: node) }
                 return hasLabels ? row + [node.member.machine, node.member.zone] : row
             })
-        lines += [status.growth] + status.remedies
+        lines.append(status.growth)
+        if let archive = status.archive { lines.append(archive.line) }
+        lines += status.remedies
         for node in status.nodes {
             guard let problem = node.storage.flatMap({ storageProblems[$0.status] }) else {
                 continue

@@ -5,6 +5,7 @@ internal import Logging
 internal import UV
 
 /// Runs `skein-gateway`, as the HTTP gateway or as the etcd front end, and starts it again whenever it ends.
+/// `ArchiverKeeper` runs its process in the same way.
 ///
 /// A thread of its own starts the process and waits for its end, so that the node's loop never waits
 /// for either.
@@ -44,12 +45,16 @@ final class GatewayKeeper {
     /// The gateway's command line for a node that serves clients at `addresses`. The gateway listens on the
     /// same ones.
     static func arguments(_ addresses: [Address], _ ports: [Int]) -> [String] {
+        ["--end-with-input", "--node", nearest(addresses)]
+            + addresses.flatMap { ["--bind", $0.host] } + ports.flatMap { ["--port", "\($0)"] }
+    }
+
+    /// The `HOST:PORT` at which a process on this machine reaches a node with these addresses.
+    static func nearest(_ addresses: [Address]) -> String {
         // Only through a loopback address is the gateway sure to be served (protected-mode).
         let nearest = addresses.first { $0.isLoopback || $0.isWildcard } ?? addresses[0]
         let loopback = nearest.isIPv6 ? "[::1]" : "127.0.0.1"
-        let node = nearest.isWildcard ? "\(loopback):\(nearest.port)" : nearest.description
-        return ["--end-with-input", "--node", node]
-            + addresses.flatMap { ["--bind", $0.host] } + ports.flatMap { ["--port", "\($0)"] }
+        return nearest.isWildcard ? "\(loopback):\(nearest.port)" : nearest.description
     }
 
     /// The gateway's options for the directives that concern it.

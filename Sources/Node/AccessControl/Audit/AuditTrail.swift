@@ -132,6 +132,8 @@ public struct AuditTrail {
         }
         // The etcd front end sends several heartbeats a second.
         if case .node(.proxy) = spec.scope, request.matches(2, "etcd") { return }
+        // The node's own archiver polls all the time, and can only read.
+        if client.user == Login.archiverUser.name { return }
         let isAdministrative = Self.isAdministrative(spec)
         guard isAdministrative || !categories.isDisjoint(with: spec.categories) else { return }
         var words: [String] = []

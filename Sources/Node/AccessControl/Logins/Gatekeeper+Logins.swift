@@ -124,6 +124,10 @@ extension Gatekeeper {
             return access.secrets.joinTokens.contains(where: matches)
                 ? (Login.joinUser, .host, "cluster secret") : nil
         }
+        if name == Login.archiverUser.name {
+            return matches(access.secrets.archiverToken)
+                ? (Login.archiverUser, .host, "archiver token") : nil
+        }
         let digest = Digest.sha256(password)
         guard let user = access.users[name], user.rules.isEnabled else { return nil }
         return user.accepts(digest: digest) ? (user, .password(digest), "password") : nil

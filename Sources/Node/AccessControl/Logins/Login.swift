@@ -44,8 +44,15 @@ public struct Login {
 
     static let frontEndUser = User(builtIn: "skein front end", commands: ["ping"])
 
-    /// Whether the client is a node that asks to join, or a front end. Its user is not one of the cluster's.
-    public var isBuiltIn: Bool { user === Self.joinUser || user === Self.frontEndUser }
+    static let archiverUser = User(
+        builtIn: HostSecrets.archiverUser,
+        commands: ["skein.archive", "skein.snapshot", "skein.status", "info"],
+        rules: ["on", "%R~*"])
+
+    /// Whether the client is a node that asks to join, a front end or the archiver. Its user is not one of the cluster's.
+    public var isBuiltIn: Bool {
+        user === Self.joinUser || user === Self.frontEndUser || user === Self.archiverUser
+    }
 
     /// Confirms a provisional login once the node is in touch with the cluster. Call about once a second. Returns false if
     /// the client has had no user for `auth-timeout`.
@@ -84,6 +91,8 @@ public struct Login {
         switch spec.scope {
         case .node(.subscribe), .node(.monitor), .node(.sync), .node(.changes), .node(.snapshot):
             true
+        case .node(.archive): true
+        case .node(.ask): request.matches(2, "skein.archive")
         case .node(.client(.tracking)): request.matches(2, "on")
         default: spec.id == Etcd.waitID || mayBlock && spec.mayWait(request)
         }

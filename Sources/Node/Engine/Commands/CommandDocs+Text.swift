@@ -423,6 +423,7 @@ extension CommandDocs {
         cluster|slots: Lists the ranges of slots with their nodes.
         readonly: Lets this node's own replicas serve the connection's reads.
         readwrite: Ends READONLY.
+        skein.archive subcommand [argument]...: Gives the archiver log entries and snapshots, and takes its progress.
         skein.ask node command [argument]...: Has another node, or ALL, execute a command about itself.
         skein.balance: Shows the load of nodes and groups, and the planned moves.
         skein.changes prefix [AFTER cursor] [COUNT count] [BLOCK milliseconds]: Returns the changes of keys with a prefix, in order.

@@ -57,7 +57,7 @@ extension Engine {
     }
 
     private static let notAboutSelf =
-        "ERR SKEIN.ASK takes SKEIN.STATUS, SKEIN.NODES, SKEIN.METRICS, SKEIN.EVENTS, SKEIN.HOTKEYS, INFO, SLOWLOG GET, CONFIG GET or CONFIG SET"
+        "ERR SKEIN.ASK takes SKEIN.STATUS, SKEIN.NODES, SKEIN.METRICS, SKEIN.EVENTS, SKEIN.HOTKEYS, SKEIN.ARCHIVE, INFO, SLOWLOG GET, CONFIG GET or CONFIG SET"
 
     /// The command, if it is one that needs no session.
     private static func commandAboutSelf(_ request: NodeRequest) -> NodeCommand? {
@@ -69,7 +69,7 @@ extension Engine {
         case .status, .nodes, .metrics, .events, .hotKeys, .info, .commandLog(.get), .config(.get),
             .config(.set):
             return command
-        case .proxy: return command
+        case .proxy, .archive: return command
         default: return nil
         }
     }
@@ -84,6 +84,7 @@ extension Engine {
         case .status: ClusterReport.write(StatusReport.lines(self, secure: false), to: &writer)
         case .nodes: ClusterReport.write(ClusterReport.nodeList(self, secure: false), to: &writer)
         case .hotKeys: clients.writeHotKeys(for: user, to: &writer, context)
+        case .archive: feedArchiver(request, to: &writer)
         case .metrics:
             guard request.count <= 2, let count = request.count == 2 ? request.integer(1) : 1,
                 count > 0

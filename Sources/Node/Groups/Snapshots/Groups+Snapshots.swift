@@ -43,6 +43,7 @@ extension Groups {
         case .read(let id, let offset, let bytes, _):
             snapshotRead(id, offset: offset, bytes, &peers, context)
             events += snapshots.exports.replied(id, offset: offset, bytes).map { .exportRead($0) }
+            archiveReads.finish(.piece(id, offset: offset), bytes)
         case .abandoned: break
         case .removed(let id, let error):
             if let error {
@@ -351,6 +352,7 @@ extension Groups {
         // The same applies when the disk is nearly full.
         let isTight = context.capacity.onDisk != .ample
         if isLong || isIdle || isTight { target = newest.index }
+        target = min(target, truncationLimit(of: group, context))
         if replicas[group].isLeader {
             for follower in replicas[group].core.followers
             where peers.isLinked(follower.id) {

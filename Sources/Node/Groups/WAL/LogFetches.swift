@@ -6,10 +6,16 @@ internal import WAL
 
 /// Older entries that are being read from the log's files.
 struct LogFetches {
+    /// Who has asked, and for what.
+    enum Reader {
+        case replica(LogFetch)
+        case archiver(ClosedRange<LogIndex>)
+    }
+
     struct Entry {
         var id: LogReadID
         var group: GroupID
-        var fetch: LogFetch
+        var reader: Reader
         fileprivate(set) var disk: WALFetch
         fileprivate var records: RecordBox
 
@@ -35,11 +41,11 @@ struct LogFetches {
 
     func position(of id: LogReadID) -> Int? { entries.firstIndex { $0.id == id } }
 
-    mutating func add(group: GroupID, fetch: LogFetch, disk: WALFetch) -> LogReadRequest {
+    mutating func add(group: GroupID, reader: Reader, disk: WALFetch) -> LogReadRequest {
         let id = LogReadID(next)
         next += 1
         entries.append(
-            Entry(id: id, group: group, fetch: fetch, disk: disk, records: RecordBox()))
+            Entry(id: id, group: group, reader: reader, disk: disk, records: RecordBox()))
         return LogReadRequest(id: id, position: disk.read.position, count: disk.read.count)
     }
 

@@ -134,11 +134,17 @@ public struct NodeLog: ~Copyable {
 
     /// Requests entries that are no longer in memory. False if the log no longer has them.
     mutating func fetch(_ fetch: LogFetch, of group: GroupID) -> Bool {
-        guard
-            let disk = writer.fetch(
-                group: group, from: fetch.from, upTo: fetch.upTo, maxBytes: fetch.maxBytes)
+        self.fetch(
+            fetch.from, upTo: fetch.upTo, maxBytes: fetch.maxBytes, of: group, for: .replica(fetch))
+    }
+
+    mutating func fetch(
+        _ first: LogIndex, upTo last: LogIndex, maxBytes: Int, of group: GroupID,
+        for reader: LogFetches.Reader
+    ) -> Bool {
+        guard let disk = writer.fetch(group: group, from: first, upTo: last, maxBytes: maxBytes)
         else { return false }
-        requests.append(fetches.add(group: group, fetch: fetch, disk: disk))
+        requests.append(fetches.add(group: group, reader: reader, disk: disk))
         return true
     }
 

@@ -1,7 +1,7 @@
 import {Source, changed, metrics, status, tone} from "./api.js";
 import {chart} from "./chart.js";
 import {badge, button, card, h, meter, shown, table} from "./dom.js";
-import {count, latency, percent, plural, size} from "./format.js";
+import {count, duration, latency, moment, percent, plural, size} from "./format.js";
 
 // The ranges beyond the live five minutes. Their samples cover a minute or more, so they are polled rarely.
 const RANGES = new Map([["1h", 3600], ["6h", 21600], ["24h", 86400]].map(([name, range]) => [name, {range, source: new Source(`admin/metrics?seconds=${range}`)}]));
@@ -38,6 +38,15 @@ function storage(nodes) {
     table(["Node", "Engine~", "State", "On disk#", "Hit rate#", "Load p99#"], nodes.map(({name, storage}) => [
       name, storage.engine, badge(storage.status, tone(storage.status === "ok" ? "healthy" : "degraded")), size(storage.cold_bytes), percent(storage.hits / (storage.hits + storage.misses)),
       latency(storage.load_p99 || undefined)])));
+}
+
+function archive({url, node, lag_ms: lag, lagging, warning, gaps, last_cut_time: cut, last_base_time: base, last_verified_time: verified}) {
+  const state = lagging ? "lagging" : warning ? "failing" : cut ? "ok" : "starting";
+  const when = time => time ? moment(time) : "–";
+  return card("Archive", {key: "archive", class: "archive", note: node && `archiver on ${node}`},
+    table(["Location~", "State", "Lag#", "Newest point", "Base backup~", "Verified~", "Gaps#~"], [[
+      h("span.wrap", url), badge(state, tone(state === "ok" ? "healthy" : "degraded")), lag ? duration(lag) : "none", when(cut), when(base), when(verified), gaps]]),
+    warning && h("small", `${capitalized(warning)}.`));
 }
 
 function attention(groups) {
@@ -79,6 +88,7 @@ export function overview([range]) {
     verdict(),
     card("Nodes", {key: "nodes", note: report && plural(report.group_count, "group")}, shown(status, nodes)),
     report?.groups_needing_attention.length > 0 && attention(report.groups_needing_attention),
+    report?.archive && archive(report.archive),
     charts(range),
     tiered.length > 0 && storage(tiered),
   ];

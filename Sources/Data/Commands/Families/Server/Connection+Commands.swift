@@ -203,6 +203,8 @@ enum Connection {
             "skein.import", arity: -2, [.admin, .noscript, .stale, .noMulti],
             scope: .node(.importing)),
         CommandSpec(
+            "skein.archive", arity: -2, [.admin, .noscript, .noMulti], scope: .node(.archive)),
+        CommandSpec(
             "skein.balance", arity: 1, [.loading, .stale], scope: .node(.balance),
             tips: [.nondeterministicOutput]),
         CommandSpec(

@@ -24,7 +24,7 @@ enum InfoReport {
     private static let all = [
         "server", "clients", "memory", "persistence", "stats", "replication", "cpu", "modules",
         "commandstats", "errorstats", "latencystats", "cluster", "keyspace", "storage", "once",
-        "etcd", "raft", "histograms",
+        "etcd", "archive", "raft", "histograms",
     ]
     /// Sections that INFO without arguments omits.
     private static let onRequest = ["commandstats", "latencystats", "histograms"]
@@ -62,6 +62,7 @@ enum InfoReport {
                 case "storage": storage(engine)
                 case "once": once(engine)
                 case "etcd": etcd(engine)
+                case "archive": archive(engine)
                 case "histograms": histograms(engine)
                 default: raft(engine)
                 }

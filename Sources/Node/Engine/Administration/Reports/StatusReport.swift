@@ -11,7 +11,7 @@ internal import Replication
 internal import Tiering
 
 /// The reply to SKEIN.STATUS, which `NodeStatus` parses. It works even when no group is available, and separates what
-/// the node knows first-hand (`self`, `replica`, `notice` and `tenant` lines) from its possibly stale map (`member` and
+/// the node knows first-hand (`self`, `replica`, `notice`, `archive` and `tenant` lines) from its possibly stale map (`member` and
 /// `group` lines).
 enum StatusReport {
     typealias Line = ClusterReport.Line
@@ -68,6 +68,9 @@ enum StatusReport {
                 Line(
                     texts: [("kind", "notice"), ("text", text)],
                     numbers: [("number", Int(group.raw))]))
+        }
+        if let archive = InfoReport.archiveFields(engine) {
+            lines.append(Line(texts: [("kind", "archive")] + archive.texts, numbers: archive.numbers))
         }
         for (name, fields) in InfoReport.tenantMetrics(engine) {
             lines.append(Line(texts: [("kind", "tenant"), ("name", name)], numbers: fields))

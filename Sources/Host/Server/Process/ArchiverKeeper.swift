@@ -1,0 +1,79 @@
+internal import Configuration
+internal import Logging
+internal import NodeCore
+internal import UV
+
+/// Keeps `skein archive run` running while this node is the one to host it.
+///
+/// The process talks only to this node, as a built-in user whose password ends with the node's process. During a change of
+/// leader two may run for a moment; the archive's conditional writes let only one of them advance.
+struct ArchiverKeeper {
+    struct Launch: Equatable {
+        var arguments: [String]
+        /// `NAME=value` each, before the node's own environment, which has the credentials for the storage.
+        var environment: [String]
+    }
+
+    private let program: String
+    private let node: String
+    private let token: String
+    private let log: Logger
+    private var running: (keeper: GatewayKeeper, launch: Launch)?
+
+    /// - Parameters:
+    ///   - node: the `HOST:PORT` at which this node serves clients.
+    ///   - token: the password of `HostSecrets.archiverUser`.
+    init(program: String, node: String, token: String, _ log: Logger) {
+        self.program = program
+        self.node = node
+        self.token = token
+        self.log = log
+    }
+
+    /// Starts, restarts or stops the process. Never waits for it.
+    mutating func follow(_ configuration: Configuration, isHost: Bool) throws(UVError) {
+        let wanted = isHost ? launch(configuration) : nil
+        guard wanted != running?.launch else { return }
+        running.take()?.keeper.stop()
+        guard let wanted else { return }
+        let keeper = try GatewayKeeper(
+            role: "archiver", program: program, arguments: wanted.arguments,
+            secrets: wanted.environment, log)
+        running = (keeper, wanted)
+    }
+
+    /// Tells the process to end. Call it once.
+    func stop() { running?.keeper.stop() }
+
+    func launch(_ configuration: Configuration) -> Launch? {
+        let archive = configuration.archive
+        guard archive.isOn else { return nil }
+        let command = [
+            "run", "--base-interval=\(archive.baseSeconds)",
+            "--retention=\(archive.retentionSeconds)", "--keep-bases=\(archive.keptBases)",
+            "--verify-interval=\(archive.verifySeconds)",
+        ]
+        return launch(command, url: archive.url, user: HostSecrets.archiverUser, configuration)
+    }
+
+    private func launch(
+        _ command: [String], url: String, user: String, _ configuration: Configuration
+    ) -> Launch {
+        var arguments = ["archive"] + command + ["--end-with-input", "--host=\(node)"]
+        let keyFiles = [configuration.archive.keyFile, configuration.encryptionKeyFile]
+        if let file = keyFiles.first(where: { !$0.isEmpty }) {
+            arguments.append("--encryption-key-file=\(file)")
+        }
+        let usesTLS = configuration.port == 0
+        if usesTLS { arguments.append("--tls") }
+        let files = configuration.tls.files
+        // Empty values hide those that the node has inherited from an operator's shell.
+        let environment = [
+            "SKEIN_USER=\(user)", "SKEIN_PASSWORD=\(token)", "SKEIN_URL=",
+            "SKEIN_GATEWAY_NODE=\(node)", "SKEIN_CACERT=\(usesTLS ? files.authorities : "")",
+            "SKEIN_CERT=\(usesTLS ? files.certificate : "")",
+            "SKEIN_KEY=\(usesTLS ? files.key : "")",
+        ]
+        return Launch(arguments: arguments + [url], environment: environment)
+    }
+}

@@ -1,0 +1,74 @@
+internal import Bytes
+internal import Configuration
+internal import Groups
+internal import NodeCore
+internal import Raft
+internal import Replication
+
+/// What a node knows about the archive while `archive-url` is set.
+struct ArchiveWatch {
+    /// From this lag on the node warns, and no longer keeps its log for the archiver.
+    static let lagMax = Interval.seconds(15)
+    /// An error's text may change with each attempt, so errors are logged at most this often.
+    static let errorInterval = Interval.seconds(60)
+
+    var meter: ArchiveLag
+    var isLagging = false
+    var logsErrorAt = Instant(nanoseconds: .min)
+
+    /// Why the archive makes no progress; empty if no reason is known.
+    func problem(now: Instant) -> String {
+        now - meter.reportedAt >= Self.lagMax && meter.progress.error.isEmpty
+            ? "the archiver does not report" : meter.progress.error
+    }
+}
+
+extension Engine {
+    /// Whether the host should run the cluster's one archiver: this node leads the system group, and has applied all
+    /// that earlier leaders logged. So an outdated `archive-retention` deletes nothing.
+    public var hostsArchiver: Bool {
+        guard context.whyNoMember == nil, context.access.isCurrent, !context.isLoading,
+            groups.replicas.contains(.system), groups.replicas[.system].isLeader
+        else { return false }
+        let applied = groups.replicas[.system].state.applied
+        let term = groups.replicas[.system].core.term
+        return groups.replicas[.system].core.log.term(at: applied) == term
+    }
+
+    /// Measures the archive's lag, and logs its changes. Call once a second, and with each report of the archiver.
+    mutating func watchArchive(report: ArchiveProgress? = nil) {
+        let (url, now) = (context.configuration.archive.url, context.now.boot)
+        groups.awaitedArchive = nil
+        if archive?.meter.progress.url != url { archive = nil }
+        guard !url.isEmpty else { return }
+        var watch = archive ?? ArchiveWatch(meter: ArchiveLag(url: url, now: now))
+        let commits = archivableCommits
+        watch.meter.sample(commits, now: now)
+        if let report { watch.meter.receive(report, now: now) }
+        let lag = watch.meter.lag(at: commits, now: now)
+        let isLagging = lag >= ArchiveWatch.lagMax
+        if exchange(&watch.isLagging, with: isLagging) != isLagging {
+            context.log(
+                isLagging ? .warning : .notice,
+                "\(isLagging ? "archive-lagging" : "archive-caught-up") lag_ms=\(lag.milliseconds)")
+        }
+        let progress = watch.meter.progress
+        if !progress.error.isEmpty, now >= watch.logsErrorAt, hostsArchiver {
+            watch.logsErrorAt = now + ArchiveWatch.errorInterval
+            context.log(.warning, "archive-failed error=\"\(progress.error)\"")
+        }
+        if !isLagging, progress.error.isEmpty { groups.awaitedArchive = progress }
+        archive = watch
+    }
+
+    /// By group, how far the archive must reach to have all that this node knows to be committed.
+    var archivableCommits: [UInt32: UInt64] {
+        var commits: [UInt32: UInt64] = [:]
+        for group in groups.replicas.ids.data {
+            commits[group.raw] = groups.replicas[group].core.commit
+        }
+        // Cuts are entries of the system group, so its log always ends behind the newest one.
+        commits[GroupID.system.raw] = cuts.newest?.cut.position(of: .system)?.index
+        return commits
+    }
+}
