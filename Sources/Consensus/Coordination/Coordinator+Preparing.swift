@@ -34,7 +34,6 @@ extension Coordinator {
             return follow(.reply(.nullArray(job.version)), job, attempt)
         }
         if job.runsScripts, !lendRunner(to: attempt, of: job) { return pause(job) }
-        if awaitAllGroups(job, attempt) { return }
         lock(job.failures == 0 ? gate : knownLocks(of: job)[...], job, attempt)
     }
 

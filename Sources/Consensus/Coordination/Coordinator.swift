@@ -20,7 +20,6 @@ public import Scripting
 /// 1. A transaction is committed if and only if its home group has applied `decide` while it had its part.
 /// 2. No lock is released before all are taken. So transactions are strictly serializable.
 /// 3. A transaction waits for a lock only while all its other locks are in groups with lower ids. So there is no deadlock.
-///    Only a backup's mark breaks this rule, for a limited time.
 /// 4. A transaction is acknowledged only when all its groups have applied it.
 ///
 /// Commands that only read, and blocking pops, need none of this (`Coordinator+Reads`).

@@ -193,8 +193,7 @@ final class Attempt {
     var readsAtLeaders = false
     /// Its rounds cost little, so that only a script with many calls gains from `KeyCopies`.
     var defersCopies = false
-    /// When it fails if it has not reached the decision: it has riders, reads without locks, or waits in several groups at
-    /// once (`Coordinator+Mark`).
+    /// When it fails if it has not reached the decision: it has riders, or reads without locks.
     var givesWayAt = Instant.distantFuture
 
     /// - Parameter home: by default the group of the first key, or of slot 0.

@@ -95,6 +95,8 @@ public enum PeerFrameKind: UInt8, Sendable {
     case partnerRead = 40
     /// To a leader, the accesses of a follower's reads: `varint group | (u8 block | u32 count) ...`.
     case followerAccesses = 41
+    /// A step of a consistent cut; see `CutMessage`.
+    case cut = 42
 }
 
 /// Sizes of the peer protocol.

@@ -46,6 +46,20 @@ public enum EntryKind: UInt8, Sendable {
     case restored = 22
     /// Gives all slots to a group that is merged from this one and its neighbor.
     case retire = 23
+    /// A `Cut` for the archive; in the system group. All entries that it names are committed.
+    case cut = 24
+    /// A `Cut.Label` whose command went ahead without a cut, unless some cut has that label; in the system group.
+    case missedCut = 25
+    /// Where a backup takes its snapshot. The payload is a name.
+    case mark = 26
+
+    /// Whether a leader's entry of this kind can change keys, or what commands do with them. An idle group still logs others.
+    public var changesData: Bool {
+        switch self {
+        case .commands, .expire, .evict, .configuration, .split, .retire: true
+        default: false
+        }
+    }
 }
 
 /// The encoding of an entry, which is the same on disk, on the wire, in memory and when it is

@@ -69,6 +69,7 @@ extension RaftCore {
         roundOpen = false
         confirmedReadRound = 0
         uncommittedBytes = 0
+        commitLimit = .max
         quorumCheckAt = .distantFuture
         electionDeadline = now + randomUpTo(2)
     }
@@ -77,12 +78,21 @@ extension RaftCore {
 
     /// Commits what a quorum has on disk, if it belongs to this term (R4).
     mutating func advanceCommit(effects: inout RaftEffects) {
-        let reached = agreed(own: durability.index, least: 0) { progress[$0].match }
+        let stored = agreed(own: durability.index, least: 0) { progress[$0].match }
+        let reached = min(stored, commitLimit)
         guard reached > commit, reached >= termStartIndex else { return }
         invariant(log.term(at: reached) == term, "an entry behind the term's start of another term")
         commit = reached
         uncommittedBytes = log.recordBytes(from: commit + 1)
         effects.commitAdvanced = true
+    }
+
+    /// Keeps this leader from committing beyond `index`, as if the acknowledgements were late. All else goes on. The
+    /// limit ends with `.max`, or with the leadership.
+    public mutating func limitCommit(to index: LogIndex, effects: inout RaftEffects) {
+        guard role == .leader else { return }
+        commitLimit = index
+        advanceCommit(effects: &effects)
     }
 
     // MARK: Replies

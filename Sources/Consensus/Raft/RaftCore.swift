@@ -161,6 +161,8 @@ public struct RaftCore: ~Copyable {
     /// The first entry of this leader's term.
     public internal(set) var termStartIndex: LogIndex = 0
     var electedAt = Instant(nanoseconds: 0)
+    /// See `limitCommit`.
+    public internal(set) var commitLimit = LogIndex.max
     /// Bytes of the records after `commit`.
     var uncommittedBytes = 0
     var transfer: Transfer?

@@ -59,6 +59,9 @@ public struct BackupDivision {
     /// Lets the values wait in a tier instead of in memory. Call this before anything is loaded.
     public func use(_ tier: ColdTier) { states.use(tier) }
 
+    /// Has the transactions finished that the backup's cut has interrupted. Call this before anything is loaded.
+    public func settle(by decisions: Decisions) { states.committed = decisions.committed }
+
     /// Reads the next bytes of the current source's stream.
     public func load(_ bytes: Span<UInt8>) throws(SnapshotContents.Failure) {
         do throws(SnapshotContentError) { try states.load(bytes) } catch {

@@ -18,6 +18,8 @@ public final class RDBExport {
         }
     }
 
+    /// Set them before the first data group is read.
+    public var decisions = Decisions()
     let converter: RDBConverter
     private let file: File
     private var hasLibraries = false

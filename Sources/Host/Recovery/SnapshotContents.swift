@@ -32,6 +32,9 @@ public struct SnapshotContents: ~Copyable {
     /// The log time of the state, in milliseconds since 1970; 0 if no entry had a time yet.
     public var logTime: Int64 { state.context.keyspace.logTime }
 
+    /// The transactions that this group has decided; nil until the beginning of the stream is read.
+    public var decisions: Decisions? { loader.hasHead ? Decisions(state.decidedTransactions) : nil }
+
     /// - Parameter map: the cluster's map; nil for the system group, which contains it.
     public init(of group: GroupID, in map: BackupMap?) {
         let seed = map?.map.hashSeed ?? SipHash(key0: 0, key1: 0)
@@ -46,7 +49,11 @@ public struct SnapshotContents: ~Copyable {
     /// Reads the next bytes of the stream.
     public mutating func load(_ bytes: Span<UInt8>) throws(Failure) {
         do throws(SnapshotContentError) {
-            try loader.load(bytes, into: &state)
+            let headBytes = try loader.loadHead(bytes, into: &state)
+            if let export, headBytes > 0 {
+                export.converter.defers = state.unresolvedKeys(committed: export.decisions.committed)
+            }
+            try loader.load(bytes.extracting(droppingFirst: headBytes), into: &state)
         } catch { throw Failure(description: error.reason) }
         guard state.context.keyspace.memoryBytes > Self.keptBytesMax else { return }
         state.context.keyspace[TenantTable.self].discardFurtherValues()
@@ -58,7 +65,11 @@ public struct SnapshotContents: ~Copyable {
     public mutating func finish() throws(Failure) -> BackupMap? {
         guard loader.isComplete else { throw Failure(description: "it ends in the middle") }
         guard state.group == .system else {
-            if let export { state.drainKeys(into: export.converter) }
+            if let export {
+                state.resolveTransactions(committed: export.decisions.committed)
+                export.converter.defers = nil
+                state.drainKeys(into: export.converter)
+            }
             export?.write(librariesOf: state.context)
             return nil
         }

@@ -13,6 +13,7 @@ extension Engine {
     /// Executes the request at which the session has stopped. Returns true if the session can continue at once.
     mutating func executeNodeCommand(_ index: Int) -> Bool {
         let command = clients.beginCommand(index)
+        if awaitsCut(index, command.spec) { return false }
         var step: NodeCommandStep? =
             switch command.spec.scope {
             case .everyGroup(let kind):

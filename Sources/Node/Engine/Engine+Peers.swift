@@ -117,6 +117,9 @@ extension Engine {
                 clients.wakeBlocked()
             }
             return
+        case .cut:
+            guard let peer = try peers.sender(over: index, &context) else { return }
+            cuts.inbox.append((peer, try CutMessage(decoding: frame.body)))
         case .loads:
             guard try peers.sender(over: index, &context) != nil else { return }
             var reader = ByteReader(frame.body)

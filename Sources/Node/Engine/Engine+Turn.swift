@@ -31,6 +31,7 @@ extension Engine {
             groups.replicas.withReads { clients.runCoordinator(&router, &$0, &context) }
         }
         maintainCluster()
+        proceedCuts()
         endTurnOfGroups()
         clients.noteRequeued(&router)
         // The lease check is over: replies from here on must not rely on a lease.
@@ -396,6 +397,7 @@ extension Engine {
                 membership.nextDeadline(groups.replicas, peers, context)))
         deadline = min(
             deadline, min(peers.nextDeadline(context), self.shutdown.deadline ?? .distantFuture))
+        deadline = min(deadline, cuts.nextDeadline(now: context.now.boot))
         nextDeadline = context.cluster.isStarted ? min(deadline, context.reconcileAt) : deadline
     }
 }

@@ -37,6 +37,7 @@ public struct Engine: ~Copyable {
     var router = Router()
     var clients: Clients
     var inquiries = Inquiries()
+    var cuts = Cuts()
     var etcdWatchers = WatcherCounts()
     var archive: ArchiveWatch?
     /// Filled by `endTurn`.

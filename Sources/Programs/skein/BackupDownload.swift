@@ -8,7 +8,7 @@ import Server
 ///     TAKE      waits until it has a snapshot that contains them
 ///     READ      reads the snapshot's file in pieces, one after the other
 ///
-/// Several groups are marked at one moment first, and their snapshots are those at the mark. If a node fails or a group is
+/// Several groups are marked at a consistent cut first, and their snapshots are those at the marks. If a node fails or a group is
 /// split or merged, the backup begins again with the nodes that are left.
 struct BackupDownload {
     private static let pieceBytes = 256 << 10
@@ -42,6 +42,12 @@ struct BackupDownload {
 
         /// A node may close a connection that is idle while others are read.
         func disconnect() { connection = nil }
+    }
+
+    /// A cut: the name of its marks, and their indexes by group.
+    private struct Mark {
+        let name: String
+        let indexes: ReplyFields
     }
 
     private struct Failure: Error {
@@ -141,19 +147,24 @@ struct BackupDownload {
         throw ConnectionError("no member could give group \(group)")
     }
 
-    /// Marks one moment in all groups, and returns its name.
-    private func markAll(_ groups: [(id: UInt32, holder: Source)]) throws -> String {
+    /// Marks one moment in all groups.
+    private func markAll(_ groups: [(id: UInt32, holder: Source)]) throws -> Mark {
         let name = "backup-\(UInt64.random(in: 0 ... .max))"
         defer { for node in sources { node.disconnect() } }
         for (group, holder) in groups { try holder.call(["EXPECT", "\(group)", name]) }
-        try sources[0].call(["MARK", name])
-        return name
+        return Mark(name: name, indexes: ReplyFields(try sources[0].call(["MARK", name])))
     }
 
-    private mutating func fetch(_ group: UInt32, from node: Source, at mark: String? = nil) throws {
+    private mutating func fetch(_ group: UInt32, from node: Source, at mark: Mark? = nil) throws {
         defer { node.disconnect() }
         try node.call(["SYNC", "\(group)"])
         let snapshot = try waitForSnapshot(of: group, from: node, at: mark)
+        // Attempts that failed have left marks of the same name.
+        if let mark, mark.indexes.integer("\(group)") != Int(snapshot.index) {
+            throw Failure(
+                address: node.address,
+                reason: "TRYAGAIN Its snapshot of group \(group) is not at the cut")
+        }
         do {
             try copy(snapshot, from: node)
         } catch {
@@ -165,10 +176,10 @@ struct BackupDownload {
         }
     }
 
-    private mutating func waitForSnapshot(of group: UInt32, from node: Source, at mark: String?)
+    private mutating func waitForSnapshot(of group: UInt32, from node: Source, at mark: Mark?)
         throws -> NodeSnapshot
     {
-        var question = mark.map { ["MARKED", "\(group)", $0] } ?? ["TAKE", "\(group)"]
+        var question = mark.map { ["MARKED", "\(group)", $0.name] } ?? ["TAKE", "\(group)"]
         var written = 0
         var waited = 0
         while waited < Self.timeoutSeconds * 5 {

@@ -15,5 +15,5 @@ extension Scenario {
         + mergeStepScenarios + mergeClientScenarios + mergeLateClientScenarios
         + mergeCapacityScenarios + mergeProgressScenarios
         + unloggedReadScenarios + trackingScenarios + changeScenarios + evictionScenarios
-        + tieringScenarios + pairScenarios + etcdScenarios + copysetScenarios
+        + tieringScenarios + pairScenarios + etcdScenarios + copysetScenarios + cutScenarios
 }

@@ -145,7 +145,7 @@ extension Scenario {
         try stage.merge(neighbor, try stage.halve(neighbor))
     }
 
-    /// A mark locks all keys. The snapshots at the mark must be written or given up, and BGSAVE must not save a retired group.
+    /// The snapshots at a mark must be written or given up, and BGSAVE must not save a retired group.
     private static func markForBackup(_ stage: Stage, _ pair: Pair) throws(ScenarioError) {
         let name = "backup-\(pair.lower)"
         let groups = Set(stage.simulation.liveGroups + [pair.lower, pair.upper]).sorted()

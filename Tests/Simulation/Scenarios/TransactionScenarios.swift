@@ -56,10 +56,6 @@ extension Scenario {
             "cross-batches",
             "clients share a transaction: each gets its own reply, and none fails for the group of another",
             options: { weighing(nodes: 4, groups: 4, factor: 1) }, play: batches),
-        Scenario(
-            "cross-mark",
-            "a backup's mark takes a few rounds among transactions, and gives way in a deadlock",
-            options: { weighing(nodes: 3, groups: 32, factor: 3) }, play: marking),
     ]
 
     static func acrossFourGroups() -> SwarmOptions {
@@ -305,38 +301,6 @@ extension Scenario {
         try expect(2, .integer(2))
         stage.thaw(4)
         try expect(1, .simple("OK"))
-    }
-
-    private static func marking(_ stage: Stage) throws(ScenarioError) {
-        func time(_ command: ClientCommand) throws(ScenarioError) -> Interval {
-            let start = stage.simulation.now
-            let reply = try stage.call(4, command)
-            try stage.expect(!reply.isError, reply.summary)
-            return stage.simulation.now - start
-        }
-        let mark = ClientCommand("SKEIN.SNAPSHOT", "MARK", "name")
-        for client in 1...4 { try stage.connect(client, to: client % 3 + 1) }
-        _ = try time(mark)
-        let alone = try time(mark)
-        stage.send(1, setAll(0))
-        try stage.wait("locks") { stage.simulation.hasOpenTransactions }
-        let among = try time(mark)
-        try stage.expect(
-            among.nanoseconds < 4 * alone.nanoseconds,
-            "a mark takes \(among.milliseconds) ms behind a lock, and \(alone.milliseconds) ms alone"
-        )
-        _ = try stage.awaitReplies(1)
-
-        for client in 1...3 { stage.send(client, Array(repeating: increment(keys), count: 20)) }
-        for _ in 0..<5 {
-            stage.pass(alone)
-            stage.met(
-                "deadlocks",
-                times: try time(mark).nanoseconds >= stage.simulation.options.requestTimeout
-                    .nanoseconds / 8 ? 1 : 0)
-        }
-        for client in 1...3 { _ = try stage.awaitReplies(client) }
-        try stage.expect(try readAll(stage, at: 1) == 60, "a transaction has failed for a mark")
     }
 
     private static func contention(_ stage: Stage) throws(ScenarioError) {

@@ -37,6 +37,8 @@ public enum Fault: Int, CaseIterable, Sendable, Comparable {
     case drained, givenUp
     /// A tracking client was told to drop keys.
     case invalidated
+    /// A cut for the archive was taken and checked.
+    case consistentCut
     /// A group was split in two.
     case groupSplit
     /// `groupsMerged`: two groups became one. `mergedUnasked`: they did so without an operator's request.

@@ -103,6 +103,7 @@ extension Simulation {
         checker = ReplicaChecker()
         map = nil
         evictionChecker = EvictionChecker()
+        cutChecker = CutChecker()
     }
 
     // Turns
@@ -408,6 +409,7 @@ extension Simulation {
         {
             fail("eviction", problem)
         }
+        if options.cutInterval != nil, !checker.hasLost { checkCuts(of: process, on: node.number) }
         // With hundreds of groups, checking all of them costs more than the turn itself.
         guard process.turns % (1 + groupCount / 16) == 0 || hasNewGroup else { return }
         // All replicas of a new group must begin with the same state.
@@ -449,6 +451,14 @@ extension Simulation {
             )
             if hashesNow { compareState(of: process, reading, node: node.number) }
         }
+    }
+
+    private func checkCuts(of process: SimulatedProcess, on node: Int) {
+        let before = cutChecker.cuts.count
+        if let problem = cutChecker.note(process.readings(), newest: process.newestCut, on: node) {
+            fail("cut", problem)
+        }
+        if cutChecker.cuts.count > before { counts.add(.consistentCut) }
     }
 
     private func checkHomes(_ readings: [ReplicaReading]) {

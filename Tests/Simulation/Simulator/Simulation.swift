@@ -54,6 +54,7 @@ public final class Simulation {
     var workloads: [any Workload]
     var checker = ReplicaChecker()
     var evictionChecker = EvictionChecker()
+    var cutChecker = CutChecker()
     var phase = Phase.safety
     var events = 0
     /// Nodes that stay down or isolated while only a majority

@@ -47,7 +47,7 @@ struct Command {
     /// Whether it goes to all groups, whatever its arguments.
     var concernsAllGroups: Bool {
         switch spec.scope {
-        case .everyGroup, .node(.snapshot(.mark)): true
+        case .everyGroup: true
         case .keyed, .node, .container: false
         }
     }

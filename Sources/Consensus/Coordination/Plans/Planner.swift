@@ -62,10 +62,6 @@ struct Planner {
     /// - Parameter place: the command's position in its transaction.
     func plan(_ command: Command, place: Int = 0) -> Plan {
         switch command.spec.scope {
-        case .node(.snapshot(.mark)):
-            // See `BackupMark`.
-            let mark = [word("KEYS"), command.words[2]]
-            return .last(environment.groups.map { command.call(.lock, mark, in: $0) }) { _ in .ok }
         case .node, .container: return .reply(scratchKeyspace.reply(to: command))
         case .everyGroup(let kind): return askAll(command, kind)
         case .keyed:

@@ -37,7 +37,7 @@ public struct Applier: ~Copyable {
     private static func isPaused(_ state: borrowing ReplicatedState, _ delivery: borrowing Delivery)
         -> Bool
     {
-        delivery.splitChild != nil || state.mark.isReached
+        delivery.splitChild != nil || delivery.isAtMark
     }
 
     /// Applies committed entries, as far as `allowance` permits. Returns the first entry that must be fetched from disk,

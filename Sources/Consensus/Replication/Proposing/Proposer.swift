@@ -52,11 +52,7 @@ public struct Proposer: ~Copyable {
             mustFit: mustFit, effects: &effects)
         guard case .appended(let index) = proposal else { return false }
         invariant(index == core.lastIndex, "a new entry is not the last one")
-        if kind == .commands || kind == .expire || kind == .evict || kind == .configuration
-            || kind == .split || kind == .retire
-        {
-            lastChange = index
-        }
+        if kind.changesData { lastChange = index }
         newestTime = max(newestTime, moment.clock ?? 0)
         timeline.proposed(index, queuedAt: pending.queuedAt ?? moment.now, now: moment.now)
         return true

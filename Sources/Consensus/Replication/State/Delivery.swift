@@ -24,6 +24,11 @@ struct Delivery: ~Copyable {
     var checkDigests: [(index: LogIndex, digest: UInt64)] = []
     /// The group that the newest applied entry has split off.
     var splitChild: SplitChild?
+    /// The name of the mark at which a backup wants this replica's snapshot, and whether it was applied last.
+    var expectedMark: [UInt8]?
+    var isAtMark = false
+    /// See `Replica.lastAppliedChange`.
+    var lastChange: LogIndex = 0
     /// Reads of this node's clients that wait for their position in the log.
     var placed = PlacedReads()
     private let addressOnly = AddressOnly()

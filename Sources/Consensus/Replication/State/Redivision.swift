@@ -9,12 +9,16 @@ public import Tiering
 /// without a tier all values, too.
 ///
 /// Keys carry over, and what each part keeps in `merging`: scripts and client sessions. What concerns the old nodes' commands does not: deduplication, reassembly
-/// and transactions, of which none is half done in a backup (`BackupMark`). Key affinity is learned anew.
+/// and transactions, which are resolved first. Key affinity is learned anew.
 public final class Redivision {
     private let seed: SipHash
     private let sources: [ClusterMap.Group]
-    /// The source that is being loaded. Its keyspace has the keys of the earlier ones, too.
+    /// The source that is being loaded. After the last one, its keyspace has all keys.
     var state: ReplicatedState
+    /// The keys of the earlier sources. They are kept apart, since a prepared write may be a FLUSHALL.
+    private var earlier: Keyspace?
+    /// The transactions that any source has decided.
+    public var committed: Set<TransactionID> = []
     private var loader = StateImageLoader(merges: true)
     /// The parts of each source that is loaded.
     private var loaded: [[any StatePart]] = []
@@ -54,16 +58,33 @@ public final class Redivision {
         guard state.slots == sources[loaded.count].slots else {
             throw SnapshotContentError("it has other slots than the cluster map says")
         }
+        state.resolveTransactions(committed: committed)
+        spillAt = 0
+        do { try spill() } catch { throw SnapshotContentError("the value store: \(error)") }
+        spillAt = Self.spilledBytesMin
         loaded.append(state.parts)
         state.resetParts()
+        var keys = takeAllKeys()
         guard let source = sources.dropFirst(loaded.count).first else {
+            swap(&keys, &state.context.keyspace)
             return state.own(.all)
         }
+        earlier = consume keys
         var next = Self.emptyState(GroupID(source.id), source.slotsAtBirth, seed)
         swap(&next.context.keyspace, &state.context.keyspace)
         next.own(source.slotsAtBirth)
         state = next
         loader = StateImageLoader(merges: true)
+    }
+
+    /// Takes the keys of the current source and the earlier ones.
+    private func takeAllKeys() -> Keyspace {
+        var own = state.context.keyspace.takeKeys()
+        guard var all = earlier.take() else { return own }
+        all.append(&own)
+        all.limits = own.limits
+        while all.reclaim(budget: 1 << 20) {}
+        return all
     }
 
     /// Takes out the highest slots that are left, and passes their image to `body`.

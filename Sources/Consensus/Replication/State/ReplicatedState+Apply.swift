@@ -36,6 +36,7 @@ extension ReplicatedState {
                 "entry \(index) of \(group) has kind \(kind), format \(version): newer than this program"
             return
         }
+        if kind.changesData { delivery.lastChange = index }
         if isWitness, kind != .split, kind != .retire { return }
         do throws(DecodeError) {
             switch kind {
@@ -63,6 +64,9 @@ extension ReplicatedState {
             case .closing: try applyClosing(payload)
             case .retire: try applyRetire(payload)
             case .affinity: try applyAffinity(payload)
+            case .cut, .missedCut: break
+            // A retired replica writes no snapshots.
+            case .mark: if !isRetired { delivery.isAtMark = payload.copied == delivery.expectedMark }
             case .restored:
                 var reader = ByteReader(payload)
                 let date = Int64(clamping: try reader.read(UInt64.self))

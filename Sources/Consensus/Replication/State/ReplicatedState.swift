@@ -55,7 +55,6 @@ public struct ReplicatedState: ~Copyable {
     var sampler = AffinitySampler()
     /// The waiters of the entry that is being applied.
     var present = PresentWaiters()
-    var mark = BackupMark()
     /// Scratch space for the replies to what scripts have written.
     var effectReplies = ReplyWriter()
     private let addressOnly = AddressOnly()

@@ -71,7 +71,8 @@ public struct StateImageLoader: ~Copyable {
     private static let headBytesMax = 1 << 30
 
     private var head = ByteBuffer()
-    private var hasHead = false
+    /// Whether the state has the parts that are in the head, such as the transactions.
+    public private(set) var hasHead = false
     /// The parts whose bodies are incomplete, except those in `Extensions`. They enter the state when they are whole.
     private var loading: [any StatePart] = []
     private var keys: KeyspaceLoader
@@ -90,11 +91,8 @@ public struct StateImageLoader: ~Copyable {
     public mutating func load(
         _ bytes: Span<UInt8>, into state: inout ReplicatedState
     ) throws(SnapshotContentError) {
-        var from = 0
-        if !hasHead {
-            guard let used = try readHead(bytes, into: &state) else { return }
-            from = used
-        }
+        var from = try loadHead(bytes, into: &state)
+        guard hasHead else { return }
         do throws(DecodeError) {
             while from < bytes.count, !loading.isEmpty {
                 from += try loading[0].loadBody(bytes.extracting(from..<bytes.count))
@@ -112,6 +110,15 @@ public struct StateImageLoader: ~Copyable {
         } catch {
             throw SnapshotContentError("\(error)")
         }
+    }
+
+    /// Like `load`, but stops behind the head. Returns how many of `bytes` it has read.
+    public mutating func loadHead(
+        _ bytes: Span<UInt8>, into state: inout ReplicatedState
+    ) throws(SnapshotContentError) -> Int {
+        guard !hasHead else { return 0 }
+        guard let used = try readHead(bytes, into: &state) else { return bytes.count }
+        return used
     }
 
     /// Collects the head. Returns how many of `bytes` belong to it; nil while it is incomplete.

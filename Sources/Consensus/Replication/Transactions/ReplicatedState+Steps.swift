@@ -97,7 +97,6 @@ extension ReplicatedState {
             if operation.use.isKept { kept += 1 }
             if operation.use.hasReply { replies += 1 }
             if case .everyGroup(.watch) = spec.scope { isWatching = true }
-            if mark.matches(operation, command) { mark.isReached = true }
         }
         guard !isWatching || context.areWatchedUnchanged else { return respond(.changed) }
         let start = context.reply.bytes.count
@@ -305,7 +304,7 @@ extension ReplicatedState {
         respond(.done)
     }
 
-    private mutating func commit(_ part: TransactionTable.Part) {
+    mutating func commit(_ part: TransactionTable.Part) {
         let earlier = context.events?.list.count ?? 0
         _ = executeWrites(of: part)
         guard let events = context.events, let slots else { return }

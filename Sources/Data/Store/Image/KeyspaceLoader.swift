@@ -207,7 +207,7 @@ public struct KeyspaceLoader: ~Copyable {
         let text = isEmbedded ? try reader.readBytes(count) : Span()
         // All fields needed here were read, so the key can begin.
         try place(key, in: keyspace)
-        if let sink, !isEmbedded, count > 0, let kind = Self.passedKinds[form] {
+        if let sink, !isEmbedded, count > 0, let kind = Self.passedKinds[form], sink.takes(key) {
             let isAlive = expiry.map { $0 > keyspace.expiryTime } ?? true
             if isAlive {
                 sink.begin(key, in: site.database, kind, count: count, expiry: expiry, &keyspace)

@@ -1,6 +1,9 @@
 /// Takes strings and collections from a `KeyspaceLoader` piece by piece, in place of the keyspace, so that none of them is in
 /// memory as a whole. Compact and composite values, and hashes with fields that expire still go to the keyspace.
 public protocol ValueSink: AnyObject {
+    /// False if the key must go to the keyspace all the same.
+    func takes(_ key: Span<UInt8>) -> Bool
+
     /// Begins a key that is alive. Its pieces follow before any other key.
     ///
     /// - Parameters:

@@ -12,6 +12,7 @@ public struct BackupCheck {
     public private(set) var problems: [BackupProblem] = []
     private(set) var map: BackupMap?
     private(set) var snapshots: [SnapshotSummary] = []
+    private(set) var decisions = Decisions()
 
     private(set) var directory: DataDirectory?
 
@@ -26,12 +27,18 @@ public struct BackupCheck {
             self.manifest = manifest
             let directory = try Self.open(path, keys)
             self.directory = directory
-            var done = 0
+            check(manifest.groups[0], in: directory, export)
+            if let export, let map {
+                for group in manifest.groups.dropFirst() {
+                    export.decisions.add(try BackupFile.readDecisions(group.id, in: directory, of: map))
+                }
+            }
+            var done = manifest.groups[0].fileBytes
             directory.onSnapshotRead = { bytes in
                 done += bytes
                 progress?(done, manifest.fileBytes)
             }
-            for group in manifest.groups { check(group, in: directory, export) }
+            for group in manifest.groups.dropFirst() { check(group, in: directory, export) }
             guard let map else { return }
             let missing = Set([0] + map.groups).subtracting(manifest.groups.map(\.id.group.raw))
             for group in missing.sorted() {
@@ -73,6 +80,7 @@ public struct BackupCheck {
                 throw .damaged("\(group.id.fileName) is not the file that the manifest names")
             }
             snapshots.append(file.summary)
+            decisions.add(file.decisions)
         } catch { problems.append(error) }
     }
 }

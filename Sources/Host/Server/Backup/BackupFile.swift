@@ -26,6 +26,7 @@ struct BackupFile {
     let keys: Int
     let logTime: Int64
     let lastSlot: UInt16?
+    let decisions: Decisions
     /// The cluster's map; only the system group's file has it.
     let map: BackupMap?
 
@@ -38,9 +39,7 @@ struct BackupFile {
         let contents = Contents(SnapshotContents(of: id.group, in: known))
         contents.contents.export = export
         summary = try Self.forEachChunk(of: id, in: directory) { chunk throws(BackupProblem) in
-            do throws(SnapshotContents.Failure) {
-                try contents.contents.load(chunk.readable)
-            } catch { throw .damaged("\(id.fileName) cannot be loaded: \(error)") }
+            try contents.load(chunk.readable, of: id)
         }
         do throws(SnapshotContents.Failure) { map = try contents.contents.finish() } catch {
             throw .damaged("\(id.fileName) cannot be loaded: \(error)")
@@ -48,12 +47,31 @@ struct BackupFile {
         keys = contents.contents.keys
         logTime = contents.contents.logTime
         lastSlot = contents.contents.lastSlot
+        decisions = contents.contents.decisions ?? Decisions()
+    }
+
+    /// Reads only as much of a file as has its group's decisions.
+    static func readDecisions(_ id: SnapshotID, in directory: DataDirectory, of map: BackupMap)
+        throws(BackupProblem) -> Decisions
+    {
+        let contents = Contents(SnapshotContents(of: id.group, in: map))
+        _ = try readChunks(of: id, in: directory) { chunk throws(BackupProblem) in
+            try contents.load(chunk.readable, of: id)
+            return contents.contents.decisions == nil
+        }
+        return contents.contents.decisions ?? Decisions()
     }
 
     /// A class, because closures capture no noncopyable variables.
     private final class Contents {
         var contents: SnapshotContents
         init(_ contents: consuming SnapshotContents) { self.contents = contents }
+
+        func load(_ bytes: Span<UInt8>, of id: SnapshotID) throws(BackupProblem) {
+            do throws(SnapshotContents.Failure) { try contents.load(bytes) } catch {
+                throw .damaged("\(id.fileName) cannot be loaded: \(error)")
+            }
+        }
     }
 
     /// Reads a whole file and passes each verified chunk of its stream to `body`.
@@ -62,6 +80,19 @@ struct BackupFile {
         of id: SnapshotID, in directory: DataDirectory,
         _ body: (inout ByteBuffer) throws(BackupProblem) -> Void
     ) throws(BackupProblem) -> SnapshotSummary {
+        let summary = try readChunks(of: id, in: directory) { chunk throws(BackupProblem) in
+            try body(&chunk)
+            return true
+        }
+        guard let summary else { invariantFailed("a whole file without a summary") }
+        return summary
+    }
+
+    /// The same, but stops and returns nil when `body` returns false.
+    private static func readChunks(
+        of id: SnapshotID, in directory: DataDirectory,
+        _ body: (inout ByteBuffer) throws(BackupProblem) -> Bool
+    ) throws(BackupProblem) -> SnapshotSummary? {
         let path = directory.path(of: id.fileName)
         let read = directory.key.map(EncryptedFile.init)?.read ?? readFully
         let descriptor = open(path, O_RDONLY | O_CLOEXEC)
@@ -81,7 +112,7 @@ struct BackupFile {
                 throw .damaged("\(id.fileName) is damaged \(error)")
             }
             if step == .chunk {
-                try body(&chunk)
+                guard try body(&chunk) else { return nil }
                 chunk.removeAll()
                 continue
             }

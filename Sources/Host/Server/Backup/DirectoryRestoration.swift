@@ -60,6 +60,7 @@ public struct DirectoryRestoration {
             name: me.name, host: me.host, peerPort: UInt16(me.port),
             clientPort: UInt16(configuration.clientPort))
         let division = try groups.map { try BackupDivision(map, check.snapshots, groups: $0) }
+        division?.settle(by: check.decisions)
         try Self.fill(configuration.dir, keys) { directory in
             defer { try? StoreDirectory.empty(in: directory) }
             if let division {

@@ -6,7 +6,7 @@ public import Raft
 internal import Replication
 public import Routing
 
-/// The steps of SKEIN.SNAPSHOT that go through a group. `Engine+Snapshot` has the others.
+/// What backups and cuts need of a session: see `Engine+Snapshot` and `Engine+Cuts`.
 extension Clients {
     /// Waits until this node's replica has caught up, by running a linearizable follower read (DBSIZE) on it.
     public mutating func syncReplica(
@@ -23,17 +23,29 @@ extension Clients {
         return .started
     }
 
-    /// Hands a backup's mark to the coordinator as a cross-group transaction that locks all groups.
-    public mutating func markAllGroups(
-        _ index: Int, _ request: NodeRequest, _ spec: CommandSpec, _ router: inout Router,
-        _ context: inout NodeContext
-    ) -> NodeCommandStep? {
-        let item = sessions[index].nextItem(UInt16(spec.id), now: context.now)
-        let packed = PackedRequest(request.arguments)
-        sessions[index].pipeline.begin(.writes, .undetermined)
-        dispatcher.coordinate(
-            packed.request, .command, item, of: &sessions[index], flags: [], database: 0, &router,
-            &context)
-        return .started
+    /// Whether a session still exists, and has a command that waits after `retryLater`.
+    public func isRetrying(_ session: SessionID) -> Bool {
+        guard let index = sessions.index(of: session) else { return false }
+        return sessions[index].pipeline.blockedSince != nil
+    }
+
+    /// The label of the cut before a command; nil unless it is a flush, or executes a transaction with one.
+    public func flushLabel(_ index: Int, _ spec: CommandSpec) -> String? {
+        switch spec.scope {
+        case .everyGroup(.flush):
+            let name = spec.name.description.uppercased()
+            return name == "FLUSHDB" ? "\(name) \(sessions[index].database)" : name
+        case .node(.exec), .node(.once):
+            guard let transaction = sessions[index].transaction, !transaction.isSpoiled else {
+                return nil
+            }
+            for id in transaction.tableIDs {
+                let queued = CommandTable.all[Int(id)]
+                guard case .everyGroup(.flush) = queued.scope else { continue }
+                return "\(queued.name.description.uppercased()) in MULTI"
+            }
+            return nil
+        default: return nil
+        }
     }
 }

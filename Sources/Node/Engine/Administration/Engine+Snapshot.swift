@@ -15,10 +15,10 @@ internal import Snapshot
 ///     TAKE group index                        repeat until there is such a snapshot
 ///     READ group index term offset count      read the file in pieces
 ///
-/// Several groups are read as of one moment (`BackupMark`), with these commands instead of TAKE:
+/// Several groups are read as of one moment (`BackupCut`), with these commands instead of TAKE:
 ///
 ///     EXPECT group name                       at the node that the group will be read from
-///     MARK name                               once, at any node
+///     MARK name                               once, at any node -> the index of each group's mark
 ///     MARKED group name                       after SYNC; repeat until the snapshot is written
 ///
 /// An interrupted backup leaves only ordinary snapshots behind, some of them pinned for a while (`SnapshotExports`).
@@ -28,9 +28,7 @@ extension Engine {
         _ spec: CommandSpec
     ) -> NodeCommandStep? {
         if let reason = context.whyNoMember { return reply(index, "CLUSTERDOWN \(reason)") }
-        if command == .mark {
-            return clients.markAllGroups(index, request, spec, &router, &context)
-        }
+        if command == .mark { return markAllGroups(index, name: request.arguments[2]) }
         guard let group = request.integer(2).flatMap({ groups.replicas.group(numbered: $0) }) else {
             return reply(index, "ERR Unknown group \(request.shown(2))")
         }

@@ -61,14 +61,14 @@ extension Engine {
         archive = watch
     }
 
-    /// By group, how far the archive must reach to have all that this node knows to be committed.
+    /// By group, how far the archive must reach to have all changes that this node has applied.
     var archivableCommits: [UInt32: UInt64] {
         var commits: [UInt32: UInt64] = [:]
         for group in groups.replicas.ids.data {
-            commits[group.raw] = groups.replicas[group].core.commit
+            commits[group.raw] = groups.replicas[group].lastAppliedChange
         }
         // Cuts are entries of the system group, so its log always ends behind the newest one.
-        commits[GroupID.system.raw] = cuts.newest?.cut.position(of: .system)?.index
+        commits[GroupID.system.raw] = newestCut?.position(of: .system)?.index
         return commits
     }
 }

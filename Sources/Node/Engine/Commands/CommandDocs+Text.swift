@@ -448,7 +448,7 @@ extension CommandDocs {
         skein.scopes: Tells for each directive whether it is set for the cluster, for a node, or at a restart.
         skein.snapshot: Gives skein backup access to snapshots.
         skein.snapshot|expect group name: Prepares a snapshot at a mark.
-        skein.snapshot|mark name: Marks one moment in all groups.
+        skein.snapshot|mark name: Marks a consistent cut in all groups.
         skein.snapshot|marked group name: Describes the snapshot at a mark.
         skein.snapshot|read group index term offset count: Returns a piece of a snapshot.
         skein.snapshot|sync group: Waits until this node has all acknowledged writes of a group.

@@ -396,6 +396,7 @@ final class SimulatedProcess {
     var unfinishedWork: [String] { engine.unfinishedWork }
     var keyBytes: Int { engine.keyBytes }
     var keyBytesMax: Int { engine.keyBytesMax }
+    var newestCut: Cut? { engine.newestCut }
     var mapEpochs: (nodes: UInt64, rest: UInt64) { engine.mapEpochs }
     var activeGroups: Int { engine.activeGroups }
 
@@ -498,6 +499,10 @@ extension Configuration {
                 ("read-lease", options.readLease ? "yes" : "no"),
                 ("appendfsync", options.disk.mode.rawValue),
             ])
+        if let interval = options.cutInterval {
+            configuration.archive.url = "file:///archive"
+            configuration.archive.interval = interval
+        }
         configuration.zone = options.zone(of: node)
         configuration.machine = options.machine(of: node)
         // These may be smaller than an operator could choose, so that their limits are reached.

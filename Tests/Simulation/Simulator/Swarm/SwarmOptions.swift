@@ -19,6 +19,8 @@ public struct SwarmOptions: Sendable {
     public var splitSize = 0
     /// `merge-after`, which needs a `splitSize`; nil for the default, which is longer than a run.
     public var mergeAfterSeconds: Int?
+    /// `archive-interval`; nil without an archive. The nodes take cuts, but no archiver runs.
+    public var cutInterval: Interval?
     /// `node-replace-after`; 0: never.
     public var replaceAfterSeconds = 0
     public var clients = 4
@@ -205,6 +207,7 @@ public struct SwarmOptions: Sendable {
         }
         tiering = TieringOptions(seed: seed, hasFaults: !faults.disasters.isEmpty)
         drawMerges(&later)
+        if later.happens(0.25) { cutInterval = later.pick([.milliseconds(100), .milliseconds(500)]) }
     }
 
     /// As with splits, no entries may be lost.
@@ -312,6 +315,7 @@ public struct SwarmOptions: Sendable {
         ask(.replicaDropped, if: replicationFactor < nodes)
         ask(.groupSplit, if: splitSize > 0)
         ask(.mergedUnasked, if: mergeAfterSeconds != nil)
+        ask(.consistentCut, if: cutInterval != nil)
         ask(.upgraded, if: mixesVersions)
         ask(.versionsMixed, if: mixesVersions && isCluster)
         ask(.versionRaised, if: mixesVersions)
@@ -381,7 +385,9 @@ public struct SwarmOptions: Sendable {
 
     private var placeSummary: String {
         let list = witnesses.map { "\($0)" }.joined(separator: ",")
+        let cuts = cutInterval.map { "cuts=\($0.milliseconds)ms " } ?? ""
         return (mergeAfterSeconds.map { "merge-after=\($0) " } ?? "")
+            + cuts
             + (list.isEmpty ? "" : "witnesses=\(list) ")
             + (zones.isEmpty ? "" : "zones=\(zones.joined()) ")
     }

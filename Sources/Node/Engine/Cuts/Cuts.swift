@@ -1,0 +1,61 @@
+internal import Bytes
+internal import Cluster
+internal import Configuration
+internal import NodeCore
+internal import Raft
+
+/// A node's roles in consistent cuts (`Cut`). `Engine+Cuts` runs them, and carries their messages.
+///
+///     FlushLabels --wanted--> CutLogger --+
+///                                         +--> CutAttempt --probe, hold, confirm--> CutParticipant
+///     SKEIN.SNAPSHOT MARK --> BackupCut --+
+struct Cuts {
+    struct Counts {
+        /// This node's attempts for the archive.
+        var taken = 0
+        var failed = 0
+        /// Flushes that went ahead without a cut.
+        var missed = 0
+    }
+
+    /// How soon a request is repeated, or a cut that could not begin is tried again.
+    static let retryInterval = Interval.milliseconds(50)
+    /// The resolution of the timeouts while a cut is in progress.
+    private static let pollInterval = Interval.milliseconds(5)
+
+    var participant = CutParticipant()
+    /// Only on the system group's leader, while there is an archive.
+    var logger: CutLogger?
+    var backup: BackupCut?
+    var labels = FlushLabels()
+    /// What has arrived in this turn, and what is to be sent at its end.
+    var inbox: CutMail = []
+    var outbox: CutMail = []
+    var counts = Counts()
+
+    var isIdle: Bool {
+        inbox.isEmpty && outbox.isEmpty && participant.isIdle && labels.isIdle && logger == nil
+            && backup == nil
+    }
+
+    func nextDeadline(now: Instant) -> Instant {
+        guard !isIdle else { return .distantFuture }
+        guard outbox.isEmpty else { return now }
+        let soon = now + Self.pollInterval
+        var deadline = labels.deadline
+        if let logger { deadline = min(deadline, logger.beginsAt ?? soon) }
+        if !participant.isIdle || backup != nil { deadline = min(deadline, soon) }
+        return max(now, deadline)
+    }
+
+    /// The longest pause of a leader's commits: five round trips with the recommended `election-timeout`.
+    static func pause(_ context: borrowing NodeContext) -> Interval {
+        Interval(nanoseconds: context.configuration.electionTimeout.nanoseconds / 2)
+    }
+
+    /// Ascending; nil while a split or a merge has made a group that may not have its keys yet.
+    static func dataGroups(of map: ClusterMap) -> [GroupID]? {
+        guard map.groups.allSatisfy({ $0.parent == nil }) else { return nil }
+        return map.groups.map { GroupID($0.id) }.sorted()
+    }
+}
