@@ -130,7 +130,7 @@ public enum NodeCommand: Sendable {
 
     /// The subcommands of SKEIN.SNAPSHOT that concern a group.
     public enum SnapshotRequest: Sendable {
-        case sync, take, read, expect, mark, marked
+        case sync, take, read, expect, mark, marked, cut
     }
 }
 

@@ -162,7 +162,7 @@ extension Engine {
                 $0.help([
                     "SKEIN.SNAPSHOT <subcommand>:", "SYNC <group>", "TAKE <group> [<index>]",
                     "READ <group> <index> <term> <offset> <count>", "EXPECT <group> <name>",
-                    "MARK <name>", "MARKED <group> <name>",
+                    "MARK <name>", "MARKED <group> <name>", "CUT",
                 ])
             }
         case .role: return role(index)

@@ -262,12 +262,15 @@ extension ProcessTests {
             let backup = try backUp(old.nodes[0])
             #expect(backup.code == 0, "\(backup.output)")
             #expect(writers.map { $0.stopAndJoin() } == [true, true, true], "a write failed")
-            let new = try TestCluster(nodes: 1)
-            try restore(new)
-            let restored = try new.nodes[0].client()
-            for own in keys {
-                let values = try own.map { try restored.call("GET", $0).string }
-                #expect(Set(values).count == 1 && values[0] != nil, "\(values)")
+            // The cluster resolves prepared writes in the first case, and the restore in the second.
+            for options in ["", "--groups 2"] {
+                let new = try TestCluster(nodes: 1)
+                try restore(new, options)
+                let restored = try new.nodes[0].client()
+                for own in keys {
+                    let values = try own.map { try restored.call("GET", $0).string }
+                    #expect(Set(values).count == 1 && values[0] != nil, "\(options) \(values)")
+                }
             }
         }
 

@@ -88,6 +88,36 @@ def files_and_migrate(site, reference):
 
 
 @trial
+def file_amid_transactions(site):
+    """The backup's cut finds transactions that only some groups have carried out. The file has each whole or not at all."""
+    skein, target = site.skein(1, "initial-groups 2"), site.redis("redis7")
+    ours, theirs = site.client(skein.base), site.client(target.port)
+    # Enough small keys that the export writes some before it has read all, and values that it would pass on in pieces.
+    ours.many([["SET", "other:%d" % n, n] for n in range(40_000)])
+    teams = [["team:%d:%d" % (team, n) for n in range(8)] for team in range(8)]
+    ours.many([["SET", key, "x" * 2000] for keys in teams for key in keys])
+    stop = threading.Event()
+
+    def append(client, keys):
+        while not stop.is_set():
+            client.many([["MULTI"], *(["APPEND", key, "x"] for key in keys), ["EXEC"]])
+    writers = [threading.Thread(target=append, args=(site.client(skein.base), keys), daemon=True) for keys in teams]
+    for writer in writers:
+        writer.start()
+    for _ in range(6):
+        run(TOOL, "export", target.dir + "/dump.rdb", "-p", skein.base)
+        same(theirs("DEBUG RELOAD NOSAVE"), "OK")
+        same(theirs("DBSIZE"), 40_064)
+        for keys in teams:
+            lengths = theirs.many([["STRLEN", key] for key in keys])
+            assert len(set(lengths)) == 1 and lengths[0] >= 2000, lengths
+    stop.set()
+    for writer in writers:
+        writer.join()
+    assert lengths[0] > 2000, "no transaction has run"
+
+
+@trial
 def migrate_errors(site):
     skein, target = site.skein(1), site.redis("redis7", "--requirepass", "secret")
     ours, theirs = site.client(skein.base), site.client(target.port)

@@ -1,6 +1,7 @@
 import Bytes
 import Cluster
 import Commands
+import RESP
 import Raft
 import Store
 import Testing
@@ -18,7 +19,7 @@ import Testing
     }
 
     /// The image of a group that has its share of the same thousand keys, in three databases.
-    private func image(_ group: Int, _ slots: SlotRange, time: Int64) -> [UInt8] {
+    private func image(_ group: Int, _ slots: SlotRange, time: Int64, then change: (inout ReplicatedState) -> Void = { _ in }) -> [UInt8] {
         var state = empty(group, slots)
         state.context.keyspace.logTime = time
         state.context.scripts.add(Array("return 1".utf8), isLoaded: true)
@@ -29,6 +30,7 @@ import Testing
                 key.span, in: number % 3, to: Int64(number),
                 expiry: number % 2 == 0 ? .set(Int64(5000 + number)) : .remove)
         }
+        change(&state)
         var image = StateImage(of: &state)
         var bytes = ByteBuffer()
         while !image.proceed(&state.context.keyspace, into: &bytes, budget: 1 << 20) {}
@@ -57,6 +59,38 @@ import Testing
             }
             #expect(chunks.dropLast().allSatisfy { $0.count == 100 })
             #expect(Array(chunks.joined()) == image(Int(group.id), group.slots, time: 100))
+        }
+    }
+
+    @Test(arguments: [false, true])
+    func `a prepared write takes effect if it is decided, and only in its own group`(isDecided: Bool) throws {
+        let id = TransactionID(origin: Origin(node: 1, boot: 1), number: 1)
+        let (lower, upper) = (sources(2)[0].slots, sources(2)[1].slots)
+        let prepared = image(2, upper, time: 1) { state in
+            var step = TransactionStep(.prepare, id)
+            (step.options, step.home, step.slotsEnd) = (.first, GroupID(1), upper.last.raw + 1)
+            var bytes = ByteBuffer()
+            step.encode(into: &bytes)
+            Operation(.write, database: 0, version: .two).encode(into: &bytes)
+            let flush = PackedRequest([Array("FLUSHALL".utf8)])
+            encodeArguments(of: flush.request, into: &bytes)
+            state.applyStep(bytes.readable)
+        }
+        let division = Redivision(of: sources(2), seed: seed)
+        division.committed = isDecided ? [id] : []
+        for bytes in [image(1, lower, time: 1), prepared] {
+            try division.load(bytes.span)
+            try division.endSource()
+        }
+        for (group, slots) in [(2, upper), (1, lower)] {
+            var found: [UInt8] = []
+            try division.takeImage(of: GroupID(UInt32(group)), slots: slots, chunkBytes: 100) {
+                found += $0.copyBytes()
+            }
+            let expected = image(group, slots, time: 1) {
+                if isDecided, group == 2 { $0.context.keyspace.removeAll() }
+            }
+            #expect(found == expected)
         }
     }
 

@@ -21,6 +21,8 @@ internal import Snapshot
 ///     MARK name                               once, at any node -> the index of each group's mark
 ///     MARKED group name                       after SYNC; repeat until the snapshot is written
 ///
+/// The archiver sends CUT after it has copied snapshots, since it can use them only with a later cut.
+///
 /// An interrupted backup leaves only ordinary snapshots behind, some of them pinned for a while (`SnapshotExports`).
 extension Engine {
     mutating func snapshot(
@@ -28,6 +30,10 @@ extension Engine {
         _ spec: CommandSpec
     ) -> NodeCommandStep? {
         if let reason = context.whyNoMember { return reply(index, "CLUSTERDOWN \(reason)") }
+        if command == .cut {
+            requestCut()
+            return reply(index) { $0.ok() }
+        }
         if command == .mark { return markAllGroups(index, name: request.arguments[2]) }
         guard let group = request.integer(2).flatMap({ groups.replicas.group(numbered: $0) }) else {
             return reply(index, "ERR Unknown group \(request.shown(2))")
@@ -46,7 +52,7 @@ extension Engine {
         case .sync: return clients.syncReplica(index, group, spec, &router, &context)
         case .take: return takeSnapshot(index, group, request)
         case .read: return readSnapshot(index, group, request)
-        case .mark: invariantFailed("a mark is for all groups")
+        case .mark, .cut: invariantFailed("a cut is for all groups")
         case .expect:
             groups.replicas[group].expectedMark = request.arguments[3]
             groups.snapshots.forgetMark(of: group)

@@ -447,6 +447,7 @@ extension CommandDocs {
         skein.retain prefix milliseconds bytes: Only nodes send this.
         skein.scopes: Tells for each directive whether it is set for the cluster, for a node, or at a restart.
         skein.snapshot: Gives skein backup access to snapshots.
+        skein.snapshot|cut: Asks for a cut for the archive, even if nothing has changed.
         skein.snapshot|expect group name: Prepares a snapshot at a mark.
         skein.snapshot|mark name: Marks a consistent cut in all groups.
         skein.snapshot|marked group name: Describes the snapshot at a mark.

@@ -222,6 +222,8 @@ enum Connection {
             "skein.snapshot|mark", arity: 3, [.admin, .noMulti], scope: .node(.snapshot(.mark))),
         CommandSpec(
             "skein.snapshot|marked", arity: 4, [.admin, .noMulti], scope: .node(.snapshot(.marked))),
+        CommandSpec(
+            "skein.snapshot|cut", arity: 2, [.admin, .noMulti], scope: .node(.snapshot(.cut))),
         .help("skein.snapshot|help", .snapshotHelp),
         CommandSpec(
             "info", arity: -1, [.loading, .stale], .dangerous, scope: .node(.info),
