@@ -223,6 +223,15 @@ let targets: [Target] = [
             "CCommit",
             "CScripting", "JSONValue", logging,
         ]),
+    pure(
+        "Sources/Host/Archive",
+        ["Replication", "PeerProtocol", "Snapshot", "Raft", "Cluster", "Cryptography", "Bytes"]),
+    library(
+        "Sources/Host/Archiving",
+        [
+            "Archive", "ObjectStorage", "Server", "UV", "NodeCore", "PeerProtocol", "Snapshot",
+            "Raft", "Cluster", "Cryptography", "Bytes",
+        ]),
 
     library("Sources/Client/Administration", ["JSONValue"]),
     library(
@@ -266,7 +275,7 @@ let targets: [Target] = [
             "ObjectStorage",
             "Server", "Recovery", "Engine", "NodeCore", "UV", "Commands", "Store", "Cluster",
             "Configuration", "Cryptography", "RESP", "Bytes", "Administration", "JSONValue",
-            arguments,
+            "Archive", "Archiving", "PeerProtocol", "Snapshot", "Raft", arguments,
         ]),
     program(
         "skein-gateway", at: "Sources/Programs/skein-gateway",
@@ -310,6 +319,7 @@ let targets: [Target] = [
     tests("Unit/ClientsTests", ["Clients"]),
     tests("Unit/EngineTests", ["Engine", "Simulator", "Administration"]),
     tests("Unit/ObjectStorageTests", ["ObjectStorage"]),
+    tests("Unit/ArchiveTests", ["Archiving"]),
     tests("Unit/UVTests", ["UV"]),
     tests("Unit/ServerTests", ["Server"]),
     tests("Unit/EtcdAPITests", ["EtcdAPI"]),

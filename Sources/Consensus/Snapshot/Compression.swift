@@ -1,11 +1,11 @@
-internal import Bytes
+public import Bytes
 internal import CLZ4
 
 /// LZ4's block format on `ByteBuffer`. `unsafe` is for the calls into C, which stay inside the
 /// memory passed to them.
-enum Compression {
+public enum Compression {
     /// Appends `chunk` compressed. If that would save nothing, appends nothing and returns false.
-    static func compress(_ chunk: Span<UInt8>, into bytes: inout ByteBuffer) -> Bool {
+    public static func compress(_ chunk: Span<UInt8>, into bytes: inout ByteBuffer) -> Bool {
         let headroom = chunk.count - 1
         guard headroom > 0 else { return false }
         let written = unsafe bytes.withUnsafeTail(minimum: headroom) { free in
@@ -23,7 +23,7 @@ enum Compression {
 
     /// Appends the `count` bytes that `stored` decompresses to. Returns false if it does not yield
     /// exactly that many; some of them may have been appended then. Safe for any input.
-    static func decompress(_ stored: Span<UInt8>, count: Int, into bytes: inout ByteBuffer) -> Bool
+    public static func decompress(_ stored: Span<UInt8>, count: Int, into bytes: inout ByteBuffer) -> Bool
     {
         let written = unsafe bytes.withUnsafeTail(minimum: count) { free in
             unsafe stored.withUnsafeBufferPointer { packed in

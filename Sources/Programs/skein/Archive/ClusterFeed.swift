@@ -97,6 +97,12 @@ final class ClusterFeed {
         if let error = try send(request).errorText { throw ConnectionError(error) }
     }
 
+    func requestCut() throws {
+        if let error = try send(words("SKEIN.SNAPSHOT", "CUT")).errorText {
+            throw ConnectionError(error)
+        }
+    }
+
     // MARK: Choosing a node
 
     private func call(_ request: Words, about group: UInt32) throws -> (

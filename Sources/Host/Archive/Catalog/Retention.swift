@@ -1,0 +1,57 @@
+internal import Raft
+internal import Snapshot
+
+/// Decides how much history an archive keeps.
+///
+/// The window ends at the latest cut instead of the present, so an archive that gets nothing new loses nothing.
+public struct Retention: Sendable {
+    /// Every cut of this long a time stays restorable.
+    public var windowMilliseconds: Int64
+    /// So many backups stay, with all that follows them, however old they are. At least 1.
+    public var backupsMin: Int
+
+    public init(windowMilliseconds: Int64, backupsMin: Int) {
+        self.windowMilliseconds = windowMilliseconds
+        self.backupsMin = max(1, backupsMin)
+    }
+
+    /// Nil if all must stay.
+    public func expiry(in catalog: Catalog) -> CatalogChange? {
+        guard let latest = catalog.latest else { return nil }
+        var backups: [(timeline: UInt64, sequence: UInt64, neededUntil: Int64)] = []
+        for timeline in catalog.timelines {
+            guard let newest = timeline.newest else { continue }
+            for (backup, next) in zip(timeline.backups, timeline.backups.dropFirst() + [newest]) {
+                backups.append((timeline.id, backup.sequence, next.time))
+            }
+        }
+        let horizon = latest.cut.time - windowMilliseconds
+        let expired = backups.dropLast(backupsMin).prefix { $0.neededUntil < horizon }.count
+        guard expired > 0 else { return nil }
+        return .expire(timeline: backups[expired].timeline, before: backups[expired].sequence)
+    }
+}
+
+extension Timeline {
+    /// Keeps the bases of a backup, the logs after them, and the groups that were born later.
+    mutating func expire(before sequence: UInt64) throws(ArchiveError) {
+        guard let backup = backups.first(where: { $0.sequence == sequence }),
+            let youngest = backup.positions.last?.group
+        else { throw .refused("timeline \(id) has no backup \(sequence)") }
+        groups.removeAll { $0.id < youngest && backup.position(of: $0.id) == nil }
+        for position in backup.positions {
+            guard let at = groups.place(of: position.group),
+                let base = groups[at].newestBase(upTo: position.index)
+            else { throw .damaged("backup \(sequence) has no base of \(position.group)") }
+            groups[at].bases.removeAll { $0.id.index < base.id.index }
+            groups[at].start = base.id.index
+            groups[at].parents = []
+        }
+        let starts = Dictionary(groups.map { ($0.id, $0.start) }) { $1 }
+        chunks.removeAll { chunk in chunk.runs.allSatisfy { $0.last <= starts[$0.group] ?? .max } }
+        backups.removeAll { $0.sequence < sequence }
+        points.removeAll { point in
+            point.cut.map { $0.sequence < sequence } ?? (point.time < backup.time)
+        }
+    }
+}
