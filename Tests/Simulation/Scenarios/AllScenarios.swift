@@ -16,4 +16,5 @@ extension Scenario {
         + mergeCapacityScenarios + mergeProgressScenarios
         + unloggedReadScenarios + trackingScenarios + changeScenarios + evictionScenarios
         + tieringScenarios + pairScenarios + etcdScenarios + copysetScenarios + cutScenarios
+        + archiveFeedScenarios
 }

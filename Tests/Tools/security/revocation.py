@@ -172,7 +172,8 @@ def disabled_user_opens_no_stream(site):
         client(*words.split())
     admin.ok("ACL", "SETUSER", "app", "off")
     same(client("EXEC")[1][0][:7], b"-NOPERM")
-    for words in "SUBSCRIBE a", "MONITOR", "PSYNC ? -1", "CLIENT TRACKING ON", "SKEIN.CHANGES a", "BLPOP a 1", "SKEIN.SNAPSHOT TAKE 1":
+    for words in ("SUBSCRIBE a", "MONITOR", "PSYNC ? -1", "CLIENT TRACKING ON", "SKEIN.CHANGES a", "BLPOP a 1", "SKEIN.SNAPSHOT TAKE 1",
+                  "SKEIN.ARCHIVE STATE", "SKEIN.ASK ALL SKEIN.ARCHIVE STATE"):
         same(client(*words.split())[:7], b"-NOPERM", words)
     client.ok("SET", "as", "in Redis")
 

@@ -123,7 +123,8 @@ extension Groups {
         if replicas[group].applier.loggedBytes >= context.walBytesMax / 3 { return true }
         // Its first snapshot has failed. Until it has one, its parents' logs stay, even if they fill the disk.
         if splits.unsaved[group] != nil { return true }
-        if waitsToCut(group) { return false }
+        // While the log cannot be truncated to this snapshot, another one would free nothing.
+        if waitsToCut(group) || truncationLimit(of: group, context) < newest { return false }
         if context.capacity.onDisk != .ample, wal.oldestHolder == group,
             newest == 0 || wal.firstIndex(of: group) > newest
         {
