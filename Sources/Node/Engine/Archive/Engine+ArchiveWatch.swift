@@ -57,7 +57,7 @@ extension Engine {
             watch.logsErrorAt = now + ArchiveWatch.errorInterval
             context.log(.warning, "archive-failed error=\"\(progress.error)\"")
         }
-        if !isLagging, progress.error.isEmpty { groups.awaitedArchive = progress }
+        if !isLagging { groups.awaitedArchive = progress }
         archive = watch
     }
 
