@@ -226,6 +226,9 @@ let targets: [Target] = [
     pure(
         "Sources/Host/Archive",
         ["Replication", "PeerProtocol", "Snapshot", "Raft", "Cluster", "Cryptography", "Bytes"]),
+    pure(
+        "Sources/Host/Replay",
+        data + ["Archive", "Replication", "PeerProtocol", "Snapshot", "Raft", "Tiering"]),
     library(
         "Sources/Host/Archiving",
         [
@@ -272,7 +275,7 @@ let targets: [Target] = [
     program(
         "skein-admin", at: "Sources/Programs/skein",
         [
-            "ObjectStorage",
+            "ObjectStorage", "Replay", "Replication", "Tiering",
             "Server", "Recovery", "Engine", "NodeCore", "UV", "Commands", "Store", "Cluster",
             "Configuration", "Cryptography", "RESP", "Bytes", "Administration", "JSONValue",
             "Archive", "Archiving", "PeerProtocol", "Snapshot", "Raft", arguments,
@@ -320,6 +323,7 @@ let targets: [Target] = [
     tests("Unit/EngineTests", ["Engine", "Simulator", "Administration"]),
     tests("Unit/ObjectStorageTests", ["ObjectStorage"]),
     tests("Unit/ArchiveTests", ["Archiving"]),
+    tests("Unit/ReplayTests", ["Replay"]),
     tests("Unit/UVTests", ["UV"]),
     tests("Unit/ServerTests", ["Server"]),
     tests("Unit/EtcdAPITests", ["EtcdAPI"]),

@@ -16,7 +16,7 @@ public struct BackupDivision {
     /// The backup's map with the new groups.
     public let map: BackupMap
     /// The backup's snapshots of the groups with keys, in the order in which they must be loaded.
-    public let sources: [SnapshotSummary]
+    public let sources: [SnapshotID]
     /// The snapshots of the new groups.
     public let snapshots: [SnapshotID]
 
@@ -24,13 +24,13 @@ public struct BackupDivision {
 
     /// Throws if `count` is not from 1 to `groupsMax`, or a group has no snapshot.
     public init(
-        _ backup: BackupMap, _ found: [SnapshotSummary], groups count: Int
+        _ backup: BackupMap, _ found: [SnapshotID], groups count: Int
     ) throws(ClusterRecoveryError) {
         guard 1...Self.groupsMax ~= count else {
             throw .unusable("a backup can be divided into 1 to \(Self.groupsMax) groups")
         }
         let old = backup.map
-        sources = old.groups.compactMap { group in found.first { $0.id.group.raw == group.id } }
+        sources = old.groups.compactMap { group in found.first { $0.group.raw == group.id } }
         guard sources.count == old.groups.count else {
             throw .unusable("the backup lacks the snapshot of a group")
         }
@@ -50,8 +50,8 @@ public struct BackupDivision {
                     founders: old.founders, lastNode: old.lastNode,
                     replicationFactor: old.replicationFactor, settings: old.settings))
         } catch { throw .unusable("the new cluster map cannot be made: \(error)") }
-        let index = sources.map(\.id.index).max() ?? 0
-        let term = sources.map(\.id.term).max() ?? 0
+        let index = sources.map(\.index).max() ?? 0
+        let term = sources.map(\.term).max() ?? 0
         snapshots = groups.map { SnapshotID(group: GroupID($0.id), index: index, term: term) }
         states = Redivision(of: old.groups, seed: old.hashSeed)
     }

@@ -1,9 +1,11 @@
 internal import Bytes
-internal import Cluster
+public import Cluster
 
 /// The cluster map in a backup.
 public struct BackupMap: Sendable {
     let map: ClusterMap
+
+    public init(map: ClusterMap) { self.map = map }
 
     /// The cluster's id in hex digits.
     public var cluster: String {

@@ -45,6 +45,7 @@ public struct FirstNode: Sendable {
 ///   no lineage.)
 /// - The map counts as changed since the founding. So nobody compares it with `initial-cluster`,
 ///   which names nodes that have yet to join.
+/// - `archive-url` and `standby-of` are empty, so that a restore drill leaves the old cluster's archive alone.
 extension ClusterRecovery {
     /// - Parameters:
     ///   - empty: the log of an empty directory. The caller copies the snapshots there before it
@@ -64,9 +65,20 @@ extension ClusterRecovery {
         return header
     }
 
-    func header(of id: SnapshotID) -> SnapshotHeader {
+    /// The same for a snapshot that is written anew.
+    public func header(of id: SnapshotID) -> SnapshotHeader {
         SnapshotHeader(
             id: id, clusterHigh: plan.map.clusterID.high, clusterLow: plan.map.clusterID.low)
+    }
+}
+
+extension ClusterSettings {
+    /// The values are empty rather than absent, so that a copy of the old configuration file cannot bring them back.
+    fileprivate var withoutArchive: ClusterSettings {
+        ["archive-url", "standby-of"].reduce(self) { settings, name in
+            // Only a name that is absent may not fit.
+            settings.applying(Change(base: settings.version, token: 0, values: [name: []])) ?? settings
+        }
     }
 }
 
@@ -81,7 +93,7 @@ extension ClusterRecovery.Plan {
         }
         let founding = try ClusterRecovery.Founding(
             after: old, InterruptedMerges(endingAllOf: old), by: node, boots: 0, epoch: 1,
-            seed: seed)
+            settings: old.settings.withoutArchive, seed: seed)
         map = founding.map
         records = founding.records
         let groupIDs = [GroupID.system] + old.groups.map { GroupID($0.id) }

@@ -147,7 +147,7 @@ extension ClusterRecovery {
         /// - Parameter boots: the highest start number of the old directories.
         init(
             after old: ClusterMap, _ merges: InterruptedMerges, by node: FirstNode, boots: UInt64,
-            epoch: UInt64 = 0,
+            epoch: UInt64 = 0, settings: ClusterSettings? = nil,
             seed: UInt64
         ) throws(ClusterRecoveryError) {
             var random = SeededGenerator(seed: seed)
@@ -167,7 +167,7 @@ extension ClusterRecovery {
                             clientPort: node.clientPort, storeID: storeID.raw)
                     ], groups: merges.groups.map { $0.alone(on: id) }, lastGroup: merges.lastGroup,
                     epoch: epoch,
-                    replicationFactor: old.replicationFactor, settings: old.settings)
+                    replicationFactor: old.replicationFactor, settings: settings ?? old.settings)
             } catch { throw .unusable("\(node.name) cannot be the name of a node: \(error)") }
             var encoded = ByteBuffer()
             map.encode(into: &encoded)

@@ -22,9 +22,7 @@ public final class Redivision {
     private var loader = StateImageLoader(merges: true)
     /// The parts of each source that is loaded.
     private var loaded: [[any StatePart]] = []
-    /// The size of the keyspace at which its values are next spilled.
-    private var spillAt = spilledBytesMin
-    private static let spilledBytesMin = 16 << 20
+    private var spiller = OfflineSpiller()
 
     /// - Parameter sources: the old groups, which cover all slots in ascending order.
     public init(of sources: [ClusterMap.Group], seed: SipHash) {
@@ -37,15 +35,7 @@ public final class Redivision {
     public func use(_ tier: ColdTier) { state.context.keyspace.tier = tier }
 
     /// Moves all values to the tier if enough have been loaded since the last time. Blocks.
-    public func spill() throws(ValueStoreError) {
-        guard let tier = state.context.keyspace.tier, state.context.keyspace.memoryBytes > spillAt
-        else { return }
-        var sweep = Sweep(bytes: .max, visits: .max, isUrgent: true, storeBytes: .max)
-        while !state.context.keyspace.sweep(&sweep) { try tier.executeCommands() }
-        while state.context.keyspace.reclaim(budget: 1 << 20) {}
-        // Each sweep visits all keys, so they become rarer as those grow.
-        spillAt = state.context.keyspace.memoryBytes / 2 * 3 + Self.spilledBytesMin
-    }
+    public func spill() throws(ValueStoreError) { try spiller.spill(&state.context.keyspace) }
 
     /// Reads the next bytes of the current source's image.
     public func load(_ bytes: Span<UInt8>) throws(SnapshotContentError) {
@@ -59,9 +49,9 @@ public final class Redivision {
             throw SnapshotContentError("it has other slots than the cluster map says")
         }
         state.resolveTransactions(committed: committed)
-        spillAt = 0
+        spiller.spillAt = 0
         do { try spill() } catch { throw SnapshotContentError("the value store: \(error)") }
-        spillAt = Self.spilledBytesMin
+        spiller = OfflineSpiller()
         loaded.append(state.parts)
         state.resetParts()
         var keys = takeAllKeys()
@@ -107,18 +97,7 @@ public final class Redivision {
         for (position, first) in loaded[0].enumerated() {
             part.replace(merging(first, at: position, into: slots))
         }
-        var image = StateImage(of: &part)
-        var stream = ByteBuffer()
-        var isOver = false
-        while !isOver {
-            isOver = image.proceed(&part.context.keyspace, into: &stream, budget: chunkBytes)
-            try part.context.keyspace.tier?.executeCommands()
-            while stream.count >= (isOver ? 1 : chunkBytes) {
-                let count = min(stream.count, chunkBytes)
-                try body(ByteBuffer(copying: stream.readable.extracting(0..<count)))
-                stream.consume(count)
-            }
-        }
+        try part.writeImage(chunkBytes: chunkBytes, body)
     }
 
     /// Merges all sources' parts at a position in `ReplicatedState.parts`. The first argument only gives their type.

@@ -2,6 +2,7 @@ internal import Bytes
 internal import Commands
 internal import Raft
 public import Store
+internal import Tiering
 
 /// A group's whole state at one index as bytes, produced in slices. At the same index all replicas
 /// produce the same bytes, regardless of slicing and of entries that are applied meanwhile.
@@ -62,6 +63,24 @@ public struct StateImage: ~Copyable {
         guard bytes.count < end, head.isEmpty, bodies.isEmpty else { return false }
         if isOutline { return true }
         return keyspace.continueImage(into: &bytes, budget: end - bytes.count)
+    }
+}
+
+extension ReplicatedState {
+    /// Passes the whole image to `body`, in pieces of `chunkBytes` and a shorter last one. Blocks on cold values.
+    mutating func writeImage(chunkBytes: Int, _ body: (consuming ByteBuffer) throws -> Void) throws {
+        var image = StateImage(of: &self)
+        var stream = ByteBuffer()
+        var isOver = false
+        while !isOver {
+            isOver = image.proceed(&context.keyspace, into: &stream, budget: chunkBytes)
+            try context.keyspace.tier?.executeCommands()
+            while stream.count >= (isOver ? 1 : chunkBytes) {
+                let count = min(stream.count, chunkBytes)
+                try body(ByteBuffer(copying: stream.readable.extracting(0..<count)))
+                stream.consume(count)
+            }
+        }
     }
 }
 

@@ -1,4 +1,5 @@
 internal import Bytes
+internal import Commands
 
 /// Ends the cross-group transactions that a cut has interrupted, in a state that no log continues.
 ///
@@ -12,6 +13,8 @@ extension ReplicatedState {
     ///
     /// - Parameter committed: the `decidedTransactions` of all groups at the cut.
     public mutating func resolveTransactions(committed: Set<TransactionID>) {
+        // A state that comes from an image has not applied anything yet.
+        context.mode = .apply
         for id in transactions.parts.keys.sorted() {
             if let part = transactions.remove(id), committed.contains(id) { commit(part) }
         }

@@ -1,5 +1,4 @@
 internal import Bytes
-internal import Configuration
 internal import Raft
 internal import Recovery
 internal import Snapshot
@@ -13,63 +12,39 @@ internal import Tiering
 /// an empty cluster. Running an interrupted restore again starts it over.
 public struct DirectoryRestoration {
     public let manifest: BackupManifest
-    public let nodeName: String
-    public let path: String
-    /// The other nodes of `initial-cluster`: name, host and port for nodes.
-    public let others: [(name: String, host: String, port: Int)]
-    /// Where clients reach this node.
-    public let host: String
-    public let port: Int
 
     static let marker = "unfinished-restore"
 
     /// Verifies the whole backup, then restores it.
     ///
     /// - Parameters:
-    ///   - file: the path of the node's configuration file.
     ///   - backupKeys: for an encrypted backup; nil for those of the node's `encryption-key-file`.
     ///   - groups: among how many groups to divide the keys (`BackupDivision`); nil keeps the backup's groups.
     public init(
-        _ backup: String, configuration file: String, backupKeys: KeyFile? = nil,
+        _ backup: String, to target: RestoreTarget, backupKeys: KeyFile? = nil,
         groups: Int? = nil,
         progress: BackupCheck.Progress? = nil
     ) throws {
-        let configuration = try ServerCommand.configuration([file]).0
-        try ServerCommand.checkDirectories(configuration)
-        let members = configuration.members
-        // Restoring on two nodes would create two clusters that both serve.
-        guard let me = members.first, me.name == configuration.nodeName else {
-            throw BackupProblem.failed(
-                "restore on \(members[0].name), the first by name in initial-cluster, and on no other node: \(configuration.nodeName) gets the data from it"
-            )
-        }
-        let keys = try KeyFile(named: configuration.encryptionKeyFile)
-        let check = BackupCheck(backup, keys: backupKeys ?? keys, progress: progress)
+        let check = BackupCheck(backup, keys: backupKeys ?? target.keys, progress: progress)
         if let problem = check.problems.first { throw problem }
         guard let manifest = check.manifest, let map = check.map, let source = check.directory
         else {
             invariantFailed("a backup without a problem and without a manifest")
         }
         self.manifest = manifest
-        nodeName = configuration.nodeName
-        path = configuration.dir
-        (host, port) = (me.host, configuration.clientPort)
-        others = members.dropFirst().map { ($0.name, $0.host, $0.port) }
-
-        let node = FirstNode(
-            name: me.name, host: me.host, peerPort: UInt16(me.port),
-            clientPort: UInt16(configuration.clientPort))
-        let division = try groups.map { try BackupDivision(map, check.snapshots, groups: $0) }
+        let division = try groups.map { try BackupDivision(map, check.snapshots.map(\.id), groups: $0) }
         division?.settle(by: check.decisions)
-        try Self.fill(configuration.dir, keys) { directory in
-            defer { try? StoreDirectory.empty(in: directory) }
+        let copied = check.snapshots.filter { division == nil || $0.id.group == .system }
+        try target.fill { directory in
             if let division {
-                if let store = try StoreDirectory(in: directory, configuration) {
-                    division.use(ColdTier(store) { invariantFailed($0) })
-                }
-                try Self.load(division, from: source)
+                if let tier = try target.tier(in: directory) { division.use(tier) }
+                try Self.load(division, check.snapshots, from: source)
             }
-            try Self.found(map, check.snapshots, from: source, division, node, in: directory)
+            try target.found(map, copied.map(\.id), division, in: directory) { recovery in
+                for snapshot in copied {
+                    try Self.copy(snapshot, from: source, as: recovery.header(of: snapshot), to: directory)
+                }
+            }
         }
     }
 
@@ -105,16 +80,16 @@ public struct DirectoryRestoration {
     }
 
     /// Loads all keys of the backup.
-    private static func load(_ division: BackupDivision, from backup: DataDirectory) throws {
+    private static func load(_ division: BackupDivision, _ checked: [SnapshotSummary], from backup: DataDirectory) throws {
         for source in division.sources {
-            let path = backup.path(of: source.id.fileName)
-            let read = try BackupFile.forEachChunk(of: source.id, in: backup) {
+            let path = backup.path(of: source.fileName)
+            let read = try BackupFile.forEachChunk(of: source, in: backup) {
                 chunk throws(BackupProblem) in
                 do throws(SnapshotContents.Failure) { try division.load(chunk.readable) } catch {
                     throw .damaged("\(path) cannot be loaded: \(error)")
                 }
             }
-            guard read == source else {
+            guard checked.contains(read) else {
                 throw BackupProblem.damaged("\(path) has changed while it was read")
             }
             do throws(SnapshotContents.Failure) { try division.endSource() } catch {
@@ -122,31 +97,6 @@ public struct DirectoryRestoration {
                     "\(path) cannot be divided: \(error). Restore it without --groups")
             }
         }
-    }
-
-    private static func found(
-        _ map: BackupMap, _ snapshots: [SnapshotSummary], from backup: DataDirectory,
-        _ division: BackupDivision?, _ node: FirstNode,
-        in directory: DataDirectory
-    ) throws {
-        var random = SystemRandomNumberGenerator()
-        var log = try directory.readLog(
-            try LogFileSource(directory), DirectoryRecovery.logParameters(), mayRepair: false)
-        let copied = snapshots.filter { division == nil || $0.id.group == .system }
-        var recovery = try ClusterRecovery(
-            restoring: division?.map ?? map, copied.map(\.id) + (division?.snapshots ?? []),
-            as: node,
-            in: &log, random: random.next())
-        if let division {
-            let files = SnapshotWritingFiles(directory)
-            try division.write(for: recovery) { try files.execute($0) }
-        }
-        for snapshot in copied {
-            try copy(
-                snapshot, from: backup,
-                as: recovery.header(of: snapshot), to: directory)
-        }
-        try directory.appendToLog(recovery.batch(unixMilliseconds: SystemClock.reading().wall))
     }
 
     /// Copies a snapshot under a new header, and verifies again what it reads.
@@ -168,7 +118,7 @@ public struct DirectoryRestoration {
 }
 
 /// Writes snapshots to a directory and throws what goes wrong.
-private final class SnapshotWritingFiles {
+final class SnapshotWritingFiles {
     private var executor: SnapshotExecutor<SnapshotDirectory>
 
     init(_ directory: DataDirectory) {

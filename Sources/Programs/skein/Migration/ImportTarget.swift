@@ -172,6 +172,9 @@ final class ImportTarget {
 
     // MARK: The right to write
 
+    /// Whether the cluster refuses the late writes of connections that were given up.
+    var isFenced: Bool { id != nil }
+
     /// Becomes the cluster's importer. When this returns, no earlier one can write any more.
     func begin() throws {
         id = try perform([words("SKEIN.IMPORT", "BEGIN")])[0].number.map { Int($0) }

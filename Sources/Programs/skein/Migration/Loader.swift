@@ -187,11 +187,12 @@ final class Loader {
         try checkWhole(value, at: key, in: target)
     }
 
-    /// Throws if the key was evicted while it was half built, so that it has only the later pieces.
+    /// Throws if the key was evicted while it was half built, so that it has only the later pieces, or if a
+    /// connection that was given up has added some.
     private static func checkWhole(_ value: DumpedValue, at key: KeyName, in target: ImportTarget)
         throws
     {
-        guard try target.mayEvict() else { return }
+        guard try !target.isFenced || target.mayEvict() else { return }
         // Fields that are about to expire are left out on both sides.
         let time = now(CLOCK_REALTIME) + 60_000
         let command = words("SKEIN.DIGEST") + [key.name] + words("\(time)")
