@@ -275,7 +275,7 @@ let targets: [Target] = [
     program(
         "skein-admin", at: "Sources/Programs/skein",
         [
-            "ObjectStorage", "Replay", "Replication", "Tiering",
+            "ObjectStorage", "Replay", "Replication", "Tenants", "Tiering",
             "Server", "Recovery", "Engine", "NodeCore", "UV", "Commands", "Store", "Cluster",
             "Configuration", "Cryptography", "RESP", "Bytes", "Administration", "JSONValue",
             "Archive", "Archiving", "PeerProtocol", "Snapshot", "Raft", arguments,

@@ -1232,6 +1232,17 @@ components:
         groups: { type: array, items: { $ref: '#/components/schemas/GroupStatus' } }
         tenants: { type: array, items: { $ref: '#/components/schemas/Tenant' }, description: Only if there are etcd tenants }
         archive: { $ref: '#/components/schemas/Archive' }
+        standby: { $ref: '#/components/schemas/Standby' }
+    Standby:
+      type: [object, 'null']
+      description: Null without standby-of.
+      required: [url, state, node, lag_ms, warning]
+      properties:
+        url: { type: string }
+        state: { type: string, enum: [loading, following, promoting, superseded] }
+        node: { type: [string, 'null'], description: The node that hosts the follower }
+        lag_ms: { type: integer, description: The time since the standby last confirmed that it has all of the archive }
+        warning: { type: [string, 'null'] }
     Archive:
       type: [object, 'null']
       description: Null without archive-url. Times are seconds since 1970.

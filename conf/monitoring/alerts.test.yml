@@ -190,3 +190,14 @@ tests:
         exp_samples:
           - {labels: '{alertname="SkeinArchiveLagging",job="skein-a"}', value: 1}
           - {labels: '{alertname="SkeinArchiverFailing",job="skein-b"}', value: 1}
+
+  - name: one standby is stalled, and one keeps up
+    interval: 1m
+    input_series:
+      - {series: 'skein_standby_lag_seconds{job="skein-a",instance="n1"}', values: "0+60x20"}
+      - {series: 'skein_standby_lag_seconds{job="skein-b",instance="n1"}', values: "5x20"}
+    promql_expr_test:
+      - expr: 'count by (alertname, job) (ALERTS{alertstate="firing"})'
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="SkeinStandbyLagging",job="skein-a"}', value: 1}

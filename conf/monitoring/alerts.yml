@@ -186,6 +186,14 @@ groups:
           summary: "The archiver of {{ $labels.job }} fails"
           description: "'skein status' shows its error."
 
+      - alert: SkeinStandbyLagging
+        expr: min without (instance) (skein_standby_lag_seconds{job=~".*skein.*"}) > 60
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The standby {{ $labels.job }} lags by {{ $value | humanizeDuration }}"
+          description: "Its reads are old, and a promotion would be slow. 'skein status' says why."
+
   - name: skein-etcd-tenants
     rules:
       - alert: SkeinEtcdQuotaNearlyFull

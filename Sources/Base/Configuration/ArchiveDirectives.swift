@@ -16,6 +16,8 @@ public struct ArchiveDirectives: Equatable, Sendable {
     public var verifySeconds = 86_400
     /// `archive-key-file`; if empty, `encryption-key-file` applies.
     public var keyFile = ""
+    /// `standby-of`: the URL of another cluster's archive, which this one follows; empty for none.
+    public var standbyOf = ""
 
     public var isOn: Bool { !url.isEmpty }
 
@@ -41,6 +43,13 @@ public struct ArchiveDirectives: Equatable, Sendable {
     }
 }
 
+extension Configuration {
+    public var isStandby: Bool { !archive.standbyOf.isEmpty }
+
+    /// Whether nothing expires or is evicted, and only an importer may write. A standby's follower is one.
+    public var acceptsOnlyImporter: Bool { importMode || isStandby }
+}
+
 extension Directive {
     private static let century = 100 * 365 * 86_400
 
@@ -54,5 +63,8 @@ extension Directive {
         .integer("archive-keep-bases", \.archive.keptBases, 1...1000, .clusterWide),
         .integer("archive-verify-interval", \.archive.verifySeconds, 0...century, .clusterWide),
         .text("archive-key-file", \.archive.keyFile, .atStart),
+        .text("standby-of", \.archive.standbyOf, .clusterWide) { (url) throws(ValueError) in
+            try ArchiveDirectives.check(url: url)
+        },
     ]
 }

@@ -23,6 +23,7 @@ extension ClusterStatus {
         }
         parts.append("\(nodes.count { $0.state == "up" }) of \(nodes.count) nodes up")
         if nodes.contains(where: { !$0.relayed.isEmpty }) { parts.append("some links are relayed") }
+        if standby != nil { parts.append("a read-only standby") }
         if let archive, archive.warning != nil {
             parts.append(archive.isLagging ? "the archive lags" : "the archiver fails")
         }
@@ -76,7 +77,9 @@ extension ClusterStatus {
             )
         }
         if let warning = archive?.warning { lines.append(warning) }
-        return lines + tenants.flatMap(\.warnings)
+        if let warning = standby?.warning { lines.append(warning) }
+        // A standby's tenants are imports until its promotion.
+        return standby == nil ? lines + tenants.flatMap(\.warnings) : lines
     }
 
     private func remedy(for refusal: String) -> String {
@@ -111,6 +114,7 @@ extension ClusterStatus {
             "nodes_until_copyset": JSON(nodesUntilCopyset), "growth": .string(growth),
             "groups_needing_attention": .array(groupsNeedingAttention.map(\.json)),
             "groups": .array(groups.map(\.json)), "archive": archive?.json ?? .null,
+            "standby": standby?.json ?? .null,
         ]
         return tenants.isEmpty
             ? report : .object(report.fields + [("tenants", .array(tenants.map(\.json)))])

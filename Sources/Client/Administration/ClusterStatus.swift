@@ -98,6 +98,8 @@ public struct ClusterStatus: Sendable {
     let tenants: [TenantSummary]
     /// Nil without `archive-url`. It does not affect the verdict.
     public let archive: ArchiveSummary?
+    /// The same for `standby-of`.
+    public let standby: StandbySummary?
 
     /// The reports of the nodes that take part in the cluster, by node number.
     private var reports: [Int: NodeStatus] = [:]
@@ -117,6 +119,7 @@ public struct ClusterStatus: Sendable {
         hasImporter = replies.contains(where: \.hasImporter)
         tenants = TenantSummary.all(in: replies.filter(\.reason.isEmpty))
         archive = ArchiveSummary(replies.filter(\.reason.isEmpty))
+        standby = StandbySummary(replies.filter(\.reason.isEmpty))
         for reply in replies where reply.reason.isEmpty { reports[reply.number] = reply }
         let heard = Set(reports.values.flatMap { $0.members.filter(\.isHeard).map(\.number) })
         let newestSettings = replies.map(\.settingsVersion).max() ?? 0

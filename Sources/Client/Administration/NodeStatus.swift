@@ -94,6 +94,8 @@ public struct NodeStatus: Sendable {
     private(set) var tenants: [String: [String: Int]] = [:]
     /// The fields of `INFO archive`, without their prefix; empty without `archive-url`.
     private(set) var archive: [String: String] = [:]
+    /// The same for `INFO standby`.
+    private(set) var standby: [String: String] = [:]
 
     /// Parses the lines of the reply, with numbers given as text; nil if they are not a SKEIN.STATUS reply.
     public init?(_ lines: [[String: String]]) {
@@ -166,6 +168,7 @@ public struct NodeStatus: Sendable {
                 leader: line.integer("leader"), leads: line.integer("leads") == 1,
                 followers: followers)
         case "archive": archive = line
+        case "standby": standby = line
         case "notice": notices[number] = line.text("text")
         case "tenant": tenants[line.text("name")] = line.compactMapValues { Int($0) }
         default: break

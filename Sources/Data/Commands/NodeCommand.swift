@@ -19,8 +19,8 @@ public enum NodeCommand: Sendable {
     case groups, split, merge, drain, balance
     /// SKEIN.IMPORT
     case importing
-    /// SKEIN.ARCHIVE
-    case archive
+    /// SKEIN.ARCHIVE and SKEIN.STANDBY
+    case archive, standby
     case health
     case status, scopes, metrics, events, hotKeys, largestKeys
     /// SKEIN.ASK, SKEIN.TAG and SKEIN.CHANGES.

@@ -58,6 +58,13 @@ extension Tenant {
         importID = 0
     }
 
+    /// The revision at which it would continue if it were restored at that time.
+    public func revisionAfterRestore(unixMilliseconds: Int64) -> Int64 {
+        var restored = self
+        restored.noteRestore(unixMilliseconds: unixMilliseconds)
+        return restored.revision
+    }
+
     // MARK: Importing
 
     /// Shuts out clients and any earlier import.

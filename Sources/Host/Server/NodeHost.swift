@@ -55,7 +55,7 @@ public final class NodeHost {
     private let reserve: DiskReserve
     private let manager = ServiceManager()
     private var frontEnds: FrontEnds?
-    private var archiver: ArchiverKeeper?
+    private var archiver, follower: ArchiverKeeper?
     private var joining: JoinRequest?
     private var mustRecordJoin = false
 
@@ -96,6 +96,7 @@ public final class NodeHost {
         secrets.seed = secureRandomBytes(32)
         secrets.gatewayToken = secureRandomBytes(32).hexadecimal
         secrets.archiverToken = secureRandomBytes(32).hexadecimal
+        secrets.followerToken = secureRandomBytes(32).hexadecimal
         auditLog =
             configuration.access.auditFile.isEmpty
             ? nil : try AuditLog(path: configuration.access.auditFile, Logger(sink))
@@ -144,9 +145,10 @@ public final class NodeHost {
     public func startFrontEnds() throws(UVError) {
         let addresses = clients.addresses(secure: engine.configuration.port == 0)
         if !addresses.isEmpty {
-            archiver = ArchiverKeeper(
-                program: facts.programBeside("skein"), node: GatewayKeeper.nearest(addresses),
-                token: secrets.archiverToken, log)
+            let (program, node) = (facts.programBeside("skein"), GatewayKeeper.nearest(addresses))
+            archiver = ArchiverKeeper(program: program, node: node, token: secrets.archiverToken, log)
+            follower = ArchiverKeeper(
+                .follower, program: program, node: node, token: secrets.followerToken, log)
         }
         frontEnds = FrontEnds(
             program: facts.programBeside("skein-gateway"), addresses: addresses,
@@ -236,6 +238,7 @@ public final class NodeHost {
         manager.tell(.stopping)
         frontEnds.take()?.stop()
         archiver.take()?.stop()
+        follower.take()?.stop()
         engine.shutdown(now: SystemClock.reading())
         shutdownTimer = Timer(loop) { [unowned self] in stop(.shutdown) }
         shutdownTimer?.start(after: ServerLimits.shutdownTime)
@@ -323,6 +326,9 @@ public final class NodeHost {
         do { try archiver?.follow(engine.configuration, isHost: engine.hostsArchiver) } catch {
             say(.warning, "archiver-not-started error=\"\(error)\"")
         }
+        do { try follower?.follow(engine.configuration, isHost: engine.hostsFollower) } catch {
+            say(.warning, "standby-follower-not-started error=\"\(error)\"")
+        }
         links.probeDirectPaths()
         var facts = facts.reading()
         facts.clientsMax = DescriptorLimit.clientsMax(
@@ -366,6 +372,7 @@ public final class NodeHost {
         shutdownTimer?.close()
         frontEnds.take()?.stop()
         archiver.take()?.stop()
+        follower.take()?.stop()
         joining?.stop()
         turn.close()
         clients.closeAll()

@@ -119,6 +119,7 @@ extension Engine {
         case .merge: return merge(index, request)
         case .drain: return drain(index, request)
         case .importing: return changeImport(index, request)
+        case .standby: return standby(index, request)
         case .balance:
             let plan = ClusterReport.plan(self)
             return reply(index) { ClusterReport.write(plan, to: &$0) }

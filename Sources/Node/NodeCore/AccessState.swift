@@ -25,6 +25,8 @@ public struct HostSecrets: Sendable {
     public static let joinUser = "skein join"
     /// The user of the archiver that this node has started.
     public static let archiverUser = "skein archiver"
+    /// The same for a standby's follower.
+    public static let followerUser = "skein follower"
 
     /// Random bytes, from which ACL GENPASS derives its passwords.
     public var seed: [UInt8] = []
@@ -34,6 +36,8 @@ public struct HostSecrets: Sendable {
     public var gatewayToken = ""
     /// The password of `archiverUser`; if it is empty, there is none.
     public var archiverToken = ""
+    /// The same for `followerUser`.
+    public var followerToken = ""
 
     public init() {}
 }

@@ -145,7 +145,7 @@ public struct NodeContext: ~Copyable {
         encodings.streamNodeMaxEntries = entries == 0 ? 1 << 16 : min(entries, 1 << 16)
         encodings.hllSparseMaxBytes = min(configuration.encodings.hyperLogLogSparseBytes, 1 << 16)
         encodings.expiry =
-            configuration.importMode ? .suspended : configuration.activeExpire ? .active : .lazy
+            configuration.acceptsOnlyImporter ? .suspended : configuration.activeExpire ? .active : .lazy
         encodings.importID = access.importID
         return LoggedSettings(
             once: ClientSessions.Limits(
@@ -191,7 +191,7 @@ public struct NodeContext: ~Copyable {
         case .volatileTTL: (order, onlyVolatile) = (.expiry, true)
         }
         // Outdated settings may lack the limit that protects a queue.
-        guard !configuration.importMode, access.isCurrent else { return nil }
+        guard !configuration.acceptsOnlyImporter, access.isCurrent else { return nil }
         return EvictionPolicy(
             order, onlyVolatile: onlyVolatile, samples: directives.samples,
             databases: directives.databases,

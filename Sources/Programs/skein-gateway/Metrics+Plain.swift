@@ -185,5 +185,8 @@ extension Metrics {
         Row(
             "archive_last_verified_time", "skein_archive_last_verified_timestamp_seconds",
             "When the archive last passed a verification, since 1970"),
+        Row(
+            "standby_lag_ms", "skein_standby_lag_seconds",
+            "Time since a standby last confirmed that it has all of its archive", scale: 1e-3),
     ]
 }

@@ -129,6 +129,7 @@ struct Status: ParsableCommand {
             })
         lines.append(status.growth)
         if let archive = status.archive { lines.append(archive.line) }
+        if let standby = status.standby { lines.append(standby.line) }
         lines += status.remedies
         for node in status.nodes {
             guard let problem = node.storage.flatMap({ storageProblems[$0.status] }) else {

@@ -51,7 +51,7 @@ extension CommandContext {
     /// For changes that may concern any key of a database, or of all databases for nil.
     mutating func noteChangeOfAll(_ name: StaticString, in database: Int?) {
         guard !keyspace.isSpeculating else { return }
-        journal?.truncate(upTo: entry)
+        journal?.addAll(in: database, isFlush: name.description == "flush", entry: entry)
         if retained.isOn { retained.addChangeOfAll(name, in: database, now: keyspace.logTime) }
     }
 

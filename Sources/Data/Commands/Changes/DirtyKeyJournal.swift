@@ -47,8 +47,17 @@ public final class DirtyKeyJournal {
     }
 
     private var parents: Parents?
+    /// If set, it gets the keys in place of the records.
+    private var sink: ChangedKeys?
 
     init(after entry: UInt64) { completeAfter = entry }
+
+    /// A journal that all groups of a replay can share. It keeps nothing itself, and is never idle.
+    public init(feeding sink: ChangedKeys) {
+        self.sink = sink
+        completeAfter = .max
+        usedAt = .max / 2
+    }
 
     /// The journal of a merged group whose log begins after `entry`; nil unless both parents have one.
     public init?(joining lower: DirtyKeyJournal?, _ upper: DirtyKeyJournal?, after entry: UInt64) {
@@ -62,6 +71,7 @@ public final class DirtyKeyJournal {
     }
 
     public func add(_ key: Span<UInt8>, in database: Int, by writer: UInt64, entry: UInt64) {
+        if let sink { return sink.add(key, in: database) }
         guard key.count <= Self.keyBytesMax else { return truncate(upTo: entry) }
         if newer.records.count >= Self.generationBytes {
             completeAfter = max(completeAfter, older.starts.last?.entry ?? 0)
@@ -73,7 +83,13 @@ public final class DirtyKeyJournal {
         newer.records.append(lengthPrefixed: key)
     }
 
-    /// Any key may have changed in this entry.
+    /// Any key of a database, or of all databases for nil, may have changed in this entry.
+    func addAll(in database: Int?, isFlush: Bool, entry: UInt64) {
+        sink?.addAll(in: database, isFlush: isFlush)
+        truncate(upTo: entry)
+    }
+
+    /// Invalidates the cursors before this entry.
     public func truncate(upTo entry: UInt64) { completeAfter = entry }
 
     /// The records of the entries after `cursor`; nil if some are missing. A key may occur several times.

@@ -54,6 +54,14 @@ extension CommandContext {
         }
         return writer.bytes.copyBytes()
     }
+
+    /// The same as the payload of FUNCTION DUMP.
+    public var libraryPayload: [UInt8] {
+        var writer = DumpWriter()
+        let records = libraryRecords
+        writer.append(raw: records.span)
+        return writer.finish().copyBytes()
+    }
 }
 
 extension DumpWriter {

@@ -130,10 +130,8 @@ public enum Functions {
     // In the format of Redis: (245 | code) ... | RDB version | CRC-64, see `DumpFormat`.
 
     static func dump(_ context: inout CommandContext, _ request: borrowing Request) {
-        var writer = DumpWriter()
-        let records = context.libraryRecords
-        writer.append(raw: records.span)
-        context.reply.bulk(writer.finish().readable)
+        let payload = context.libraryPayload
+        context.reply.bulk(payload.span)
     }
 
     /// What FUNCTION RESTORE is to do.

@@ -3,17 +3,20 @@ internal import Logging
 internal import NodeCore
 internal import UV
 
-/// Keeps `skein archive run` running while this node is the one to host it.
+/// Keeps `skein archive run`, or a standby's `skein archive follow`, running while this node is the one to host it.
 ///
 /// The process talks only to this node, as a built-in user whose password ends with the node's process. During a change of
 /// leader two may run for a moment; the archive's conditional writes let only one of them advance.
 struct ArchiverKeeper {
+    enum Role: String { case archiver, follower = "standby-follower" }
+
     struct Launch: Equatable {
         var arguments: [String]
         /// `NAME=value` each, before the node's own environment, which has the credentials for the storage.
         var environment: [String]
     }
 
+    private let role: Role
     private let program: String
     private let node: String
     private let token: String
@@ -22,8 +25,9 @@ struct ArchiverKeeper {
 
     /// - Parameters:
     ///   - node: the `HOST:PORT` at which this node serves clients.
-    ///   - token: the password of `HostSecrets.archiverUser`.
-    init(program: String, node: String, token: String, _ log: Logger) {
+    ///   - token: the password of the role's user in `HostSecrets`.
+    init(_ role: Role = .archiver, program: String, node: String, token: String, _ log: Logger) {
+        self.role = role
         self.program = program
         self.node = node
         self.token = token
@@ -37,7 +41,7 @@ struct ArchiverKeeper {
         running.take()?.keeper.stop()
         guard let wanted else { return }
         let keeper = try GatewayKeeper(
-            role: "archiver", program: program, arguments: wanted.arguments,
+            role: role.rawValue, program: program, arguments: wanted.arguments,
             secrets: wanted.environment, log)
         running = (keeper, wanted)
     }
@@ -47,6 +51,10 @@ struct ArchiverKeeper {
 
     func launch(_ configuration: Configuration) -> Launch? {
         let archive = configuration.archive
+        if role == .follower {
+            return launch(
+                ["follow"], url: archive.standbyOf, user: HostSecrets.followerUser, configuration)
+        }
         guard archive.isOn else { return nil }
         let command = [
             "run", "--base-interval=\(archive.baseSeconds)",

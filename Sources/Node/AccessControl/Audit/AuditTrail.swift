@@ -134,6 +134,8 @@ public struct AuditTrail {
         if case .node(.proxy) = spec.scope, request.matches(2, "etcd") { return }
         // The node's own archiver polls all the time, and can only read.
         if client.user == Login.archiverUser.name { return }
+        // A standby's follower only repeats what the primary has audited.
+        if client.user == Login.followerUser.name { return }
         let isAdministrative = Self.isAdministrative(spec)
         guard isAdministrative || !categories.isDisjoint(with: spec.categories) else { return }
         var words: [String] = []

@@ -124,6 +124,10 @@ extension Gatekeeper {
             return access.secrets.joinTokens.contains(where: matches)
                 ? (Login.joinUser, .host, "cluster secret") : nil
         }
+        if name == Login.followerUser.name {
+            return matches(access.secrets.followerToken)
+                ? (Login.followerUser, .host, "follower token") : nil
+        }
         if name == Login.archiverUser.name {
             return matches(access.secrets.archiverToken)
                 ? (Login.archiverUser, .host, "archiver token") : nil

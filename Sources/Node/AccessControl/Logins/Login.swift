@@ -49,9 +49,13 @@ public struct Login {
         commands: ["skein.archive", "skein.snapshot", "skein.status", "info"],
         rules: ["on", "%R~*"])
 
-    /// Whether the client is a node that asks to join, a front end or the archiver. Its user is not one of the cluster's.
+    static let followerUser = User(
+        builtIn: HostSecrets.followerUser, commands: ["@all"], rules: ["on", "~*", "&*"])
+
+    /// Whether the client is a node that asks to join, or a process that this node has started. Its user is not one of the cluster's.
     public var isBuiltIn: Bool {
         user === Self.joinUser || user === Self.frontEndUser || user === Self.archiverUser
+            || user === Self.followerUser
     }
 
     /// Confirms a provisional login once the node is in touch with the cluster. Call about once a second. Returns false if

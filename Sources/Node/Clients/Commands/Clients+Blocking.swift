@@ -83,8 +83,8 @@ extension Clients {
 
     /// In `import-mode`, a client that was blocked before must not pop an element that the source still has.
     public mutating func endWaitsIfImporting(_ router: inout Router, _ context: inout NodeContext) {
-        guard context.configuration.importMode, !exchange(&isImporting, with: true) else {
-            return isImporting = context.configuration.importMode
+        guard context.configuration.acceptsOnlyImporter, !exchange(&isImporting, with: true) else {
+            return isImporting = context.configuration.acceptsOnlyImporter
         }
         for index in sessions.openIndices {
             endBlockingCommand(of: index, .readOnly, &router, &context)

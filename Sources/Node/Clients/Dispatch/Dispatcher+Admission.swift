@@ -58,7 +58,7 @@ extension Dispatcher {
                     "ERR Can't execute '\(spec.name)': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context",
                 &context)
         }
-        if pause.isActive || context.configuration.importMode || session.migration.importID != nil,
+        if pause.isActive || context.configuration.acceptsOnlyImporter || session.migration.importID != nil,
             let step = restrictByPauseOrImport(&session, spec, &context)
         {
             return step
@@ -96,6 +96,11 @@ extension Dispatcher {
         }
         let error: StaticString
         switch session.migration.importID {
+        case nil where context.configuration.isStandby && specs.contains(where: \.changesKeys):
+            error = "READONLY This cluster is a standby, and takes no writes until 'skein promote'."
+        // A tenant that is not copied yet would pass for an empty one.
+        case nil where context.configuration.isStandby && Self.usesTenant(spec):
+            error = "ETCD 14 skein: this cluster is a standby"
         case nil where context.configuration.importMode && specs.contains(where: \.changesKeys):
             error = CommandSpec.importModeError
         // This saves a log entry. The groups have the last word.
@@ -109,6 +114,12 @@ extension Dispatcher {
         let step = refuse(&session, spec, error, &context)
         if case .done = step, spec.id == Self.execID { session.endTransaction() }
         return step
+    }
+
+    /// Whether the command reads or changes the contents of an etcd tenant.
+    private static func usesTenant(_ spec: CommandSpec) -> Bool {
+        guard spec.isEtcd, case .keyed = spec.scope else { return false }
+        return spec.id != Etcd.subcommand("status").id
     }
 
     /// Whether `enable-debug-command` allows DEBUG on this connection.

@@ -118,11 +118,12 @@ extension Engine {
         if !shared.isEmpty {
             let importer = clients.importID(of: index)
             let current = context.access.importID
+            let implied = settings(forStandbyOf: changed.archive.standbyOf)
             let outcome = changeSettings(index, request) { users in
                 if let error = importer.flatMap({ ImportFence.refusal(of: $0, current: current) }) {
                     return .failure(SettingsRefusal(error: error))
                 }
-                var values: [String: [UInt8]] = [:]
+                var values = implied
                 for directive in shared {
                     values[directive.mainName] = Array(directive.value(in: changed).utf8)
                 }
@@ -251,11 +252,10 @@ extension Engine {
         let current = context.access.importID
         let change: Result<(values: [String: [UInt8]], result: Int), SettingsRefusal>
         switch (request.word(1), request.count) {
+        case ("begin", 2) where context.configuration.isStandby:
+            change = .failure(SettingsRefusal(error: "READONLY This cluster is a standby"))
         case ("begin", 2):
-            // Ids follow the seconds since 2025, so that a cluster which was restored or recreated does not repeat one.
-            let seconds = (context.clusterTime ?? 0) / 1000 - 1_735_689_600
-            let id = max(current + 3, min(UInt32(clamping: seconds), ImportFence.idMax / 8 * 7))
-            change = .success((Self.settings(forImport: id), Int(id)))
+            change = .success((Self.settings(forImport: nextImportID), Int(nextImportID)))
         case ("ended", 2):
             let id = context.access.endedImportID
             return reply(index) { $0.integer(Int64(id)) }
@@ -284,11 +284,18 @@ extension Engine {
         }
     }
 
-    private static func settings(forImport id: UInt32) -> [String: [UInt8]] {
+    /// Ids follow the seconds since 2025, so that a cluster which was restored or recreated does not repeat one.
+    var nextImportID: UInt32 {
+        let seconds = (context.clusterTime ?? 0) / 1000 - 1_735_689_600
+        return max(
+            context.access.importID + 3, min(UInt32(clamping: seconds), ImportFence.idMax / 8 * 7))
+    }
+
+    static func settings(forImport id: UInt32) -> [String: [UInt8]] {
         [Membership.importKey: Array("\(min(id, ImportFence.idMax))".utf8)]
     }
 
-    private static func settings(endingImport id: UInt32) -> [String: [UInt8]] {
+    static func settings(endingImport id: UInt32) -> [String: [UInt8]] {
         let values = ["import-mode": "no", Membership.endedImportKey: "\(id)"]
         return settings(forImport: id + 2).merging(values.mapValues { Array($0.utf8) }) { $1 }
     }

@@ -455,6 +455,7 @@ extension CommandDocs {
         skein.snapshot|sync group: Waits until this node has all acknowledged writes of a group.
         skein.snapshot|take group [index]: Asks for a snapshot, and describes it.
         skein.split group [slot]: Splits a group in two.
+        skein.standby subcommand [argument]...: Promotes a standby, and takes the progress of its follower.
         skein.status: Returns the data behind skein status.
         skein.transfer group node: Makes a node the leader of a group.
         @sentinel

@@ -52,7 +52,7 @@ struct MemoryPressure {
         let target = limit / 20 * 19
         mayEvict =
             limit > 0 && context.configuration.eviction.policy != .noEviction
-            && !context.configuration.importMode
+            && !context.configuration.acceptsOnlyImporter
         guard mayEvict, usedBytes > target else {
             reportAt = .distantFuture
             holdsWrites = false

@@ -36,7 +36,7 @@ extension Membership {
                     context.access.importID = UInt32(value.span.text) ?? 0
                 } else if name == Self.endedImportKey {
                     context.access.endedImportID = UInt32(value.span.text) ?? 0
-                } else {
+                } else if name != StandbyRecord.key {
                     try context.configuration.set([name, value.span.text])
                 }
             } catch {

@@ -60,6 +60,7 @@ public enum Redaction {
         if request.matches(0, "auth") || request.matches(0, "skein.proxy") {
             return Array(arguments)
         }
+        if request.matches(0, "skein.standby") { return Array(arguments.dropFirst()) }
         if request.matches(0, "skein.etcd") { return Etcd.valuePositions(in: request) }
         if request.matches(0, "hello") { return secrets(inHello: request) }
         if request.matches(0, "migrate") { return secrets(inMigrate: request) }

@@ -9,7 +9,7 @@ struct ArchiveCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "archive",
         abstract: "Inspects the continuous archive that archive-url turns on.",
-        subcommands: [ArchiveStatus.self, ArchiveList.self, ArchiveVerify.self, ArchiveRun.self])
+        subcommands: [ArchiveStatus.self, ArchiveList.self, ArchiveVerify.self, ArchiveRun.self, ArchiveFollow.self])
 }
 
 /// The arguments of commands that read an archive.

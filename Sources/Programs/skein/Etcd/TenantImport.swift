@@ -66,8 +66,13 @@ final class TenantImport {
     }
 
     /// Replaces all leases with these: granted seconds by id.
-    func setLeases(_ wanted: [Int: Int]) throws {
-        let changes = Array(try leases().mapValues { _ in 0 }.merging(wanted) { $1 })
+    ///
+    /// - Parameter known: the present ones, if the caller knows them.
+    func setLeases(_ wanted: [Int: Int], replacing known: [Int: Int]? = nil) throws {
+        let present = try known ?? leases()
+        let changes = Array(present.mapValues { _ in 0 }.merging(wanted) { $1 }).filter {
+            present[$0.key] != wanted[$0.key]
+        }
         for start in stride(from: 0, to: changes.count, by: Self.stepItemsMax) {
             try step(
                 words("LEASE")

@@ -79,10 +79,11 @@ final class ImportTarget {
     /// What `begin` has got from the cluster.
     private var id: Int?
 
-    init(_ member: Member) throws {
+    /// - Parameter usesOtherNodes: false if the login is valid only on the given one.
+    init(_ member: Member, usesOtherNodes: Bool = true) throws {
         self.member = member
         let first = try member.connect()
-        nodes = try NodeLine.all(through: first).filter { $0.number > 0 && $0.port > 0 }
+        nodes = try NodeLine.all(through: first).filter { usesOtherNodes && $0.number > 0 && $0.port > 0 }
         requestTimeout = Int64(
             ReplyFields(try first.call(["CONFIG", "GET", "request-timeout"])).integer(
                 "request-timeout"))
@@ -103,12 +104,17 @@ final class ImportTarget {
                 }
                 if !hasComplained { complain("skein: the cluster: \(error); trying again") }
                 hasComplained = true
-                connection = nil
-                mustRenew = true
+                abandonConnection()
                 nextNode = (nextNode + 1) % (nodes.count + 1)
                 usleep(100_000)
             }
         }
+    }
+
+    /// Gives up the connection. The next one first shuts out the writes that may still be in flight.
+    func abandonConnection() {
+        connection = nil
+        mustRenew = true
     }
 
     private func connect() throws -> NodeConnection {
@@ -176,8 +182,8 @@ final class ImportTarget {
     var isFenced: Bool { id != nil }
 
     /// Becomes the cluster's importer. When this returns, no earlier one can write any more.
-    func begin() throws {
-        id = try perform([words("SKEIN.IMPORT", "BEGIN")])[0].number.map { Int($0) }
+    func begin(with command: String = "SKEIN.IMPORT") throws {
+        id = try perform([words(command, "BEGIN")])[0].number.map { Int($0) }
         connection = nil
         mustRenew = false
         try confirm()
@@ -248,8 +254,7 @@ final class ImportTarget {
         try perform([words("CONFIG", "SET", "import-mode", isOn ? "yes" : "no")])
         guard isOn else { return }
         // Each group takes the mode from its own log. One that has a newer id has the mode, too.
-        connection = nil
-        mustRenew = true
+        abandonConnection()
         try retrying { _ in }
     }
 

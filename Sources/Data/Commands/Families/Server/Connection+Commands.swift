@@ -205,6 +205,8 @@ enum Connection {
         CommandSpec(
             "skein.archive", arity: -2, [.admin, .noscript, .noMulti], scope: .node(.archive)),
         CommandSpec(
+            "skein.standby", arity: -2, [.admin, .noscript, .noMulti], scope: .node(.standby)),
+        CommandSpec(
             "skein.balance", arity: 1, [.loading, .stale], scope: .node(.balance),
             tips: [.nondeterministicOutput]),
         CommandSpec(

@@ -24,7 +24,7 @@ enum InfoReport {
     private static let all = [
         "server", "clients", "memory", "persistence", "stats", "replication", "cpu", "modules",
         "commandstats", "errorstats", "latencystats", "cluster", "keyspace", "storage", "once",
-        "etcd", "archive", "raft", "histograms",
+        "etcd", "archive", "standby", "raft", "histograms",
     ]
     /// Sections that INFO without arguments omits.
     private static let onRequest = ["commandstats", "latencystats", "histograms"]
@@ -63,6 +63,7 @@ enum InfoReport {
                 case "once": once(engine)
                 case "etcd": etcd(engine)
                 case "archive": archive(engine)
+                case "standby": standby(engine)
                 case "histograms": histograms(engine)
                 default: raft(engine)
                 }

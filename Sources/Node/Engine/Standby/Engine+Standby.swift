@@ -1,0 +1,158 @@
+internal import Access
+internal import Bytes
+internal import Clients
+internal import Cluster
+internal import Commands
+internal import Configuration
+internal import Membership
+internal import NodeCore
+internal import RESP
+internal import Raft
+
+// The nodes' side of `standby-of`. `StandbyFollower` does the work, as an importer (`ImportFence`).
+//
+//     SKEIN.STANDBY STATE                  the encoded `StandbyRecord`
+//     SKEIN.STANDBY PROMOTE                asks the follower to promote the cluster
+//
+// Only for the follower:
+//
+//     SKEIN.STANDBY BEGIN                  replies with the id of a new import, which shuts out earlier followers
+//     SKEIN.STANDBY ADOPT name value ...   takes over the primary's users and directives
+//     SKEIN.STANDBY REPORT record          stores its progress. The phase `promoted` opens the cluster
+extension Engine {
+    private typealias Settings = [String: [UInt8]]
+
+    /// A new follower must replay the archive, so a node that is only slow keeps its own for this long.
+    private static let followerHostSilenceMax = Interval.seconds(3)
+    /// The directives that do not come from the primary.
+    private static let ownDirectives = ["standby-of", "archive-url", "import-mode"]
+
+    var standbyRecord: StandbyRecord {
+        let bytes = membership.map?.settings.values[StandbyRecord.key]
+        return bytes.flatMap { StandbyRecord(decoding: $0) } ?? StandbyRecord()
+    }
+
+    /// Whether the host should run the standby's one follower. It stays where it is until that node is silent, and then
+    /// the system group's leader takes over.
+    public var hostsFollower: Bool {
+        guard context.configuration.isStandby, context.whyNoMember == nil else { return false }
+        let host = standbyRecord.node
+        if host == membership.id.raw { return true }
+        let isMember = membership.map?.members.contains { $0.id == host } == true
+        if isMember, let heard = context.liveness.lastHeard(from: NodeID(host)),
+            context.now.boot < heard + Self.followerHostSilenceMax
+        {
+            return false
+        }
+        return hostsArchiver
+    }
+
+    mutating func standby(_ index: Int, _ request: NodeRequest) -> NodeCommandStep? {
+        if request.count == 2, request.word(1) == "state" {
+            let bytes = standbyRecord.encoded
+            return reply(index) { $0.bulk(bytes.span) }
+        }
+        let change: Result<(values: Settings, result: Int), SettingsRefusal>
+        do throws(SettingsRefusal) {
+            change = .success(try standbyChange(index, request))
+        } catch { change = .failure(error) }
+        switch changeSettings(index, request, { _ in change }) {
+        case nil: return nil
+        case .failure(let refusal): return reply(index, refusal.error)
+        case .success(let id):
+            return reply(index) { if id == 0 { $0.ok() } else { $0.integer(Int64(id)) } }
+        }
+    }
+
+    /// What else changes when an operator sets `standby-of`. The follower must write nothing more, and a cluster that
+    /// has taken writes meanwhile must not pass for a copy.
+    func settings(forStandbyOf url: String) -> [String: [UInt8]] {
+        let old = context.configuration.archive.standbyOf
+        guard url != old else { return [:] }
+        var record = url.isEmpty || old.isEmpty ? StandbyRecord() : standbyRecord
+        record.isPromoting = false
+        var values = Self.settings(endingImport: context.access.importID)
+        values[StandbyRecord.key] = record.encoded
+        return values
+    }
+
+    private func standbyChange(_ index: Int, _ request: NodeRequest) throws(SettingsRefusal) -> (
+        values: Settings, result: Int
+    ) {
+        try Self.require(context.configuration.isStandby, "ERR This cluster is not a standby")
+        var record = standbyRecord
+        switch (request.word(1), request.count) {
+        case ("promote", 2):
+            try Self.require(
+                record.phase != .superseded, "ERR Too late: another cluster was promoted")
+            try Self.require(!record.isPromoting, "ERR A promotion is already in progress")
+            record.isPromoting = true
+            return ([StandbyRecord.key: record.encoded], 0)
+        case ("begin", 2):
+            try requireFollower(index)
+            try Self.require(hostsFollower, "ERR Another node hosts the follower")
+            record.node = membership.id.raw
+            var values = Self.settings(forImport: nextImportID)
+            values[StandbyRecord.key] = record.encoded
+            return (values, Int(nextImportID))
+        case ("adopt", 2...) where request.count.isMultiple(of: 2):
+            try requireCurrentFollower(index)
+            return (try Self.settings(adopting: request), 0)
+        case ("report", 3):
+            try requireCurrentFollower(index)
+            return (try settings(reporting: request.arguments[2]), 0)
+        default: throw SettingsRefusal(error: "ERR syntax error")
+        }
+    }
+
+    private func settings(reporting bytes: [UInt8]) throws(SettingsRefusal) -> Settings {
+        guard var record = StandbyRecord(decoding: bytes) else {
+            throw SettingsRefusal(error: "ERR syntax error")
+        }
+        let stored = standbyRecord
+        record.node = stored.node
+        record.isPromoting = stored.isPromoting && [.loading, .following].contains(record.phase)
+        var values: Settings = [:]
+        if record.phase == .promoted {
+            values = Self.settings(endingImport: context.access.importID)
+            values["standby-of"] = []
+        }
+        values[StandbyRecord.key] = record.encoded
+        return values
+    }
+
+    private static func settings(adopting request: NodeRequest) throws(SettingsRefusal) -> Settings {
+        var values: Settings = [:]
+        for at in stride(from: 2, to: request.count, by: 2) {
+            let (name, value) = (request.word(at), request.arguments[at + 1])
+            if name == Membership.usersKey {
+                // Every node would stop at users that it cannot read.
+                try require(
+                    (try? UserTable(decoding: value)) != nil,
+                    "ERR The primary's users need a newer program")
+            } else if Directive.named(name)?.change != .clusterWide || ownDirectives.contains(name) {
+                continue
+            }
+            values[name] = value
+        }
+        return values
+    }
+
+    private func requireFollower(_ index: Int) throws(SettingsRefusal) {
+        try Self.require(
+            clients.userName(index) == Array(HostSecrets.followerUser.utf8),
+            "ERR Only the node's own follower may do that")
+    }
+
+    private func requireCurrentFollower(_ index: Int) throws(SettingsRefusal) {
+        try requireFollower(index)
+        let id = clients.importID(of: index) ?? 0
+        if let error = ImportFence.refusal(of: id, current: context.access.importID) {
+            throw SettingsRefusal(error: error)
+        }
+    }
+
+    private static func require(_ condition: Bool, _ error: String) throws(SettingsRefusal) {
+        guard condition else { throw SettingsRefusal(error: error) }
+    }
+}

@@ -1,0 +1,157 @@
+import Bytes
+import Cluster
+import Commands
+import RESP
+import Replication
+import Store
+
+/// Makes a standby's keys equal to those of replayed groups. It sends their present state, and of large values only the edits.
+final class StandbyKeys {
+    private typealias Key = (slot: Int, name: [UInt8])
+
+    /// After a failover, so many keys are sent again at most.
+    private static let batchKeys = 4096
+    /// The replies are awaited after so many bytes of commands.
+    private static let pipelineBytes = 512 << 10
+
+    /// For each slot, a name in it under which large values are built. A RENAME between groups would copy the value.
+    private static let temporaryNames: [[UInt8]] = {
+        var names = [[UInt8]](repeating: [], count: HashSlot.count)
+        var (missing, number) = (names.count, 0)
+        while missing > 0 {
+            let key = located(Array("skein:partial:\(number)".utf8))
+            number += 1
+            guard names[key.slot].isEmpty else { continue }
+            names[key.slot] = key.name
+            missing -= 1
+        }
+        return names
+    }()
+
+    /// What `write` will send. It keeps whatever fails.
+    let changes = ChangedKeys()
+
+    private let target: ImportTarget
+    /// The replayed group of each slot.
+    private var groups: [OfflineState] = []
+    /// Of the large values, by database and name.
+    private var positions = [[[UInt8]: StandbyCommands.Position]](
+        repeating: [:], count: Keyspace.databaseCount)
+    /// A failed `write` or an earlier follower may have left half a value under a temporary name.
+    private var mayHavePartialValues = true
+
+    init(_ target: ImportTarget) { self.target = target }
+
+    /// - Parameter replayed: groups that own all slots between them.
+    func write(from replayed: [OfflineState]) throws {
+        groups = replayed.sorted { $0.slots?.first.raw ?? 0 < $1.slots?.first.raw ?? 0 }.flatMap {
+            repeatElement($0, count: $0.slots?.count ?? 0)
+        }
+        let removesPartialValues = exchange(&mayHavePartialValues, with: true)
+        for database in 0..<Keyspace.databaseCount {
+            switch changes[database] {
+            case .keys(let names):
+                var keys = names.map(Self.located)
+                if removesPartialValues {
+                    keys += Set(keys.map { $0.slot }).map { ($0, Self.temporaryNames[$0]) }
+                }
+                try write(keys, in: database)
+            case .flushed:
+                try target.perform([words("FLUSHDB")], in: database)
+                try writeAll(of: replayed, in: database)
+            case .unknown:
+                try removeSurplus(in: database)
+                try writeAll(of: replayed, in: database)
+            }
+            changes.clear(database)
+        }
+        mayHavePartialValues = false
+    }
+
+    private static func located(_ name: [UInt8]) -> Key {
+        (Int(HashSlot.of(key: name.span).raw), name)
+    }
+
+    // MARK: Whole databases
+
+    /// Slower than a flush, but readers keep the keys that stay.
+    private func removeSurplus(in database: Int) throws {
+        var cursor = words("0")
+        repeat {
+            let command = words("SCAN") + cursor + words("COUNT", "\(Self.batchKeys)")
+            let page = try target.perform([command], in: database)[0].elements
+            guard page.count == 2, let next = page[0].bytes else {
+                throw ImportTarget.Refusal(description: "the cluster's reply to SCAN is malformed")
+            }
+            let surplus = page[1].elements.compactMap(\.bytes).map(Self.located).filter { key in
+                let name = key.name
+                return groups[key.slot].withContext {
+                    $0.keyspace.locate(name.span, in: database) == nil
+                }
+            }
+            try write(surplus, in: database)
+            cursor = [next]
+        } while cursor != words("0")
+    }
+
+    private func writeAll(of replayed: [OfflineState], in database: Int) throws {
+        positions[database] = [:]
+        for group in replayed {
+            var cursor: ScanCursor? = .start
+            while let start = cursor {
+                var keys: [Key] = []
+                cursor = group.withContext { context in
+                    let next = context.keyspace.scan(
+                        from: start, in: database, atLeast: Self.batchKeys
+                    ) { keys.append(Self.located(context.keyspace.key(of: $0).copied)) }
+                    return context.keyspace.goesOn(next) ? next : nil
+                }
+                try write(keys, in: database)
+            }
+        }
+    }
+
+    // MARK: Single keys
+
+    private func write(_ keys: [Key], in database: Int) throws {
+        // A pipeline is fastest while it stays in one group.
+        let sorted = keys.sorted { $0.slot < $1.slot }
+        for start in stride(from: 0, to: sorted.count, by: Self.batchKeys) {
+            try target.retrying {
+                try send(sorted[start...].prefix(Self.batchKeys), in: database, through: $0)
+            }
+        }
+    }
+
+    /// Edits cannot be repeated. So positions are put back only after success, and another attempt sends whole values.
+    private func send(_ keys: ArraySlice<Key>, in database: Int, through node: NodeConnection) throws
+    {
+        try node.call(["SELECT", "\(database)"])
+        let commands = StandbyCommands()
+        var reached: [[UInt8]: StandbyCommands.Position] = [:]
+        for key in keys {
+            var position = positions[database].removeValue(forKey: key.name)
+            var isDone = false
+            while !isDone {
+                isDone = groups[key.slot].withContext {
+                    commands.add(
+                        key.name, in: database, of: $0, temporary: Self.temporaryNames[key.slot],
+                        position: &position)
+                }
+                if commands.byteCount >= Self.pipelineBytes { try execute(commands, through: node) }
+            }
+            if let position { reached[key.name] = position }
+        }
+        try execute(commands, through: node)
+        positions[database].merge(reached) { $1 }
+    }
+
+    private func execute(_ commands: StandbyCommands, through node: NodeConnection) throws {
+        // No other command has its reply, so they need not be counted.
+        try node.write(commands.take() + Array("PING\r\n".utf8))
+        while case let reply = try node.reply(), reply != .simple("PONG") {
+            if reply.isError { target.abandonConnection() }
+            try ImportTarget.check(reply, of: words("a write"))
+        }
+    }
+}
