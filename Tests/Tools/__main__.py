@@ -9,7 +9,9 @@ import sys
 # A module is imported only when it runs, because some need packages from PyPI.
 SUBCOMMANDS = {
     "applications": ("applications.main:main", "Celery, RQ, Django and other applications on a cluster"),
+    "archive": ("archive.main:main", "the archive, restores to a point in time, standbys, and their runbooks"),
     "bench": ("bench.throughput:main", "throughput and latency, compared with redis-server"),
+    "bench --archive": ("bench.archive:main", "what archiving costs writes, and how long a restore takes"),
     "bench --console": ("console.cost:main", "what an open console costs a node"),
     "bench --etcd": ("bench.etcd:main", "three nodes against three members of etcd: throughput, failover and memory"),
     "bench --eviction": ("bench.eviction:main", "the hit rate under a Zipf load, compared with redis-server"),

@@ -62,9 +62,10 @@ def run_trial(name, site):
     return True
 
 
-def main(tool, description, site, jobs):
-    """Runs the trials that the command line selects. `site` makes a trial's argument from a directory and an `ExitStack`."""
-    parser = argparse.ArgumentParser(prog="scripts/test " + tool, description=description)
+def main(tool, description, site, jobs, parents=()):
+    """Runs the trials that the command line selects. `site` makes a trial's argument from a directory and an `ExitStack`.
+    `parents` are parsers of the tool's own options."""
+    parser = argparse.ArgumentParser(prog="scripts/test " + tool, description=description, parents=parents)
     parser.add_argument("patterns", nargs="*", metavar="PATTERN", help="only these trials, such as '%s.*'" % min(TRIALS, default="module").split(".")[0])
     parser.add_argument("--jobs", type=int, default=jobs, metavar="N", help="trials at a time (%d)" % jobs)
     parser.add_argument("--list", action="store_true", help="print the trials' names")

@@ -11,14 +11,15 @@ from ..trials import TOOL, run, wait
 
 
 class Node:
-    def __init__(self, cleanup, parent, name, *directives):
+    def __init__(self, cleanup, parent, name, *directives, environment=None):
+        self.environment = environment
         self.cleanup, self.parent, self.name, self.directives = cleanup, parent, name, list(directives)
         self.dir, self.port, self.process, self.kills = os.path.join(parent, name), nodes.free_port(), None, 0
 
     def start(self):
         # As scripts/cluster does: Linux shares a busy processor among sessions, and all nodes together would get one share.
         self.process = nodes.spawn_node(self.cleanup, self.parent, self.name, self.port, *as_arguments(self.directives),
-                                        start_new_session=True)
+                                        start_new_session=True, env=self.environment)
         return self
 
     def wait_until_serving(self):
@@ -36,16 +37,16 @@ class Node:
 
 
 class Cluster:
-    """Begins with three nodes. `serving` has those that a load balancer would offer, each with its `kills` so far."""
+    """Begins with `count` nodes. `serving` has those that a load balancer would offer, each with its `kills` so far."""
 
-    def __init__(self, cleanup, parent, *directives):
+    def __init__(self, cleanup, parent, *directives, count=3, environment=None):
         self.cleanup, self.dir, self.directives = cleanup, nodes.new_directory("cluster-", parent), directives
-        self.nodes, self.serving = [], {}
-        founders = [self.new_node() for _ in range(3)]
+        self.nodes, self.serving, self.environment = [], {}, environment
+        founders = [self.new_node() for _ in range(count)]
         self.start(founders, "initial-cluster " + ",".join("%s=127.0.0.1:%d" % (node.name, node.port + 10000) for node in founders))
 
     def new_node(self):
-        self.nodes.append(Node(self.cleanup, self.dir, "n%d" % (len(self.nodes) + 1), *self.directives))
+        self.nodes.append(Node(self.cleanup, self.dir, "n%d" % (len(self.nodes) + 1), *self.directives, environment=self.environment))
         return self.nodes[-1]
 
     def start(self, some, *directives):

@@ -1,0 +1,49 @@
+"""Standbys that compete, or fall behind. `runbooks.lost_region` measures a promotion."""
+
+import concurrent.futures
+
+from ..trials import same, trial, wait
+from .load import Load, overrun_the_log, regroup
+from .support import digest, wait_until_archived
+
+
+@trial
+def two_promotions_at_once(site):
+    """The primary lives on, so its archiver competes for the next manifest, too."""
+    primary = site.primary("initial-groups 4", "archive-interval 100", count=1)
+    standbys = [site.standby(count=site.size(1, 3)) for _ in range(2)]
+    load = Load(primary)
+    load.run_for(1)
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        results = list(pool.map(lambda each: site.run("promote", "-p", each.port, code=None), standbys))
+    same(sorted(done.returncode for done in results), [0, 1], results)
+    winner, loser = standbys[::-1 if results[0].returncode else 1]
+    assert "another cluster was promoted" in site.run("promote", "-p", loser.port, code=1).stderr
+    wait(lambda: load.run_for(0.3) or "promoted" in (site.status(primary)["error"] or ""), "the primary has noticed")
+    load.finish()
+    with site.restored() as (client, cut_time):
+        same(load.judge(site.client(winner.port), cut_time), load.judge(client), "the winner's count, and the archive's")
+    same([site.client(each.port)("SET new write").split()[0] for each in (winner, loser)], ["OK", "READONLY"])
+    same([site.listing()["promoted"], site.verify()["problems"]], [True, []])
+
+
+@trial
+def standby_through_regrouping_kills_and_a_gap(site):
+    primary, standby = site.primary("initial-groups 3", "wal-max-size 16mb", count=1), site.standby("initial-groups 2")
+    load, client = Load(primary, tellers=1), site.client(primary.port)
+    same(client("SET", "deleted in the gap", 1), "OK")
+    for command, node in zip(["SKEIN.SPLIT", "SKEIN.MERGE"] * site.size(1, 3), standby.nodes * 2):
+        regroup(primary, command)
+        load.run_for(1)
+        standby.crash(node)
+    site.storage.fail()
+    same(client("DEL", "deleted in the gap"), 1)
+    overrun_the_log(client, 48)
+    site.storage.heal()
+    load.finish()
+    wait_until_archived(primary)
+    same(len(site.listing()["gaps"]), 1)
+    reader = site.client(standby.port)
+    wait(lambda: reader("GET bulk:7") == client("GET bulk:7"), "the standby has crossed the gap", 60)
+    site.run("promote", "-p", standby.port)
+    same(digest(reader), digest(client))

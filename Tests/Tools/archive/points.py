@@ -1,0 +1,133 @@
+"""What a restore to a time or to a named point contains."""
+
+import random
+import signal
+import time
+
+from ..migration.support import KINDS, build, contents, random_write
+from ..resp import encoded
+from ..trials import same, trial, wait
+from .load import Load, counted, regroup
+from .support import archiver_host, wait_until_archived
+
+
+@trial
+def random_times(site):
+    """Six nodes, because one of three would lead all groups, and take its cuts without a message."""
+    cluster = site.primary("initial-groups 8", "archive-base-interval %d" % site.size(4, 15), count=6)
+    load, rounds, restores = Load(cluster), site.size(1, 8), site.size(8, 50)
+
+    def crash():
+        time.sleep(random.random() ** 3 / 4)
+        cluster.crash(random.choice([archiver_host(cluster), *cluster.serving]))
+    for command in ["SKEIN.SPLIT", "SKEIN.MERGE"] * rounds:
+        load.run_for(1.5)
+        regroup(cluster, command, meanwhile=crash)
+    wait(lambda: load.run_for(1.5) or len(site.listing()["backups"]) > 1, "there is a second base backup", 60)
+    load.finish()
+    site.compare_with_latest(cluster)
+    same(site.listing()["gaps"], [])
+    assert site.verify()["bases_compared"] > 0
+    # No cut succeeds while a group elects a leader, splits or merges.
+    shortfall = site.check_time(load.judge_restores(site, load.random_times(restores)), 10, "the worst fell short of its time by")
+    return "%d restores amid %d counts, %d transfers, %d splits, %d merges and %d kills; %s" % (
+        restores, len(load.acknowledged), len(load.receipts), rounds, rounds, 2 * rounds, shortfall)
+
+
+@trial
+def before_each_flush(site):
+    cluster = site.primary("initial-groups 4", "archive-interval 5000")
+    ways = [[["FLUSHALL"]], [["FLUSHDB"]], [["MULTI"], ["FLUSHALL", "ASYNC"], ["EXEC"]]] * site.size(1, 4)
+    load, expected, first = Load(cluster, tellers=0), [], 0
+    for commands in ways:
+        client = site.client(random.choice(cluster.nodes).port)
+        wait(lambda: len(load.acknowledged) > first + 30, "there are new keys")
+        expected.append(set(range(first, len(load.acknowledged))))
+        assert client.many(commands)[-1] in ("OK", ["OK"])
+        first = len(load.sent)
+    load.finish()
+    wait_until_archived(cluster)
+    points = site.listing()["points"]
+    same([(point["label"], point["restorable"]) for point in points],
+         [("FLUSHALL", True), ("FLUSHDB 0", True), ("FLUSHALL", True)] * site.size(1, 4))
+    for point, numbers, flushed in zip(points, expected, [set(), *expected]):
+        with site.restored(point["name"]) as (client, _):
+            same([numbers - counted(client), flushed & counted(client)], [set(), set()], "missing and surplus keys at " + point["name"])
+
+
+@trial
+def flush_without_a_cut(site):
+    cluster = site.primary("initial-groups 3", "replication-factor 1", "request-timeout 30000")
+    host = archiver_host(cluster)
+    client, other = site.client(host.port), next(node for node in cluster.nodes if node is not host)
+    other.process.send_signal(signal.SIGSTOP)
+    client.connection.send(encoded("FLUSHALL"))
+    time.sleep(3)
+    other.process.send_signal(signal.SIGCONT)
+    same(client.reply(), "OK")
+    point, = wait(lambda: site.listing()["points"], "the flush is listed")
+    same([point["label"], point["restorable"]], ["FLUSHALL", False])
+    assert "no cut succeeded" in site.run("archive", "list", site.storage.url).stdout
+    assert point["time"] in site.refusal(point["name"])
+
+
+@trial
+def pattern_into_a_live_cluster(site):
+    cluster = site.primary("initial-groups 4")
+    client, chance = site.client(cluster.port), random.Random()
+
+    def write(count):
+        for database in 3, 0:
+            client("SELECT", database)
+            for prefix in ["cart:", "carts:", "my-cart:"] * count:
+                # Keys that expire during the trial could not be compared.
+                client.many([words for words in random_write(chance, prefix) if not {"PX", "PEXPIRE"} & set(words) or words[-1] == 600000])
+        return contents(cluster.port)
+
+    def restore(*options):
+        return site.restore(moment, "--keys", "cart:*", "--into", "127.0.0.1:%d" % cluster.port, *options)["restored"]
+
+    def check(expected):
+        found = contents(cluster.port)
+        same({key: (found.get(key), expected.get(key)) for key in {*found, *expected} if found.get(key) != expected.get(key)}, {})
+    build(client, "hash", 3000, 1000)
+    same(client("RENAME hash cart:large"), "OK")
+    wanted = {key: value for key, value in write(site.size(40, 300)).items() if key[1].startswith(b"cart:")}
+    wait_until_archived(cluster)
+    moment = time.time()
+    client("DEL", "cart:large", *client("KEYS *")[::2])
+    client("SET", client("KEYS cart:*")[0], "newer")
+    present = write(site.size(20, 150))
+    same(restore("--dry-run", "--replace"), len(wanted))
+    check(present)
+    same(restore(), len(wanted.keys() - present.keys()))
+    check(wanted | present)
+    same(restore("--replace"), len(wanted))
+    check(present | wanted)
+    return "%d of %d keys" % (len(wanted), len(present | wanted))
+
+
+@trial
+def large_values_moves_and_eviction(site):
+    cluster = site.primary("initial-groups 2")
+    client = site.client(cluster.port)
+    for kind in KINDS:
+        build(client, kind, 1000, 1000)
+    same(client("SET", "whole", random.randbytes(site.size(10, 60) << 20)), "OK")
+    site.compare_with_latest(cluster)
+    client("DEL whole")
+    cluster.add(1)
+    leaving = archiver_host(cluster)
+    del cluster.serving[leaving]
+    load, client = Load(cluster), site.client(cluster.port)
+    same(client("SKEIN.FORGET", leaving.name), "OK")
+    wait(lambda: load.run_for(0.2) or cluster.is_settled(), "the replicas have moved", 60)
+    load.finish()
+    same(client("CONFIG SET maxmemory-policy allkeys-random maxmemory 8mb"), "OK")
+    for number in range(100):
+        client("SET", "filler:%d" % number, bytes(100_000))
+    wait(lambda: len(client("KEYS filler:*")) < 100, "keys are evicted")
+    same(client("CONFIG SET maxmemory 0"), "OK")
+    site.compare_with_latest(cluster)
+    same(site.listing()["gaps"], [])
+    load.judge_restores(site, load.random_times(site.size(1, 5)))
