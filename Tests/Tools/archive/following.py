@@ -1,0 +1,167 @@
+"""What a standby copies, and what it must leave alone."""
+
+import contextlib
+import os
+import signal
+
+from ..migration.support import KINDS, Error, Load, build, contents, edits, fill, wait_until_equal
+from ..resp import info
+from ..trials import same, trial, wait
+from .load import regroup
+from .support import digest, helpers
+
+
+def pair(site, *directives, count=1):
+    """A primary, a standby with these directives, and a client of each."""
+    primary = site.primary("initial-groups 3", "archive-interval 100", count=1)
+    standby = site.standby("initial-groups 2", *directives, count=count)
+    return primary, standby, site.client(primary.port), site.client(standby.port)
+
+
+def catch_up(writer, reader):
+    """Keys arrive in any order, so it takes a second mark to know that all before the first are there."""
+    for _ in range(2):
+        mark = b"%d" % writer("INCR mark")
+        wait(lambda: reader("GET mark") == mark, "the standby has caught up", 60)
+
+
+def received(client):
+    return int(client.info("stats")["total_net_input_bytes"])
+
+
+def wait_for_error(standby, text):
+    wait(lambda: text in info(standby.port, "standby")["standby_error"], "the standby reports: " + text)
+
+
+@trial
+def all_types_through_flushes_and_kills(site):
+    primary, standby, writer, reader = pair(site, count=3)
+    fill(primary.port, fields_expire=True)
+    load = Load(site, primary.port, fields_expire=True)
+    for command in "SWAPDB 0 3", "FLUSHDB", "SWAPDB 0 3":
+        load.write_more()
+        same(writer(command), "OK")
+        catch_up(writer, reader)
+    regroup(standby, "SKEIN.SPLIT")
+    os.kill(helpers(standby)[0], signal.SIGKILL)
+    regroup(standby, "SKEIN.MERGE")
+    catch_up(writer, reader)
+    load.stop()
+    catch_up(writer, reader)
+    # The promotion is asked for before another node has taken over.
+    name = site.report("status", "-p", standby.port, code=None)["standby"]["node"]
+    survivor, _, host = sorted(standby.nodes, key=lambda node: node.name == name)
+    host.kill()
+    site.run("promote", "-p", survivor.port)
+    wait_until_equal(lambda: contents(primary.port), lambda: contents(survivor.port))
+
+
+@trial
+def only_changes_are_written(site):
+    """By a follower that runs on, and by its successor. That is why a promotion is quick."""
+    primary, standby, writer, reader = pair(site)
+    for kind in KINDS:
+        build(writer, kind, 1500, 1000)
+    catch_up(writer, reader)
+    before = received(reader)
+    for number in range(20):
+        writer.many(edits(number))
+    catch_up(writer, reader)
+    assert received(reader) - before < 500000, "large values were sent whole"
+    seconds, microseconds = map(int, writer("TIME"))
+    catch_up(writer, reader)
+    wait(lambda: int(reader.info("standby")["standby_position_ms"]) >= seconds * 1000 + microseconds // 1000, "the position is stored")
+    before = received(reader)
+    os.kill(helpers(standby)[0], signal.SIGKILL)
+    same(writer("DEL set"), 1)
+    catch_up(writer, reader)
+    site.run("promote", "-p", standby.port)
+    assert received(reader) - before < 500000, "the next follower has copied everything"
+    wait_until_equal(lambda: contents(primary.port), lambda: contents(standby.port))
+
+
+@trial
+def tenants_users_and_functions_that_change(site):
+    _, standby, writer, reader = pair(site)
+
+    def etcd(client, *words):
+        reply = client("SKEIN.ETCD", *words)
+        assert not isinstance(reply, Error), (words, reply)
+        return reply
+
+    def put(tenant, key, lease=0):
+        return etcd(writer, "WRITE", tenant, 0, 1, 0, "PUT", key, os.urandom(8), lease, "")[0]
+
+    def state(client, tenant):
+        status = etcd(client, "STATUS", tenant)[2]
+        return (etcd(client, "READ", tenant, 0, 1, 0, "RANGE", "\0", "\0", 0, 0, "")[2][1][0][1:], etcd(client, "LEASES", tenant)[2],
+                status[status.index(b"quota") + 1])
+
+    for tenant in "changed", "compacted", "dropped":
+        for lease in 1, 2:
+            etcd(writer, "GRANT", tenant, lease, 600)
+            revision = put(tenant, "leased%d" % lease, lease)
+    same(writer("FUNCTION", "LOAD", "#!lua name=old\nredis.register_function('f', function() return 1 end)"), b"old")
+    same(writer("ACL SETUSER leaver on >secret +@all ~*"), "OK")
+    catch_up(writer, reader)
+    same(site.client(standby.port)("AUTH leaver secret"), "OK")
+    same(reader("SKEIN.ETCD GRANT other 1 600"), "ETCD 14 skein: this cluster is a standby")
+
+    etcd(writer, "DROP", "dropped", revision)
+    # While the follower sleeps, a deletion is compacted away.
+    os.kill(follower := helpers(standby)[0], signal.SIGSTOP)
+    try:
+        for tenant in "changed", "compacted":
+            etcd(writer, "REVOKE", tenant, 1)
+            revision = put(tenant, "new")
+        etcd(writer, "COMPACT", "compacted", revision)
+    finally:
+        os.kill(follower, signal.SIGCONT)
+    etcd(writer, "CONFIGURE", "changed", "QUOTA", 1234567)
+    same([writer("FUNCTION DELETE old"), writer("ACL DELUSER leaver"), writer("CONFIG SET maxmemory-samples 9")], ["OK", 1, "OK"])
+    catch_up(writer, reader)
+    site.run("promote", "-p", standby.port)
+    for command in "SKEIN.ETCD LIST", "FUNCTION LIST", "ACL LIST", "CONFIG GET maxmemory-samples":
+        same(sorted(reader(command)), sorted(writer(command)), command)
+    for tenant in "changed", "compacted":
+        same(state(reader, tenant), state(writer, tenant), tenant)
+        assert etcd(reader, "STATUS", tenant)[0] >= revision + 10**9
+    # Its configuration still says standby-of.
+    standby.crash(standby.nodes[0])
+    same(site.client(standby.port)("SET new write"), "OK")
+
+
+@trial
+def full_memory_defers_the_promotion(site):
+    _, standby, writer, reader = pair(site, "maxmemory 2mb")
+    same(writer("CONFIG SET maxmemory-policy allkeys-lru"), "OK")
+    for kind in KINDS:
+        build(writer, kind, 1500, 1000)
+    wait_for_error(standby, "OOM")
+    assert "goes on" in site.run("promote", "-p", standby.port, "--timeout", 2, code=1).stderr
+    assert "in progress" in site.run("promote", "-p", standby.port, code=1).stderr
+    same(site.listing()["promoted"], False)
+    same(reader("CONFIG SET maxmemory 0"), "OK")
+    wait(lambda: reader("DEL nothing") == 0, "the promotion has gone on")
+    same(digest(reader), digest(writer))
+
+
+@trial
+def own_data_is_never_overwritten(site):
+    _, standby, writer, reader = pair(site)
+    catch_up(writer, reader)
+    for command in "SKEIN.IMPORT BEGIN", "SKEIN.STANDBY BEGIN", "SKEIN.STANDBY ADOPT requirepass x":
+        assert isinstance(reader(command), Error), command
+    # A follower that outlives its standby must not write.
+    os.kill(follower := helpers(standby)[0], signal.SIGSTOP)
+    try:
+        same(writer("SET mine theirs"), "OK")
+        same(reader("CONFIG", "SET", "standby-of", ""), "OK")
+        wait(lambda: reader("SET mine 1") == "OK", "the cluster is open")
+        expected = digest(reader)
+        same(reader("CONFIG", "SET", "standby-of", site.storage.url), "OK")
+    finally:
+        with contextlib.suppress(ProcessLookupError):
+            os.kill(follower, signal.SIGCONT)
+    wait_for_error(standby, "only an empty one")
+    same(digest(reader), expected)
