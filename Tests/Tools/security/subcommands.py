@@ -7,10 +7,10 @@ import socket
 from .. import SERVER, nodes
 from ..tenant_snapshot import sealed
 from .production import Production
-from .support import TOOL, Load, run, same, trial
+from .support import TOOL, Load, run, same, trial, wait
 
 # In the order in which they run: the arguments, and a text that the output must have. The first argument of a subcommand
-# without --host is a path.
+# without --host is a path, or the URL of an archive.
 CASES = {
     "status": ("--wait", "It is safe to stop one node"),
     "set": ("greeting hello", "OK"),
@@ -41,6 +41,9 @@ CASES = {
     "node drain": ("n4", "is drained"),
     "node remove": ("n4", "is no member any more"),
     "group merge": ("2 1", "group 3 has the slots 0 to 16383"),
+    "archive status": ("", "archiver on n"),
+    "archive list": ("file://{site}/archive {key}", "restorable: "),
+    "archive verify": ("file://{site}/archive {key}", "whole"),
     "backup list": ("{site}/backups", "KEYS"),
     "backup verify": ("{site}/backups {key}", "whole, 1 keys"),
     "restore": ("{site}/backups --config {restored.file} {key}", "1 keys. Start"),
@@ -70,7 +73,8 @@ def fails(*words, naming, env=None):
 def use_all(site, login, make_mistakes):
     texts = {name: text for name, text in helps().items() if "SUBCOMMANDS:" not in text}
     same(sorted(texts), sorted(CASES), "the subcommands")
-    cluster = Production(site)
+    cluster = Production(site, 3, "archive-url file://" + site.path("archive"))
+    wait(lambda: re.search(rb"archive_last_cut_time:[1-9]", cluster.client()("INFO", "archive")), "the archive has a backup")
     spare, restored = cluster.node("n4", "join yes").start(), cluster.node("r1")
     restored.write()
     node, closed = cluster.members[0], "127.0.0.1:%d" % nodes.free_port()
@@ -94,8 +98,10 @@ def use_all(site, login, make_mistakes):
             fails(*anonymous, naming="NOAUTH")
         elif make_mistakes:
             fails(*command, "-h", "localhost", *arguments, naming="-h")
-            fails(*command, site.path("no/such/path"), *arguments[1:], naming=site.path("no/such/path"))
-            fails(*command, "s3://bucket/x", *arguments[1:], naming="local path")
+            scheme = "file://" * (command[0] == "archive")
+            fails(*command, scheme + site.path("no/such/path"), *arguments[1:], naming=site.path("no/such/path"))
+            if not scheme:
+                fails(*command, "s3://bucket/x", *arguments[1:], naming="local path")
             if cluster.key_file in arguments:
                 fails(*command, *[wrong_key if word == cluster.key_file else word for word in arguments], naming="key")
         with Load(cluster.client) if name == "watch" else contextlib.nullcontext():

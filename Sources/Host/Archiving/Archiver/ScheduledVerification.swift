@@ -21,6 +21,9 @@ struct ScheduledVerification: ArchiverTask {
         try writer.commit(.verify(record))
         do {
             record.problem = try verify(archive).first.map { "verification found damage: \($0)" } ?? ""
+        } catch ArchiveError.storage(_) {
+            // That says nothing about the archive, and must not leave a warning until the next attempt.
+            return false
         } catch { record.problem = "verification did not finish: \(error)" }
         if record.problem.isEmpty { record.succeeded = record.attempted }
         try writer.commit(.verify(record))
