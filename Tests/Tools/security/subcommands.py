@@ -44,6 +44,7 @@ CASES = {
     "archive status": ("", "archiver on n"),
     "archive list": ("file://{site}/archive {key}", "restorable: "),
     "archive verify": ("file://{site}/archive {key}", "whole"),
+    "promote": ("", "promoted in"),
     "backup list": ("{site}/backups", "KEYS"),
     "backup verify": ("{site}/backups {key}", "whole, 1 keys"),
     "restore": ("{site}/backups --config {restored.file} {key}", "1 keys. Start"),
@@ -82,7 +83,10 @@ def use_all(site, login, make_mistakes):
     wrong_key = site.secret("wrong.key")
     with open(site.path("tenant.snapshot"), "wb") as file:
         file.write(sealed("SKEIN-ETCD-SNAPSHOT 1 5", "LOAD k v 2 2 1 0", "END"))
+    standby = cluster.node("s1", 'archive-url ""', "standby-of file://" + site.path("archive"))
     for name, (text, expected) in CASES.items():
+        if name == "promote":
+            node = cluster.ready(standby.start())
         arguments = text.format(site=site.directory, key="--encryption-key-file " + cluster.key_file, spare=spare, restored=restored).split()
         command, is_online = name.split(), "--host <host>" in texts[name]
         address = ["-h", "localhost", "-p", node.tls] * is_online
