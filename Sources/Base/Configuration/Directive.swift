@@ -41,7 +41,8 @@ public struct Directive: Sendable {
     /// Whether the value that goes with this name may hold a password. That includes Redis's directives that Skein lacks.
     public static func isSecret(_ name: String) -> Bool {
         let name = name.asciiLowercased()
-        return ["user", "masterauth", "primaryauth", "otlp-endpoint", "archive-url", "standby-of"].contains(name)
+        return ["user", "masterauth", "primaryauth", "otlp-endpoint", "archive-url", "standby-of"]
+            .contains(name)
             || name.hasSuffix("pass") || name.hasSuffix("password")
     }
 

@@ -146,7 +146,8 @@ public final class NodeHost {
         let addresses = clients.addresses(secure: engine.configuration.port == 0)
         if !addresses.isEmpty {
             let (program, node) = (facts.programBeside("skein"), GatewayKeeper.nearest(addresses))
-            archiver = ArchiverKeeper(program: program, node: node, token: secrets.archiverToken, log)
+            archiver = ArchiverKeeper(
+                program: program, node: node, token: secrets.archiverToken, log)
             follower = ArchiverKeeper(
                 .follower, program: program, node: node, token: secrets.followerToken, log)
         }

@@ -56,7 +56,8 @@ extension Scenario {
         stage.isolate(leader)
         stage.send(1, ClientCommand("SET", "uncommitted", "1"))
         stage.pass(.milliseconds(50))
-        let given = try entryIndexes(in: try stage.entries(from: commit, of: leader, through: leader))
+        let given = try entryIndexes(
+            in: try stage.entries(from: commit, of: leader, through: leader))
         let reading = stage.reading(leader)
         try stage.require(reading?.lastIndex != reading?.commit, "an uncommitted entry")
         try stage.expect(given.last ?? 0 <= reading?.commit ?? 0, "an uncommitted entry was given")
@@ -112,7 +113,8 @@ extension Stage {
     fileprivate func overwrite(times: Int, at node: Int) throws(ScenarioError) {
         try connect(1, to: node)
         for _ in 0..<times {
-            let reply = try call(1, ClientCommand("SET", "fed", String(repeating: "v", count: 3000)))
+            let reply = try call(
+                1, ClientCommand("SET", "fed", String(repeating: "v", count: 3000)))
             try expect(reply == .simple("OK"), "SET: \(reply.summary)")
         }
     }

@@ -91,7 +91,8 @@ extension Engine {
         let result = groups.readEntries(first...last, of: group, now: context.now.boot)
         if case .bytes = result {
             writer.array(2)
-            writer.integer(Int64(clamping: groups.replicas[group].core.log.term(at: first - 1) ?? 0))
+            writer.integer(
+                Int64(clamping: groups.replicas[group].core.log.term(at: first - 1) ?? 0))
         }
         result.write(to: &writer)
     }

@@ -32,7 +32,8 @@ extension InfoReport {
                 ("last_cut_time", seconds(progress.cutTime)),
                 ("last_base_time", seconds(progress.baseTime)),
                 ("last_verified_time", seconds(progress.verifiedTime)),
-                ("cuts_taken", engine.cuts.counts.taken), ("cuts_failed", engine.cuts.counts.failed),
+                ("cuts_taken", engine.cuts.counts.taken),
+                ("cuts_failed", engine.cuts.counts.failed),
                 ("cuts_missed", engine.cuts.counts.missed),
             ])
     }

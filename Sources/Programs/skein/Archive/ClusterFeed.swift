@@ -108,7 +108,9 @@ final class ClusterFeed {
     private func call(_ request: Words, about group: UInt32) throws -> (
         reply: NodeReply, node: UInt16
     ) {
-        let found: (NodeReply, UInt16)? = try askHolders(of: group) { (try call(request, on: $0), $0) }
+        let found: (NodeReply, UInt16)? = try askHolders(of: group) {
+            (try call(request, on: $0), $0)
+        }
         guard let found else { throw ConnectionError("group \(group) has been merged") }
         return found
     }

@@ -70,10 +70,12 @@ enum StatusReport {
                     numbers: [("number", Int(group.raw))]))
         }
         if let archive = InfoReport.archiveFields(engine) {
-            lines.append(Line(texts: [("kind", "archive")] + archive.texts, numbers: archive.numbers))
+            lines.append(
+                Line(texts: [("kind", "archive")] + archive.texts, numbers: archive.numbers))
         }
         if let standby = InfoReport.standbyFields(engine) {
-            lines.append(Line(texts: [("kind", "standby")] + standby.texts, numbers: standby.numbers))
+            lines.append(
+                Line(texts: [("kind", "standby")] + standby.texts, numbers: standby.numbers))
         }
         for (name, fields) in InfoReport.tenantMetrics(engine) {
             lines.append(Line(texts: [("kind", "tenant"), ("name", name)], numbers: fields))
