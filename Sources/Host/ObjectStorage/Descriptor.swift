@@ -10,7 +10,9 @@ struct Descriptor {
     func read(count: Int) throws(ObjectStoreError) -> [UInt8] {
         var bytes = [UInt8](repeating: 0, count: count)
         try transfer(count, "read from") { done in
-            bytes.withUnsafeMutableBytes { Glibc.read(number, $0.baseAddress! + done, count - done) }
+            bytes.withUnsafeMutableBytes {
+                Glibc.read(number, $0.baseAddress! + done, count - done)
+            }
         }
         return bytes
     }
@@ -25,7 +27,9 @@ struct Descriptor {
         }
     }
 
-    private func transfer(_ count: Int, _ action: String, step: (Int) -> Int) throws(ObjectStoreError) {
+    private func transfer(_ count: Int, _ action: String, step: (Int) -> Int)
+        throws(ObjectStoreError)
+    {
         var done = 0
         while done < count {
             let result = step(done)

@@ -104,7 +104,9 @@ final class DirectoryStore: ObjectStore {
         for folder in folders(to: name, from: root).dropFirst(2).reversed() { rmdir(folder) }
     }
 
-    private func publish(_ name: String, _ bytes: [UInt8], replaces: Bool) throws(ObjectStoreError) -> Bool {
+    private func publish(_ name: String, _ bytes: [UInt8], replaces: Bool) throws(ObjectStoreError)
+        -> Bool
+    {
         try prepare()
         let temporary = "\(incoming)/\(ObjectName.random())"
         defer { unlink(temporary) }

@@ -3,7 +3,9 @@ public enum ObjectName {
     public static func isValid(_ name: String) -> Bool {
         name.utf8.count <= 512
             && name.utf8.split(separator: UInt8(ascii: "/"), omittingEmptySubsequences: false)
-                .allSatisfy { !$0.isEmpty && $0.first != UInt8(ascii: ".") && $0.allSatisfy(allows) }
+                .allSatisfy {
+                    !$0.isEmpty && $0.first != UInt8(ascii: ".") && $0.allSatisfy(allows)
+                }
     }
 
     /// Whether a segment may contain this byte.

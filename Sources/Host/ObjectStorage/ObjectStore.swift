@@ -38,7 +38,8 @@ extension ObjectStore {
         defer { try? delete(name) }
         guard try create(name, [1]), try !create(name, [2]), try get(name) == [1] else {
             throw ObjectStoreError(
-                "\(url) does not support conditional writes (If-None-Match), which an archive needs")
+                "\(url) does not support conditional writes (If-None-Match), which an archive needs"
+            )
         }
     }
 }

@@ -37,7 +37,9 @@ public struct StoreChannel: Sendable {
         }
     }
 
-    private func execute(_ request: Message, on store: some ObjectStore) throws(ObjectStoreError) -> Message {
+    private func execute(_ request: Message, on store: some ObjectStore) throws(ObjectStoreError)
+        -> Message
+    {
         switch request.word {
         case .get:
             guard let bytes = try store.get(request.text) else { return Message(word: .no) }
@@ -60,7 +62,8 @@ public struct StoreChannel: Sendable {
     }
 
     func send(_ message: Message) throws(ObjectStoreError) {
-        var head = Array("\(message.word.rawValue) \(message.text.utf8.count) \(message.body.count)".utf8)
+        var head = Array(
+            "\(message.word.rawValue) \(message.text.utf8.count) \(message.body.count)".utf8)
         head += repeatElement(UInt8(ascii: " "), count: Self.headerBytes - head.count)
         head += message.text.utf8
         try socket.write(head)
@@ -83,7 +86,9 @@ extension ObjectInfo {
     var line: String { "\(name) \(size) \(modifiedMilliseconds)\n" }
 
     init(line: ArraySlice<UInt8>) throws(ObjectStoreError) {
-        let fields = line.split(separator: UInt8(ascii: " ")).map { String(decoding: $0, as: UTF8.self) }
+        let fields = line.split(separator: UInt8(ascii: " ")).map {
+            String(decoding: $0, as: UTF8.self)
+        }
         guard fields.count == 3, let size = Int(fields[1]), let time = Int64(fields[2]) else {
             throw ObjectStoreError("skein-s3 sent an invalid listing")
         }

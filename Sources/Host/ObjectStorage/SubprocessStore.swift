@@ -71,7 +71,8 @@ private final class S3Process: Sendable {
 
     init(url: String) throws(ObjectStoreError) {
         var ends: [Int32] = [-1, -1]
-        guard socketpair(AF_UNIX, Int32(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue), 0, &ends) == 0
+        guard
+            socketpair(AF_UNIX, Int32(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue), 0, &ends) == 0
         else { throw ObjectStoreError(errno, "create", "a socket") }
         defer { close(ends[1]) }
         var timeout = timeval(tv_sec: Self.callTimeoutSeconds, tv_usec: 0)

@@ -41,7 +41,9 @@ struct Bucket: ObjectStore {
 
     func delete(_ name: String) throws(ObjectStoreError) {
         let reply = try send("DELETE", name)
-        guard reply.isSuccess || reply.errorCode == "NoSuchKey" else { throw failure(reply, "delete", name) }
+        guard reply.isSuccess || reply.errorCode == "NoSuchKey" else {
+            throw failure(reply, "delete", name)
+        }
     }
 
     func list(_ prefix: String, after: String?) throws(ObjectStoreError) -> [ObjectInfo] {
@@ -53,7 +55,9 @@ struct Bucket: ObjectStore {
             let reply = try send("GET", nil, query: query)
             guard reply.isSuccess else { throw failure(reply, "list", prefix) }
             let page = reply.document
-            found += try objects(in: page).filter { $0.name.hasPrefix(prefix) && $0.name > after ?? "" }
+            found += try objects(in: page).filter {
+                $0.name.hasPrefix(prefix) && $0.name > after ?? ""
+            }
             guard found.count <= ObjectStores.listedObjectsMax else { break }
             if page["IsTruncated"] == "false" { return found.sorted { $0.name < $1.name } }
             guard let token = page["NextContinuationToken"], token != query["continuation-token"]
@@ -64,16 +68,20 @@ struct Bucket: ObjectStore {
     }
 
     /// A partial listing must never pass for a whole one: readers would take an old manifest for the newest.
-    private var invalidListing: ObjectStoreError { ObjectStoreError("the listing of \(url) is invalid") }
+    private var invalidListing: ObjectStoreError {
+        ObjectStoreError("the listing of \(url) is invalid")
+    }
 
     private func objects(in page: Markup) throws(ObjectStoreError) -> [ObjectInfo] {
         guard page.closes("ListBucketResult") else { throw invalidListing }
         var objects: [ObjectInfo] = []
         for entry in page.elements("Contents") {
             guard let key = entry["Key"], key.utf8.starts(with: location.prefix.utf8),
-                let size = entry["Size"].flatMap({ Int($0) }), size >= 0, let date = entry.date("LastModified")
+                let size = entry["Size"].flatMap({ Int($0) }), size >= 0,
+                let date = entry.date("LastModified")
             else { throw invalidListing }
-            let name = String(decoding: key.utf8.dropFirst(location.prefix.utf8.count), as: UTF8.self)
+            let name = String(
+                decoding: key.utf8.dropFirst(location.prefix.utf8.count), as: UTF8.self)
             guard ObjectName.isValid(name) else { continue }
             let time = Int64((date.timeIntervalSince1970 * 1000).rounded())
             objects.append(ObjectInfo(name: name, size: size, modifiedMilliseconds: time))
@@ -82,11 +90,13 @@ struct Bucket: ObjectStore {
     }
 
     private func send(
-        _ method: String, _ name: String?, query: [String: String] = [:], headers: [String: String] = [:],
+        _ method: String, _ name: String?, query: [String: String] = [:],
+        headers: [String: String] = [:],
         body: [UInt8] = []
     ) throws(ObjectStoreError) -> Reply {
         // The region becomes a part of the host to which a web identity token goes.
-        guard region.utf8.allSatisfy(ObjectName.allows), !region.contains("."), !region.lowercased().hasPrefix("s3")
+        guard region.utf8.allSatisfy(ObjectName.allows), !region.contains("."),
+            !region.lowercased().hasPrefix("s3")
         else { throw ObjectStoreError("the S3 region is invalid") }
         var request = Request(
             method: method, endpoint: try Endpoint(location, region: region),
@@ -99,7 +109,9 @@ struct Bucket: ObjectStore {
 
     private func failure(_ reply: Reply, _ action: String, _ name: String) -> ObjectStoreError {
         var text = "cannot \(action) \(url)\(name): \(reply.summary)"
-        if let actual = reply.region ?? reply.document["Region"], actual != region, ObjectName.isValid(actual) {
+        if let actual = reply.region ?? reply.document["Region"], actual != region,
+            ObjectName.isValid(actual)
+        {
             text += "; the bucket is in the region \(actual), not \(region)"
         }
         return ObjectStoreError(text)

@@ -30,9 +30,12 @@ final class CredentialSource: Sendable {
                 throw ObjectStoreError("AWS_ACCESS_KEY_ID is set, but AWS_SECRET_ACCESS_KEY is not")
             }
             return Credentials(
-                accessKey: accessKey, secretKey: secretKey, sessionToken: environment("AWS_SESSION_TOKEN"))
+                accessKey: accessKey, secretKey: secretKey,
+                sessionToken: environment("AWS_SESSION_TOKEN"))
         }
-        if let path = environment("AWS_WEB_IDENTITY_TOKEN_FILE") { return try fromSession(tokenFile: path) }
+        if let path = environment("AWS_WEB_IDENTITY_TOKEN_FILE") {
+            return try fromSession(tokenFile: path)
+        }
         return try fromFile()
     }
 
@@ -40,11 +43,14 @@ final class CredentialSource: Sendable {
     func forgetSession() { session.withLock { $0 = nil } }
 
     private func fromFile() throws(ObjectStoreError) -> Credentials {
-        let path = environment("AWS_SHARED_CREDENTIALS_FILE") ?? "\(environment("HOME") ?? "")/.aws/credentials"
+        let path =
+            environment("AWS_SHARED_CREDENTIALS_FILE")
+            ?? "\(environment("HOME") ?? "")/.aws/credentials"
         let profile = environment("AWS_PROFILE") ?? "default"
         guard let text = try? String(contentsOfFile: path, encoding: .utf8) else {
             throw ObjectStoreError(
-                "no S3 credentials: neither AWS_ACCESS_KEY_ID nor AWS_WEB_IDENTITY_TOKEN_FILE is set, and \(path) cannot be read")
+                "no S3 credentials: neither AWS_ACCESS_KEY_ID nor AWS_WEB_IDENTITY_TOKEN_FILE is set, and \(path) cannot be read"
+            )
         }
         var section = ""
         var fields: [String: String] = [:]
@@ -53,9 +59,14 @@ final class CredentialSource: Sendable {
             let pair = line.split(separator: "=", maxSplits: 1).map(trimmed)
             if section == profile, pair.count == 2 { fields[pair[0].lowercased()] = pair[1] }
         }
-        guard let accessKey = fields["aws_access_key_id"], let secretKey = fields["aws_secret_access_key"]
-        else { throw ObjectStoreError("no S3 credentials: \(path) has no keys for the profile \(profile)") }
-        return Credentials(accessKey: accessKey, secretKey: secretKey, sessionToken: fields["aws_session_token"])
+        guard let accessKey = fields["aws_access_key_id"],
+            let secretKey = fields["aws_secret_access_key"]
+        else {
+            throw ObjectStoreError(
+                "no S3 credentials: \(path) has no keys for the profile \(profile)")
+        }
+        return Credentials(
+            accessKey: accessKey, secretKey: secretKey, sessionToken: fields["aws_session_token"])
     }
 
     private func fromSession(tokenFile: String) throws(ObjectStoreError) -> Credentials {
@@ -84,7 +95,8 @@ final class CredentialSource: Sendable {
         fields["RoleArn"] = environment("AWS_ROLE_ARN")
         // Never the endpoint in the URL: whoever may change a directive must not get the token.
         let endpoint = try Endpoint(
-            environment("AWS_ENDPOINT_URL_STS", "AWS_ENDPOINT_URL") ?? "https://sts.\(Endpoint.amazonDomain(of: region))")
+            environment("AWS_ENDPOINT_URL_STS", "AWS_ENDPOINT_URL")
+                ?? "https://sts.\(Endpoint.amazonDomain(of: region))")
         let reply = try Transport.send(
             Request(
                 method: "POST", endpoint: endpoint,
@@ -94,10 +106,12 @@ final class CredentialSource: Sendable {
         guard reply.isSuccess, let accessKey = document["AccessKeyId"],
             let secretKey = document["SecretAccessKey"], let expiry = document.date("Expiration")
         else {
-            throw ObjectStoreError("\(endpoint.host) gave no credentials for the web identity token: \(reply.summary)")
+            throw ObjectStoreError(
+                "\(endpoint.host) gave no credentials for the web identity token: \(reply.summary)")
         }
         return Session(
-            credentials: Credentials(accessKey: accessKey, secretKey: secretKey, sessionToken: document["SessionToken"]),
+            credentials: Credentials(
+                accessKey: accessKey, secretKey: secretKey, sessionToken: document["SessionToken"]),
             renewal: Date.now + expiry.timeIntervalSinceNow / 2, expiry: expiry)
     }
 }

@@ -12,8 +12,11 @@ struct Endpoint {
     init(_ url: String) throws(ObjectStoreError) {
         guard let parts = URLComponents(string: url), let scheme = parts.scheme,
             let defaultPort = ["http": 80, "https": 443][scheme], let host = parts.encodedHost,
-            !host.isEmpty, parts.user == nil, parts.query == nil, 1...65535 ~= parts.port ?? defaultPort
-        else { throw ObjectStoreError("an endpoint must be http://HOST[:PORT] or https://HOST[:PORT]") }
+            !host.isEmpty, parts.user == nil, parts.query == nil,
+            1...65535 ~= parts.port ?? defaultPort
+        else {
+            throw ObjectStoreError("an endpoint must be http://HOST[:PORT] or https://HOST[:PORT]")
+        }
         let port = parts.port ?? defaultPort
         self.scheme = scheme
         self.host = port == defaultPort ? host : "\(host):\(port)"

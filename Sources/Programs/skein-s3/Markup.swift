@@ -27,7 +27,8 @@ struct Markup {
 
     func date(_ name: String) -> Date? {
         guard let text = self[name], text.utf8.count <= 40,
-            let date = try? Date.ISO8601FormatStyle(includingFractionalSeconds: text.contains(".")).parse(text),
+            let date = try? Date.ISO8601FormatStyle(includingFractionalSeconds: text.contains("."))
+                .parse(text),
             Date.distantPast...Date.distantFuture ~= date
         else { return nil }
         return date
@@ -44,15 +45,21 @@ struct Markup {
     }
 
     private static func scalar(of entity: Substring) -> Unicode.Scalar? {
-        let named: [Substring: Unicode.Scalar] = ["amp": "&", "lt": "<", "gt": ">", "quot": "\"", "apos": "'"]
+        let named: [Substring: Unicode.Scalar] = [
+            "amp": "&", "lt": "<", "gt": ">", "quot": "\"", "apos": "'",
+        ]
         guard entity.hasPrefix("#") else { return named[entity] }
-        let number = entity.hasPrefix("#x") ? UInt32(entity.dropFirst(2), radix: 16) : UInt32(entity.dropFirst())
+        let number =
+            entity.hasPrefix("#x")
+            ? UInt32(entity.dropFirst(2), radix: 16) : UInt32(entity.dropFirst())
         return number.flatMap { Unicode.Scalar($0) }
     }
 
     private func range(of tag: String, from position: Int) -> Range<Int>? {
         let tag = Array(tag.utf8)
-        return (position..<bytes.endIndex).first { bytes[$0] == tag[0] && bytes[$0...].starts(with: tag) }
-            .map { $0..<$0 + tag.count }
+        return (position..<bytes.endIndex).first {
+            bytes[$0] == tag[0] && bytes[$0...].starts(with: tag)
+        }
+        .map { $0..<$0 + tag.count }
     }
 }

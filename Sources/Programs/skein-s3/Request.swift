@@ -43,9 +43,12 @@ struct Request {
         let signed = headers.sorted { $0.key < $1.key }
         let names = signed.map(\.key).joined(separator: ";")
         let lines = signed.map { "\($0.key):\($0.value)\n" }.joined()
-        let canonical = [method, path, Self.form(query), lines, names, bodyHash].joined(separator: "\n")
+        let canonical = [method, path, Self.form(query), lines, names, bodyHash].joined(
+            separator: "\n")
         let scope = "\(time.prefix(8))/\(region)/s3/aws4_request"
-        let signingKey = scope.split(separator: "/").reduce(Array("AWS4\(credentials.secretKey)".utf8)) {
+        let signingKey = scope.split(separator: "/").reduce(
+            Array("AWS4\(credentials.secretKey)".utf8)
+        ) {
             hmac(String($1), key: $0)
         }
         let statement = "AWS4-HMAC-SHA256\n\(time)\n\(scope)\n\(sha256(Array(canonical.utf8)))"
@@ -64,7 +67,8 @@ private func sha256(_ message: [UInt8]) -> String {
 
 private func hmac(_ message: String, key: [UInt8]) -> [UInt8] {
     var digest = [UInt8](repeating: 0, count: 32)
-    let result = HMAC(EVP_sha256(), key, Int32(clamping: key.count), message, message.utf8.count, &digest, nil)
+    let result = HMAC(
+        EVP_sha256(), key, Int32(clamping: key.count), message, message.utf8.count, &digest, nil)
     precondition(result != nil, "OpenSSL has no HMAC")
     return digest
 }

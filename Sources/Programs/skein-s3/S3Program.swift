@@ -8,7 +8,9 @@ enum S3Program {
     static func main() {
         let arguments = CommandLine.arguments
         guard arguments.count == 2, let location = try? S3Location(arguments[1]) else {
-            print("skein-s3 is the S3 client that skein starts for an s3:// URL. See docs/object-storage.md.")
+            print(
+                "skein-s3 is the S3 client that skein starts for an s3:// URL. See docs/object-storage.md."
+            )
             exit(2)
         }
         // Retries must not outlive the program that asked for the write.

@@ -51,7 +51,8 @@ enum Transport {
         configuration.httpVersion = .http1Only
         configuration.connectionPool.retryConnectionEstablishment = false
         return HTTPClient(
-            eventLoopGroup: MultiThreadedEventLoopGroup(numberOfThreads: 1), configuration: configuration)
+            eventLoopGroup: MultiThreadedEventLoopGroup(numberOfThreads: 1),
+            configuration: configuration)
     }()
 
     /// Returns the last attempt's reply, whatever its status.
@@ -88,7 +89,9 @@ enum Transport {
         let done = DispatchSemaphore(value: 0)
         task.futureResult.whenComplete { _ in done.signal() }
         while done.wait(timeout: .now() + 1) == .timedOut {
-            if exchange.idleSeconds.add(1, ordering: .relaxed).newValue >= idleSeconds { task.cancel() }
+            if exchange.idleSeconds.add(1, ordering: .relaxed).newValue >= idleSeconds {
+                task.cancel()
+            }
         }
         try task.wait()
         return exchange.received.withLock { $0 }
@@ -113,7 +116,9 @@ private final class Exchange: HTTPClientResponseDelegate {
         idleSeconds.store(0, ordering: .relaxed)
     }
 
-    func didReceiveHead(task: HTTPClient.Task<Void>, _ head: HTTPResponseHead) -> EventLoopFuture<Void> {
+    func didReceiveHead(task: HTTPClient.Task<Void>, _ head: HTTPResponseHead) -> EventLoopFuture<
+        Void
+    > {
         idleSeconds.store(0, ordering: .relaxed)
         received.withLock {
             $0.status = head.status.code
@@ -122,7 +127,9 @@ private final class Exchange: HTTPClientResponseDelegate {
         return task.eventLoop.makeSucceededVoidFuture()
     }
 
-    func didReceiveBodyPart(task: HTTPClient.Task<Void>, _ buffer: ByteBuffer) -> EventLoopFuture<Void> {
+    func didReceiveBodyPart(task: HTTPClient.Task<Void>, _ buffer: ByteBuffer) -> EventLoopFuture<
+        Void
+    > {
         idleSeconds.store(0, ordering: .relaxed)
         let size = received.withLock { reply in
             buffer.withUnsafeReadableBytes { reply.body += $0 }

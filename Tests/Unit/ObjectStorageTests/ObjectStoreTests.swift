@@ -24,7 +24,10 @@ final class ObjectStoreTests: Sendable {
         #expect(try store.get("a/b/c") == [])
         for _ in 0..<2 { try store.delete("a/b/c") }
         #expect(try store.get("a/b/c") == nil)
-        #expect(try FileManager.default.subpathsOfDirectory(atPath: root).sorted() == [".incoming", "a"])
+        #expect(
+            try FileManager.default.subpathsOfDirectory(atPath: root).sorted() == [
+                ".incoming", "a",
+            ])
     }
 
     @Test func `one of many competing writers wins`() throws {
@@ -51,7 +54,8 @@ final class ObjectStoreTests: Sendable {
         }
         let object = try #require(try store.list("a/10").first)
         #expect(object.size == 4)
-        #expect(abs(Double(object.modifiedMilliseconds) / 1000 - Date.now.timeIntervalSince1970) < 3600)
+        #expect(
+            abs(Double(object.modifiedMilliseconds) / 1000 - Date.now.timeIntervalSince1970) < 3600)
     }
 
     @Test(arguments: ["", "../x", "a/../../x", "/x", "a//b", "a/", ".incoming/x", "a\0b", "é"])
@@ -82,7 +86,9 @@ final class ObjectStoreTests: Sendable {
 
     @Test func `the next writer removes old partial files`() throws {
         try store.put("a", [])
-        for name in ["old", "new"] { try Data().write(to: URL(filePath: "\(root)/.incoming/\(name)")) }
+        for name in ["old", "new"] {
+            try Data().write(to: URL(filePath: "\(root)/.incoming/\(name)"))
+        }
         try FileManager.default.setAttributes(
             [.modificationDate: Date.now - 7200], ofItemAtPath: root + "/.incoming/old")
         try ObjectStores.open(store.url).put("b", [])
@@ -91,12 +97,15 @@ final class ObjectStoreTests: Sendable {
 
     @Test func `the probe finds a store that ignores conditions`() throws {
         try store.probeConditionalCreate()
-        #expect(throws: ObjectStoreError.self) { try Unconditional(store: self.store).probeConditionalCreate() }
+        #expect(throws: ObjectStoreError.self) {
+            try Unconditional(store: self.store).probeConditionalCreate()
+        }
         #expect(try store.list("") == [])
     }
 
     @Test(arguments: [
-        "s3://key:hidden@bucket", "s3://bucket?secret=hidden", "s3://b?endpoint=http://u:hidden@host",
+        "s3://key:hidden@bucket", "s3://bucket?secret=hidden",
+        "s3://b?endpoint=http://u:hidden@host",
         "https://hidden", "file://hidden", "s3://", "s3://b/../c", "s3://b?=",
     ])
     func `an invalid URL is refused without being quoted`(url: String) {
@@ -110,7 +119,9 @@ private struct Unconditional: ObjectStore {
 
     var url: String { store.url }
     func get(_ name: String) throws(ObjectStoreError) -> [UInt8]? { try store.get(name) }
-    func put(_ name: String, _ bytes: [UInt8]) throws(ObjectStoreError) { try store.put(name, bytes) }
+    func put(_ name: String, _ bytes: [UInt8]) throws(ObjectStoreError) {
+        try store.put(name, bytes)
+    }
     func delete(_ name: String) throws(ObjectStoreError) { try store.delete(name) }
 
     func create(_ name: String, _ bytes: [UInt8]) throws(ObjectStoreError) -> Bool {
