@@ -2,6 +2,7 @@ public import Bytes
 public import Cluster
 public import Commands
 public import PeerProtocol
+internal import RESP
 public import Raft
 internal import Store
 internal import Tenants
