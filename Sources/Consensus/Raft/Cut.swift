@@ -72,7 +72,8 @@ extension Cut {
             let group = GroupID(try reader.readNumber("group"))
             if let last = positions.last, last.group >= group { throw .invalid("order of groups") }
             positions.append(
-                Position(group: group, index: try reader.readVarint(), term: try reader.readVarint()))
+                Position(
+                    group: group, index: try reader.readVarint(), term: try reader.readVarint()))
         }
         for _ in 0..<(try reader.readCount()) { labels.append(try Label(from: &reader)) }
     }

@@ -23,7 +23,8 @@ public enum Compression {
 
     /// Appends the `count` bytes that `stored` decompresses to. Returns false if it does not yield
     /// exactly that many; some of them may have been appended then. Safe for any input.
-    public static func decompress(_ stored: Span<UInt8>, count: Int, into bytes: inout ByteBuffer) -> Bool
+    public static func decompress(_ stored: Span<UInt8>, count: Int, into bytes: inout ByteBuffer)
+        -> Bool
     {
         let written = unsafe bytes.withUnsafeTail(minimum: count) { free in
             unsafe stored.withUnsafeBufferPointer { packed in

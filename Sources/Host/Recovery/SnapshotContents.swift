@@ -51,7 +51,8 @@ public struct SnapshotContents: ~Copyable {
         do throws(SnapshotContentError) {
             let headBytes = try loader.loadHead(bytes, into: &state)
             if let export, headBytes > 0 {
-                export.converter.defers = state.unresolvedKeys(committed: export.decisions.committed)
+                export.converter.defers = state.unresolvedKeys(
+                    committed: export.decisions.committed)
             }
             try loader.load(bytes.extracting(droppingFirst: headBytes), into: &state)
         } catch { throw Failure(description: error.reason) }

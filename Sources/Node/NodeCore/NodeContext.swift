@@ -145,7 +145,8 @@ public struct NodeContext: ~Copyable {
         encodings.streamNodeMaxEntries = entries == 0 ? 1 << 16 : min(entries, 1 << 16)
         encodings.hllSparseMaxBytes = min(configuration.encodings.hyperLogLogSparseBytes, 1 << 16)
         encodings.expiry =
-            configuration.acceptsOnlyImporter ? .suspended : configuration.activeExpire ? .active : .lazy
+            configuration.acceptsOnlyImporter
+            ? .suspended : configuration.activeExpire ? .active : .lazy
         encodings.importID = access.importID
         return LoggedSettings(
             once: ClientSessions.Limits(

@@ -12,13 +12,15 @@ extension Scenario {
             "cut-late-hold", "one leader resumes its commits before the other has heard of the cut",
             options: twoCopysets, play: lateHold),
         Scenario(
-            "cut-deposed-leader", "a leader is replaced between the rounds of a cut, and does not know it",
+            "cut-deposed-leader",
+            "a leader is replaced between the rounds of a cut, and does not know it",
             options: twoCopysets, play: deposedInCut),
         Scenario(
             "cut-split", "a group is split after a cut has chosen its groups",
             options: twoCopysets, play: splitInCut),
         Scenario(
-            "cut-flush", "a flush waits for its cut, but not for long, and a late cut gets no label",
+            "cut-flush",
+            "a flush waits for its cut, but not for long, and a late cut gets no label",
             options: twoCopysets, play: flushAfterCut),
         Scenario(
             "cut-idle", "an idle cluster logs no cuts, and a node that is stuck pauses nobody",
@@ -118,9 +120,13 @@ extension Scenario {
         let (group, old) = cast.fast
         let followers = stage.others(than: old).filter { stage.reading($0, group) != nil }
         try cast.delayHold()
-        for node in followers { stage.simulation.network.stash(.groups([group]), from: node, to: old) }
+        for node in followers {
+            stage.simulation.network.stash(.groups([group]), from: node, to: old)
+        }
         stage.simulation.operate("SKEIN.TRANSFER \(group) \(followers[0])", at: old)
-        try stage.wait("a new leader") { stage.reading(followers[0], group)?.hasCommittedInTerm == true }
+        try stage.wait("a new leader") {
+            stage.reading(followers[0], group)?.hasCommittedInTerm == true
+        }
         try cast.write(to: cast.slow.group)
         cast.release()
         stage.pass(.milliseconds(20))
@@ -141,7 +147,9 @@ extension Scenario {
         let start = stage.simulation.now
         stage.simulation.operate("SKEIN.SPLIT \(cast.fast.group)", at: cast.fast.node)
         try stage.wait("the split") { stage.reading(cast.fast.node, 3) != nil }
-        stage.met("splits within a probe", times: stage.simulation.now - start < .milliseconds(280) ? 1 : 0)
+        stage.met(
+            "splits within a probe",
+            times: stage.simulation.now - start < .milliseconds(280) ? 1 : 0)
         cast.release()
         try stage.wait("a cut with the new group") { cast.cuts.last?.positions.count == 4 }
     }
@@ -150,7 +158,9 @@ extension Scenario {
         let cast = try Cast(stage)
         func labels() -> [String] { cast.cuts.flatMap(\.labels).map(\.text) }
         func end(of group: UInt32) -> UInt64 { stage.simulation.checker.committed[group] ?? 0 }
-        let guests = stage.nodes.filter { ![cast.coordinator, cast.fast.node, cast.slow.node].contains($0) }
+        let guests = stage.nodes.filter {
+            ![cast.coordinator, cast.fast.node, cast.slow.node].contains($0)
+        }
         try stage.connect(2, to: guests[0])
         for commands in [["FLUSHALL"], ["FLUSHDB"], ["MULTI", "FLUSHALL", "EXEC"]] {
             try cast.write(to: 1)
@@ -170,13 +180,17 @@ extension Scenario {
             stage.simulation.network.stash(.kinds([.forward]), from: guests[0], to: cast.fast.node)
             stage.send(2, ClientCommand("FLUSHALL"))
         }
-        stage.simulation.network.stash(.kinds([.forward, .cut]), from: guests[0], to: cast.coordinator)
-        try stage.wait("the flush to give up", within: .milliseconds(1100)) { stage.count("cut-missed") == 1 }
+        stage.simulation.network.stash(
+            .kinds([.forward, .cut]), from: guests[0], to: cast.coordinator)
+        try stage.wait("the flush to give up", within: .milliseconds(1100)) {
+            stage.count("cut-missed") == 1
+        }
         stage.pass(.milliseconds(20))
         cast.release()
         stage.pass(.milliseconds(20))
         for node in [cast.coordinator, cast.fast.node] {
-            stage.simulation.network.releaseStash(from: guests[0], to: node, now: stage.simulation.now)
+            stage.simulation.network.releaseStash(
+                from: guests[0], to: node, now: stage.simulation.now)
         }
         try stage.expect(try stage.awaitReplies(2) == [.simple("OK")], "the flush has failed")
         try cast.awaitCut()
@@ -188,16 +202,23 @@ extension Scenario {
         cast.stash()
         for _ in 0..<50 {
             stage.pass(.milliseconds(20))
-            try stage.call(1, ClientCommand("INCR", keys[cast.fast.group == 1 ? 0 : 3]), within: .milliseconds(50))
+            try stage.call(
+                1, ClientCommand("INCR", keys[cast.fast.group == 1 ? 0 : 3]),
+                within: .milliseconds(50))
         }
-        stage.met("probes", times: stage.simulation.network.stashed(from: cast.coordinator, to: cast.slow.node))
+        stage.met(
+            "probes",
+            times: stage.simulation.network.stashed(from: cast.coordinator, to: cast.slow.node))
         cast.release()
         stage.pass(.seconds(1))
         let count = cast.cuts.count
         let before = stage.simulation.checker.committed[cast.fast.group]
         stage.pass(.seconds(10))
-        stage.met("consistency checks", times: stage.simulation.checker.committed[cast.fast.group] == before ? 0 : 1)
-        try stage.expect(cast.cuts.count == count, "\(cast.cuts.count - count) cuts of an idle cluster")
+        stage.met(
+            "consistency checks",
+            times: stage.simulation.checker.committed[cast.fast.group] == before ? 0 : 1)
+        try stage.expect(
+            cast.cuts.count == count, "\(cast.cuts.count - count) cuts of an idle cluster")
         try stage.call(1, ClientCommand("ACL", "SETUSER", "someone"))
         try stage.wait("a cut with the new user", within: .seconds(1)) { cast.cuts.count > count }
         stage.pass(.seconds(1))
@@ -209,7 +230,9 @@ extension Scenario {
     private static func cutsInTurmoil(_ stage: Stage) throws(ScenarioError) {
         func awaitCuts() throws(ScenarioError) {
             let count = stage.simulation.cutChecker.cuts.count
-            try stage.wait("cuts", within: .seconds(5)) { stage.simulation.cutChecker.cuts.count > count + 2 }
+            try stage.wait("cuts", within: .seconds(5)) {
+                stage.simulation.cutChecker.cuts.count > count + 2
+            }
         }
         stage.releaseClients(1...4)
         for group: UInt32 in 0...3 {
@@ -230,7 +253,8 @@ extension Scenario {
 
     private static func backupCut(_ stage: Stage) throws(ScenarioError) {
         func snapshot(_ words: String...) throws(ScenarioError) -> [Int64] {
-            let reply = try stage.call(2, ClientCommand(["SKEIN.SNAPSHOT"] + words), within: .milliseconds(100))
+            let reply = try stage.call(
+                2, ClientCommand(["SKEIN.SNAPSHOT"] + words), within: .milliseconds(100))
             try stage.expect(!reply.isError, reply.summary)
             guard case .array(let fields) = reply else { return [] }
             return stride(from: 1, to: fields.count, by: 2).map { fields[$0].number ?? 0 }

@@ -19,7 +19,10 @@ import Testing
     }
 
     /// The image of a group that has its share of the same thousand keys, in three databases.
-    private func image(_ group: Int, _ slots: SlotRange, time: Int64, then change: (inout ReplicatedState) -> Void = { _ in }) -> [UInt8] {
+    private func image(
+        _ group: Int, _ slots: SlotRange, time: Int64,
+        then change: (inout ReplicatedState) -> Void = { _ in }
+    ) -> [UInt8] {
         var state = empty(group, slots)
         state.context.keyspace.logTime = time
         state.context.scripts.add(Array("return 1".utf8), isLoaded: true)
@@ -63,7 +66,9 @@ import Testing
     }
 
     @Test(arguments: [false, true])
-    func `a prepared write takes effect if it is decided, and only in its own group`(isDecided: Bool) throws {
+    func `a prepared write takes effect if it is decided, and only in its own group`(
+        isDecided: Bool
+    ) throws {
         let id = TransactionID(origin: Origin(node: 1, boot: 1), number: 1)
         let (lower, upper) = (sources(2)[0].slots, sources(2)[1].slots)
         let prepared = image(2, upper, time: 1) { state in

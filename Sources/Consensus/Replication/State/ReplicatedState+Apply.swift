@@ -66,7 +66,8 @@ extension ReplicatedState {
             case .affinity: try applyAffinity(payload)
             case .cut, .missedCut: break
             // A retired replica writes no snapshots.
-            case .mark: if !isRetired { delivery.isAtMark = payload.copied == delivery.expectedMark }
+            case .mark:
+                if !isRetired { delivery.isAtMark = payload.copied == delivery.expectedMark }
             case .restored:
                 var reader = ByteReader(payload)
                 let date = Int64(clamping: try reader.read(UInt64.self))

@@ -68,7 +68,8 @@ public struct StateImage: ~Copyable {
 
 extension ReplicatedState {
     /// Passes the whole image to `body`, in pieces of `chunkBytes` and a shorter last one. Blocks on cold values.
-    mutating func writeImage(chunkBytes: Int, _ body: (consuming ByteBuffer) throws -> Void) throws {
+    mutating func writeImage(chunkBytes: Int, _ body: (consuming ByteBuffer) throws -> Void) throws
+    {
         var image = StateImage(of: &self)
         var stream = ByteBuffer()
         var isOver = false

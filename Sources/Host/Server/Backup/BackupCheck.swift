@@ -30,7 +30,8 @@ public struct BackupCheck {
             check(manifest.groups[0], in: directory, export)
             if let export, let map {
                 for group in manifest.groups.dropFirst() {
-                    export.decisions.add(try BackupFile.readDecisions(group.id, in: directory, of: map))
+                    export.decisions.add(
+                        try BackupFile.readDecisions(group.id, in: directory, of: map))
                 }
             }
             var done = manifest.groups[0].fileBytes

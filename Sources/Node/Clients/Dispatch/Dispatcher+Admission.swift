@@ -58,7 +58,8 @@ extension Dispatcher {
                     "ERR Can't execute '\(spec.name)': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context",
                 &context)
         }
-        if pause.isActive || context.configuration.acceptsOnlyImporter || session.migration.importID != nil,
+        if pause.isActive || context.configuration.acceptsOnlyImporter
+            || session.migration.importID != nil,
             let step = restrictByPauseOrImport(&session, spec, &context)
         {
             return step

@@ -84,7 +84,8 @@ struct CutLogger {
     ) {
         if let groups = Self.groups(replicas[.system]) {
             attempt = CutAttempt(
-                of: groups, guests: requesters, pause: Cuts.pause(context), replicas, &context, &mail)
+                of: groups, guests: requesters, pause: Cuts.pause(context), replicas, &context,
+                &mail)
         }
         guard attempt != nil else {
             retryAt = context.now.boot + Cuts.retryInterval
@@ -110,7 +111,8 @@ struct CutLogger {
         cut.encode(into: &payload)
         guard system.propose(.cut, payload.readable, moment) else { return false }
         uncommitted.append(
-            Uncommitted(index: system.core.lastIndex, nodes: attempt?.nodes ?? [], labels: cut.labels))
+            Uncommitted(
+                index: system.core.lastIndex, nodes: attempt?.nodes ?? [], labels: cut.labels))
         newest = (cut, changes, mapVersionAtStart)
         isForced = false
         return true

@@ -60,7 +60,8 @@ extension CutMessage {
             throw .invalid("size of a cut")
         }
         self.init(
-            kind: kind, attempt: attempt, positions: cut.positions, labels: cut.labels, changes: changes,
+            kind: kind, attempt: attempt, positions: cut.positions, labels: cut.labels,
+            changes: changes,
             pause: .milliseconds(Int64(milliseconds)), mark: mark)
     }
 }

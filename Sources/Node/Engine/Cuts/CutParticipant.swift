@@ -59,9 +59,14 @@ struct CutParticipant {
         switch request.kind {
         case .probe:
             var kind = CutMessage.Kind.ready
-            for position in request.positions where !replicas.leads(position.group) { kind = .refused }
+            for position in request.positions where !replicas.leads(position.group) {
+                kind = .refused
+            }
             mail.append(
-                (node, CutMessage(kind: kind, attempt: request.attempt, positions: request.positions)))
+                (
+                    node,
+                    CutMessage(kind: kind, attempt: request.attempt, positions: request.positions)
+                ))
         case .hold where known == nil:
             for old in holds
             where old.coordinator == node && old.request.mark.isEmpty == request.mark.isEmpty {
@@ -111,7 +116,8 @@ struct CutParticipant {
                 continue
             }
             let position = Cut.Position(
-                group: group, index: replicas[group].core.lastIndex, term: replicas[group].core.term)
+                group: group, index: replicas[group].core.lastIndex, term: replicas[group].core.term
+            )
             hold.positions.append(position)
             hold.changes &+= replicas[group].lastProposedChange
             let limit = min(position.index, replicas[group].core.commitLimit)

@@ -81,7 +81,8 @@ extension Engine {
             cuts.backup?.attempt?.receive(message, from: node, context, &mail)
         case .wanted: cuts.logger?.request(by: node)
         case .missed:
-            cuts.logger?.logMissed(message.labels, of: node, &groups.replicas[.system], context.moment)
+            cuts.logger?.logMissed(
+                message.labels, of: node, &groups.replicas[.system], context.moment)
         case .logged:
             for session in cuts.labels.logged(message.labels) { clients.wake(session) }
         }

@@ -121,7 +121,8 @@ extension Engine {
         return values
     }
 
-    private static func settings(adopting request: NodeRequest) throws(SettingsRefusal) -> Settings {
+    private static func settings(adopting request: NodeRequest) throws(SettingsRefusal) -> Settings
+    {
         var values: Settings = [:]
         for at in stride(from: 2, to: request.count, by: 2) {
             let (name, value) = (request.word(at), request.arguments[at + 1])
@@ -130,7 +131,8 @@ extension Engine {
                 try require(
                     (try? UserTable(decoding: value)) != nil,
                     "ERR The primary's users need a newer program")
-            } else if Directive.named(name)?.change != .clusterWide || ownDirectives.contains(name) {
+            } else if Directive.named(name)?.change != .clusterWide || ownDirectives.contains(name)
+            {
                 continue
             }
             values[name] = value

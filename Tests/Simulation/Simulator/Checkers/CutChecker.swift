@@ -35,7 +35,9 @@ struct CutChecker {
     mutating func note(_ readings: [ReplicaReading], newest: Cut?, on node: Int) -> String? {
         turn += 1
         for reading in readings { note(reading) }
-        guard let newest, newestByNode.updateValue(newest, forKey: node) != newest else { return nil }
+        guard let newest, newestByNode.updateValue(newest, forKey: node) != newest else {
+            return nil
+        }
         cuts.append(newest)
         return problem(of: newest)
     }
@@ -65,15 +67,19 @@ struct CutChecker {
                 committed[group]?.turn(reaching: position.index) != nil
             else { return "\(entry) is not committed in term \(position.term)" }
             if proposal > latest.turn { latest = (proposal, entry) }
-            if let commit = committed[group]?.turn(reaching: position.index + 1), commit < earliest.turn {
+            if let commit = committed[group]?.turn(reaching: position.index + 1),
+                commit < earliest.turn
+            {
                 earliest = (commit, entry)
             }
             guard position.group != .system else { continue }
             // A group's slots only become fewer, so this is an upper bound.
-            slots += sizes[group]?.filter { $0.value <= position.index }.keys.min() ?? HashSlot.count
+            slots +=
+                sizes[group]?.filter { $0.value <= position.index }.keys.min() ?? HashSlot.count
         }
         guard latest.turn <= earliest.turn else {
-            return "it has \(latest.entry), but ends with \(earliest.entry), whose successor was committed earlier"
+            return
+                "it has \(latest.entry), but ends with \(earliest.entry), whose successor was committed earlier"
         }
         return slots < HashSlot.count ? "its groups have only \(slots) slots" : nil
     }

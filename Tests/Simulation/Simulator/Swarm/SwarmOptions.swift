@@ -207,7 +207,9 @@ public struct SwarmOptions: Sendable {
         }
         tiering = TieringOptions(seed: seed, hasFaults: !faults.disasters.isEmpty)
         drawMerges(&later)
-        if later.happens(0.25) { cutInterval = later.pick([.milliseconds(100), .milliseconds(500)]) }
+        if later.happens(0.25) {
+            cutInterval = later.pick([.milliseconds(100), .milliseconds(500)])
+        }
     }
 
     /// As with splits, no entries may be lost.
