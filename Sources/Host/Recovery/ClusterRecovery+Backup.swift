@@ -77,7 +77,8 @@ extension ClusterSettings {
     fileprivate var withoutArchive: ClusterSettings {
         ["archive-url", "standby-of"].reduce(self) { settings, name in
             // Only a name that is absent may not fit.
-            settings.applying(Change(base: settings.version, token: 0, values: [name: []])) ?? settings
+            settings.applying(Change(base: settings.version, token: 0, values: [name: []]))
+                ?? settings
         }
     }
 }

@@ -42,7 +42,8 @@ public final class ClusterReplay {
     public func load(_ positions: [SnapshotID], from source: any ReplaySource) throws {
         guard Hello.versions.contains(timeline.map.clusterVersion) else {
             throw ArchiveError.refused(
-                "the archive is of cluster version \(timeline.map.clusterVersion), which this program does not know")
+                "the archive is of cluster version \(timeline.map.clusterVersion), which this program does not know"
+            )
         }
         guard let plan = timeline.plan(reaching: positions) else {
             throw ArchiveError.refused("the archive has no base from which to reach \(positions)")

@@ -28,7 +28,8 @@ final class History: ReplaySource {
             groups: [.init(id: 1, slots: .all, placement: Placement(founders: [1]))])
         let start = SnapshotID(group: GroupID(1), index: 1, term: 1)
         timeline = Timeline(
-            id: 1, reason: "", map: map, skipList: [], groups: [ArchivedGroup(after: start, slots: .all)])
+            id: 1, reason: "", map: map, skipList: [],
+            groups: [ArchivedGroup(after: start, slots: .all)])
         try store(OfflineState(of: start.group, slots: .all, seed: map.hashSeed), as: start)
     }
 
@@ -68,8 +69,11 @@ final class History: ReplaySource {
 
     private func store(_ state: OfflineState, as id: SnapshotID) throws {
         var file = ByteBuffer()
-        var writer = SnapshotFileWriter(SnapshotHeader(id: id, clusterHigh: 1, clusterLow: 1), into: &file)
-        try state.writeImage(chunkBytes: SnapshotLimits.chunkBytes) { writer.append($0.span, to: &file) }
+        var writer = SnapshotFileWriter(
+            SnapshotHeader(id: id, clusterHigh: 1, clusterLow: 1), into: &file)
+        try state.writeImage(chunkBytes: SnapshotLimits.chunkBytes) {
+            writer.append($0.span, to: &file)
+        }
         _ = writer.finish(into: &file)
         files[id] = file.copyBytes()
         try timeline.add(ArchivedBase(id: id, fileBytes: file.count, parts: []))
@@ -78,7 +82,9 @@ final class History: ReplaySource {
     // MARK: Entries
 
     @discardableResult
-    private func log(_ kind: EntryKind, in group: Int, _ encode: (inout ByteBuffer) -> Void) -> SnapshotID {
+    private func log(_ kind: EntryKind, in group: Int, _ encode: (inout ByteBuffer) -> Void)
+        -> SnapshotID
+    {
         timeline.groups[group - 1].end.index += 1
         let end = timeline.groups[group - 1].end
         var payload = ByteBuffer()
@@ -97,9 +103,12 @@ final class History: ReplaySource {
         let number = timeline.groups[group - 1].end.index
         log(.commands, in: group) { bytes in
             CommandPayload.appendHeader(time: Self.time, seed: number, to: &bytes)
-            RunHeader(origin: Origin(node: 1, boot: 1), replied: NumberSet(), first: number, count: 1)
-                .encode(into: &bytes)
-            LoggedCommand.encodeHead(kind, flags: [], database: 0, argumentBytes: arguments.count, into: &bytes)
+            RunHeader(
+                origin: Origin(node: 1, boot: 1), replied: NumberSet(), first: number, count: 1
+            )
+            .encode(into: &bytes)
+            LoggedCommand.encodeHead(
+                kind, flags: [], database: 0, argumentBytes: arguments.count, into: &bytes)
             bytes.append(arguments)
         }
     }
@@ -119,7 +128,8 @@ final class History: ReplaySource {
 
     /// A step of the one transaction between its home, group 1, and group 2.
     func step(_ action: TransactionStep.Action, _ write: String? = nil, in group: Int) {
-        var step = TransactionStep(action, TransactionID(origin: Origin(node: 1, boot: 1), number: 1))
+        var step = TransactionStep(
+            action, TransactionID(origin: Origin(node: 1, boot: 1), number: 1))
         (step.options, step.home, step.others) = (.first, GroupID(1), [GroupID(2)])
         var bytes = ByteBuffer()
         step.encode(into: &bytes)

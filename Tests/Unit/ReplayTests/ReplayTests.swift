@@ -38,7 +38,8 @@ import Testing
     }
 
     @Test(arguments: 0..<32)
-    func `every cut is reached through splits and merges, whichever bases exist`(bases: Int) throws {
+    func `every cut is reached through splits and merges, whichever bases exist`(bases: Int) throws
+    {
         for (cut, strings) in try resize(bases: bases) {
             #expect(try history.replay(cut).strings() == strings)
         }

@@ -32,7 +32,9 @@ public struct DirectoryRestoration {
             invariantFailed("a backup without a problem and without a manifest")
         }
         self.manifest = manifest
-        let division = try groups.map { try BackupDivision(map, check.snapshots.map(\.id), groups: $0) }
+        let division = try groups.map {
+            try BackupDivision(map, check.snapshots.map(\.id), groups: $0)
+        }
         division?.settle(by: check.decisions)
         let copied = check.snapshots.filter { division == nil || $0.id.group == .system }
         try target.fill { directory in
@@ -42,7 +44,8 @@ public struct DirectoryRestoration {
             }
             try target.found(map, copied.map(\.id), division, in: directory) { recovery in
                 for snapshot in copied {
-                    try Self.copy(snapshot, from: source, as: recovery.header(of: snapshot), to: directory)
+                    try Self.copy(
+                        snapshot, from: source, as: recovery.header(of: snapshot), to: directory)
                 }
             }
         }
@@ -80,7 +83,9 @@ public struct DirectoryRestoration {
     }
 
     /// Loads all keys of the backup.
-    private static func load(_ division: BackupDivision, _ checked: [SnapshotSummary], from backup: DataDirectory) throws {
+    private static func load(
+        _ division: BackupDivision, _ checked: [SnapshotSummary], from backup: DataDirectory
+    ) throws {
         for source in division.sources {
             let path = backup.path(of: source.fileName)
             let read = try BackupFile.forEachChunk(of: source, in: backup) {

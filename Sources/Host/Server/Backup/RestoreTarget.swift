@@ -73,7 +73,9 @@ public struct RestoreTarget {
         try fill { directory in
             let tier = try self.tier(in: directory)
             let states = try build(tier)
-            let division = try groups.map { try BackupDivision(states.map, states.positions, groups: $0) }
+            let division = try groups.map {
+                try BackupDivision(states.map, states.positions, groups: $0)
+            }
             if let division {
                 if let tier { division.use(tier) }
                 for source in division.sources {

@@ -27,9 +27,13 @@ enum ControlGroup {
             let group = String(fields[2])
             switch fields[1] {
             case "":
-                return Hierarchy(group: group, root: "/sys/fs/cgroup", limitFile: "memory.max", usedField: "anon")
+                return Hierarchy(
+                    group: group, root: "/sys/fs/cgroup", limitFile: "memory.max", usedField: "anon"
+                )
             case "memory":
-                return Hierarchy(group: group, root: "/sys/fs/cgroup/memory", limitFile: "memory.limit_in_bytes", usedField: "total_rss")
+                return Hierarchy(
+                    group: group, root: "/sys/fs/cgroup/memory", limitFile: "memory.limit_in_bytes",
+                    usedField: "total_rss")
             default: return nil
             }
         }

@@ -9,7 +9,10 @@ struct ArchiveCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "archive",
         abstract: "Inspects the continuous archive that archive-url turns on.",
-        subcommands: [ArchiveStatus.self, ArchiveList.self, ArchiveVerify.self, ArchiveRun.self, ArchiveFollow.self])
+        subcommands: [
+            ArchiveStatus.self, ArchiveList.self, ArchiveVerify.self, ArchiveRun.self,
+            ArchiveFollow.self,
+        ])
 }
 
 /// The arguments of commands that read an archive.
@@ -46,7 +49,8 @@ struct ArchiveStatus: ParsableCommand {
         var lines = [
             summary.line, "last cut:          \(time(summary.cutTime))",
             "last base backup:  \(time(summary.baseTime))",
-            "last verification: \(time(summary.verifiedTime))", "gaps:              \(summary.gaps)",
+            "last verification: \(time(summary.verifiedTime))",
+            "gaps:              \(summary.gaps)",
         ]
         if let warning = summary.warning { lines.append(Style.yellow("warning: \(warning)")) }
         Output.result(summary.json) { lines }

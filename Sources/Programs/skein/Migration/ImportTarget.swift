@@ -83,7 +83,9 @@ final class ImportTarget {
     init(_ member: Member, usesOtherNodes: Bool = true) throws {
         self.member = member
         let first = try member.connect()
-        nodes = try NodeLine.all(through: first).filter { usesOtherNodes && $0.number > 0 && $0.port > 0 }
+        nodes = try NodeLine.all(through: first).filter {
+            usesOtherNodes && $0.number > 0 && $0.port > 0
+        }
         requestTimeout = Int64(
             ReplyFields(try first.call(["CONFIG", "GET", "request-timeout"])).integer(
                 "request-timeout"))

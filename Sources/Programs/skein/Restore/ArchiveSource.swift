@@ -20,7 +20,8 @@ struct ArchiveSource: ReplaySource {
         // Entries are commands, and floating-point results differ between architectures.
         guard reader.identity.architecture == ArchiveIdentity.architecture else {
             throw ArchiveError.refused(
-                "the archive was written on \(reader.identity.architecture), and can be replayed only there")
+                "the archive was written on \(reader.identity.architecture), and can be replayed only there"
+            )
         }
         try Self.readAhead(base.parts) { [reader] in
             try reader.part($0)

@@ -40,7 +40,9 @@ struct ArchiveVerify: ParsableCommand {
         do {
             let reader = try location.open()
             if !newest {
-                (objects, problems) = try withProgress("checking") { try reader.checkObjects(progress: $0) }
+                (objects, problems) = try withProgress("checking") {
+                    try reader.checkObjects(progress: $0)
+                }
             }
             if !quick, problems.isEmpty {
                 let check = try Self.replay(reader, newestOnly: newest)

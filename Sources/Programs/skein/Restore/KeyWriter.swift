@@ -49,7 +49,9 @@ final class KeyWriter {
     }
 
     private func exist(_ keys: [DumpedKey]) throws -> [Bool] {
-        try target.perform(keys.map { words("EXISTS") + [$0.name] }, in: database).map { $0.number == 1 }
+        try target.perform(keys.map { words("EXISTS") + [$0.name] }, in: database).map {
+            $0.number == 1
+        }
     }
 
     private func preview() throws {
@@ -63,7 +65,8 @@ final class KeyWriter {
     private func write() throws {
         let options = replaces ? words("ABSTTL", "REPLACE") : words("ABSTTL")
         let commands = batch.map { key -> Words in
-            [Array("RESTORE".utf8), key.name, Array("\(key.expiry ?? 0)".utf8), key.payload] + options
+            [Array("RESTORE".utf8), key.name, Array("\(key.expiry ?? 0)".utf8), key.payload]
+                + options
         }
         for reply in try perform(commands, tolerating: "BUSYKEY") {
             count(isRestored: reply.errorText == nil)
@@ -76,7 +79,8 @@ final class KeyWriter {
             // Not in the pipeline: if it is refused, the writes would go to another database.
             try node.call(["SELECT", "\(database)"])
             let replies = try node.call(all: commands)
-            for (reply, command) in zip(replies, commands) where reply.errorText?.hasPrefix(prefix) != true {
+            for (reply, command) in zip(replies, commands)
+            where reply.errorText?.hasPrefix(prefix) != true {
                 try ImportTarget.check(reply, of: command)
             }
             return replies
@@ -96,7 +100,9 @@ final class KeyWriter {
         // The temporary key is also gone if only the reply to an earlier attempt was lost.
         guard try reply.errorText == nil || hasValue(of: key) else {
             throw ImportTarget.Refusal(
-                description: "the key \(quoted(key: key.name)) expired, or was evicted or changed, while it was restored")
+                description:
+                    "the key \(quoted(key: key.name)) expired, or was evicted or changed, while it was restored"
+            )
         }
         return reply.number != 0
     }
@@ -104,7 +110,8 @@ final class KeyWriter {
     private func hasValue(of key: DumpedKey) throws -> Bool {
         // Fields that expire are left out on both sides.
         let (payload, time) = (key.payload, Int64(1) << 60)
-        let reply = try target.perform([words("SKEIN.DIGEST") + [key.name] + words("\(time)")], in: database)[0]
+        let reply = try target.perform(
+            [words("SKEIN.DIGEST") + [key.name] + words("\(time)")], in: database)[0]
         let expected = try DumpedValue(payload: payload.span).digest(at: time)
         return reply.number.map { UInt64(bitPattern: $0) } == expected
     }

@@ -38,7 +38,9 @@ struct Restore: ParsableCommand {
     var config: String?
 
     @Option(
-        help: "The file with the key of the backup or archive, if the node's configuration does not name it.")
+        help:
+            "The file with the key of the backup or archive, if the node's configuration does not name it."
+    )
     var encryptionKeyFile = ""
 
     @Option(
@@ -50,7 +52,9 @@ struct Restore: ParsableCommand {
     var archive: String?
 
     @Option(
-        help: "A time such as 2026-12-18T01:00:00Z, or a point that 'skein archive list' names. Default: latest.")
+        help:
+            "A time such as 2026-12-18T01:00:00Z, or a point that 'skein archive list' names. Default: latest."
+    )
     var at: String?
 
     @OptionGroup(title: "Keys into a running cluster") var selection: KeyRestoration.Options
@@ -74,7 +78,8 @@ struct Restore: ParsableCommand {
         }
         guard (config == nil) != (selection.into == nil), groups == nil || config != nil else {
             throw ValidationError(
-                "Say either --config for a new cluster, perhaps with --groups, or --keys and --into.")
+                "Say either --config for a new cluster, perhaps with --groups, or --keys and --into."
+            )
         }
     }
 
