@@ -62,7 +62,9 @@ struct ArchiveObjects: Sendable {
 
     /// A manifest that has existed. 0 if `head` is missing or damaged, which must not prevent a restore.
     func head() throws(ArchiveError) -> UInt64 {
-        do { return UInt64(String(decoding: try read(ArchiveFolder.head), as: UTF8.self)) ?? 0 } catch {
+        do {
+            return UInt64(String(decoding: try read(ArchiveFolder.head), as: UTF8.self)) ?? 0
+        } catch {
             guard case .damaged = error else { throw error }
             return 0
         }

@@ -14,7 +14,9 @@ extension ArchiveReader {
     {
         let needed = Set(neededObjects)
         var names = needed
-        for folder in ArchiveFolder.allCases { names.formUnion(try objects.list(folder).map(\.name)) }
+        for folder in ArchiveFolder.allCases {
+            names.formUnion(try objects.list(folder).map(\.name))
+        }
         var problems: [String] = []
         var missing: Set<String> = []
         // The identity was verified when the archive was opened.

@@ -80,7 +80,9 @@ final class ArchiveWriter: Sendable {
         let objects = try current.archive.objects
         let name = folder.name(claim, random: .random(in: 0 ... .max))
         state.withLock { _ = $0.uploads.insert(name) }
-        do { try retrying { () throws(ArchiveError) in try objects.write(contents, as: name) } } catch {
+        do {
+            try retrying { () throws(ArchiveError) in try objects.write(contents, as: name) }
+        } catch {
             release([name])
             throw error
         }

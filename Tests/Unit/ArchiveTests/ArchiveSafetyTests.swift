@@ -6,7 +6,8 @@ import Testing
 @testable import Archiving
 
 @Suite struct ArchiveSafetyTests {
-    let (key, otherKey) = ([UInt8](repeating: 1, count: 32), [UInt8](repeating: 2, count: 32))
+    let key = [UInt8](repeating: 1, count: 32)
+    let otherKey = [UInt8](repeating: 2, count: 32)
 
     @Test(arguments: [false, true])
     func `each flipped, truncated, missing or swapped object is found`(isEncrypted: Bool) throws {
@@ -14,7 +15,9 @@ import Testing
         let (fixture, twin) = try (ArchiveFixture(keys: keys), ArchiveFixture(keys: keys))
         for each in [fixture, twin] { try each.run(seconds: 2) }
         func isDamaged() throws -> Bool {
-            do { return try !fixture.read().checkObjects { _, _ in }.problems.isEmpty } catch ArchiveError.damaged {
+            do {
+                return try !fixture.read().checkObjects { _, _ in }.problems.isEmpty
+            } catch ArchiveError.damaged {
                 return true
             }
         }
@@ -69,13 +72,16 @@ import Testing
             Issue.record("\(name) was written")
             return true
         }
-        #expect(failure { try ArchiveFixture(cluster, store, keys: [key]) }.contains("not encrypted"))
+        #expect(
+            failure { try ArchiveFixture(cluster, store, keys: [key]) }.contains("not encrypted"))
         cluster.id = 2
         #expect(failure { try ArchiveFixture(cluster, store) }.contains("another cluster"))
         #expect(failure { try fixture.run(seconds: 1) }.contains("another cluster"))
         store.objects = [:]
         let map = try cluster.facts().map
-        #expect(failure { try ArchiveWriter(store, of: map, keys: [], mayCreate: false) }.contains("must share"))
+        #expect(
+            failure { try ArchiveWriter(store, of: map, keys: [], mayCreate: false) }.contains(
+                "must share"))
     }
 
     @Test func `a fenced writer cannot use a number that was freed`() throws {
@@ -89,7 +95,9 @@ import Testing
 
     @Test func `collection spares uploads, later claims, foreign files and young garbage`() throws {
         let old = try ArchiveFixture()
-        let (garbage, _) = try (old.writer.upload([1], to: .bases), old.writer.upload([2], to: .bases))
+        let (garbage, _) = try (
+            old.writer.upload([1], to: .bases), old.writer.upload([2], to: .bases)
+        )
         old.writer.release([garbage])
         old.store.objects["chunks/notes"] = [3]
         try ArchiveFixture(old.cluster, old.store).run(seconds: 2)

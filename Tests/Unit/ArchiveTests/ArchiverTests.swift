@@ -11,7 +11,8 @@ import Testing
 
 @Suite struct ArchiverTests {
     @Test(arguments: 1...6)
-    func `every kept cut is exact, through splits, merges and competing archivers`(seed: Int) throws {
+    func `every kept cut is exact, through splits, merges and competing archivers`(seed: Int) throws
+    {
         var random = SeededGenerator(seed: UInt64(seed))
         var current = try ArchiveFixture(windowSeconds: 15)
         var fenced: [ArchiveFixture] = []
@@ -41,7 +42,9 @@ import Testing
         #expect(timeline.id == 1 && timeline.newest?.time == cluster.time)
         #expect((16..<cluster.history.count / 2).contains(try current.checkEveryCut()))
         #expect(current.store.objects.keys.sorted() == archive.neededObjects.sorted())
-        for group in timeline.groups { #expect(group.slots == cluster.groups[Int(group.id.raw)].slots) }
+        for group in timeline.groups {
+            #expect(group.slots == cluster.groups[Int(group.id.raw)].slots)
+        }
     }
 
     @Test func `the archive is whole after every single write and deletion`() throws {
@@ -91,7 +94,9 @@ import Testing
         cluster.write(200)
         cluster.cut()
         if reason == "dropped entry" { cluster.groups[1].log = [:] }
-        if reason == "was skipped" { cluster.skipList = [CommandPosition(group: 1, index: 2, ordinal: 1)] }
+        if reason == "was skipped" {
+            cluster.skipList = [CommandPosition(group: 1, index: 2, ordinal: 1)]
+        }
         try fixture.run(seconds: 3)
         let archive = try fixture.read()
         let timeline = try #require(archive.catalog.timelines.last)
@@ -106,7 +111,9 @@ import Testing
         let fixture = try ArchiveFixture()
         let cluster = fixture.cluster
         try fixture.run(seconds: 2)
-        let labels = (1...2).map { Cut.Label(id: UInt64($0), time: cluster.time, text: "FLUSHDB 3") }
+        let labels = (1...2).map {
+            Cut.Label(id: UInt64($0), time: cluster.time, text: "FLUSHDB 3")
+        }
         cluster.log(.missedCut, in: 0) { labels[0].encode(into: &$0) }
         cluster.cut([labels[0]])
         for label in labels { cluster.log(.missedCut, in: 0) { label.encode(into: &$0) } }

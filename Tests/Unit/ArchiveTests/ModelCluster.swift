@@ -39,7 +39,8 @@ final class ModelCluster: ArchivedCluster {
         var record = ByteBuffer()
         encode(&payload)
         let last = groups[group].end
-        record.appendRecord(index: last.index + 1, term: term, kind: kind, payload: payload.readable)
+        record.appendRecord(
+            index: last.index + 1, term: term, kind: kind, payload: payload.readable)
         groups[group].log[last.index + 1] = (record.copyBytes(), last.term)
         groups[group].end = SnapshotID(group: last.group, index: last.index + 1, term: term)
     }
@@ -92,14 +93,17 @@ final class ModelCluster: ArchivedCluster {
         groups.append(
             Group(
                 slots: SlotRange(lower.slots!.first, upper.slots!.last),
-                end: SnapshotID(group: child, index: max(lower.end.index, upper.end.index), term: term),
+                end: SnapshotID(
+                    group: child, index: max(lower.end.index, upper.end.index), term: term),
                 values: lower.values + upper.values))
     }
 
     func facts() throws -> ClusterFacts {
         let map = try ClusterMap(
             clusterID: (id, id), hashSeed: SipHash(key0: 1, key1: 2), clusterVersion: 1,
-            members: [.init(id: 1, name: "n1", host: "host", peerPort: 1, clientPort: 2, storeID: 1)],
+            members: [
+                .init(id: 1, name: "n1", host: "host", peerPort: 1, clientPort: 2, storeID: 1)
+            ],
             groups: live.sorted().map {
                 .init(id: UInt32($0), slots: groups[$0].slots!, placement: Placement(founders: [1]))
             })
@@ -126,7 +130,9 @@ final class ModelCluster: ArchivedCluster {
         writer.append(stream.span, to: &bytes)
         _ = writer.finish(into: &bytes)
         let file = bytes.copyBytes()
-        return OfferedSnapshot(id: group.end, fileBytes: file.count) { Array(file[$0...].prefix(100)) }
+        return OfferedSnapshot(id: group.end, fileBytes: file.count) {
+            Array(file[$0...].prefix(100))
+        }
     }
 
     func requestCut() { cut() }

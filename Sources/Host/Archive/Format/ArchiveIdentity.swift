@@ -10,11 +10,11 @@ public struct ArchiveIdentity: Equatable, Sendable {
     private static let format = 1
 
     #if arch(x86_64)
-        /// This processor's. Entries are commands, and those on `long double` numbers give other results elsewhere.
-        public static let architecture = "x86_64"
+    /// This processor's. Entries are commands, and those on `long double` numbers give other results elsewhere.
+    public static let architecture = "x86_64"
     #else
-        /// This processor's.
-        public static let architecture = "aarch64"
+    /// This processor's.
+    public static let architecture = "aarch64"
     #endif
 
     /// Random.
@@ -64,9 +64,13 @@ public struct ArchiveIdentity: Equatable, Sendable {
     }
 
     /// The identity that exactly `keys` open; nil if that is this one, or if the archive is not encrypted.
-    public func rewrapping(_ envelope: Envelope, with keys: [[UInt8]], seed: [UInt8]) -> ArchiveIdentity? {
+    public func rewrapping(_ envelope: Envelope, with keys: [[UInt8]], seed: [UInt8])
+        -> ArchiveIdentity?
+    {
         let opened = keys.compactMap(unwrap)
-        guard let key = envelope.key, !keys.isEmpty, opened.count < max(keys.count, wrappedKeys.count) else {
+        guard let key = envelope.key, !keys.isEmpty,
+            opened.count < max(keys.count, wrappedKeys.count)
+        else {
             return nil
         }
         var identity = self
@@ -94,7 +98,8 @@ public struct ArchiveIdentity: Equatable, Sendable {
     }
 
     private func cipher(_ key: [UInt8], seed: [UInt8]) -> RecordCipher {
-        RecordCipher(rootKey: Digest.derive("archive of \(cluster)", from: key, salt: id), seed: seed)
+        RecordCipher(
+            rootKey: Digest.derive("archive of \(cluster)", from: key, salt: id), seed: seed)
     }
 
     /// The object to store.

@@ -29,7 +29,9 @@ extension Chunk.Run: Packable {
     }
 
     static func unpack(from reader: inout ByteReader) throws(DecodeError) -> Self {
-        try Self(group: reader.field(), first: reader.field(), last: reader.field(), lastTerm: reader.field(), records: reader.blob())
+        try Self(
+            group: reader.field(), first: reader.field(), last: reader.field(),
+            lastTerm: reader.field(), records: reader.blob())
     }
 }
 
@@ -45,7 +47,9 @@ extension ChunkSummary: Packable {
     func pack(into bytes: inout ByteBuffer) { bytes.put(name, self.bytes, level, runs, times) }
 
     static func unpack(from reader: inout ByteReader) throws(DecodeError) -> Self {
-        try Self(name: reader.field(), bytes: reader.field(), level: reader.field(), runs: reader.field(), times: reader.field())
+        try Self(
+            name: reader.field(), bytes: reader.field(), level: reader.field(),
+            runs: reader.field(), times: reader.field())
     }
 }
 
@@ -53,7 +57,9 @@ extension ChunkSummary.Run: Packable {
     func pack(into bytes: inout ByteBuffer) { bytes.put(group, first, last, lastTerm) }
 
     static func unpack(from reader: inout ByteReader) throws(DecodeError) -> Self {
-        let run = try Self(group: reader.field(), first: reader.field(), last: reader.field(), lastTerm: reader.field())
+        let run = try Self(
+            group: reader.field(), first: reader.field(), last: reader.field(),
+            lastTerm: reader.field())
         guard run.first > 0, run.first <= run.last, run.last < .max else { throw .invalid("run") }
         return run
     }

@@ -96,7 +96,11 @@ extension Timeline: Packable {
     }
 
     static func unpack(from reader: inout ByteReader) throws(DecodeError) -> Self {
-        try Self(id: reader.field(), reason: reader.field(), map: reader.field(), skipList: reader.field(), groups: reader.field(), chunks: reader.field(), backups: reader.field(), isBackingUp: reader.field(), newest: reader.field(), points: reader.field())
+        try Self(
+            id: reader.field(), reason: reader.field(), map: reader.field(),
+            skipList: reader.field(), groups: reader.field(), chunks: reader.field(),
+            backups: reader.field(), isBackingUp: reader.field(), newest: reader.field(),
+            points: reader.field())
     }
 }
 
@@ -106,7 +110,10 @@ extension ArchivedGroup: Packable {
     }
 
     static func unpack(from reader: inout ByteReader) throws(DecodeError) -> Self {
-        try Self(slotsAtBirth: reader.field(), slots: reader.field(), parents: reader.field(), start: reader.field(), end: reader.field(), successor: reader.field(), baseIndexMin: reader.field(), bases: reader.field())
+        try Self(
+            slotsAtBirth: reader.field(), slots: reader.field(), parents: reader.field(),
+            start: reader.field(), end: reader.field(), successor: reader.field(),
+            baseIndexMin: reader.field(), bases: reader.field())
     }
 }
 
@@ -122,7 +129,9 @@ extension NamedPoint: Packable {
     func pack(into bytes: inout ByteBuffer) { bytes.put(id, name, label, time, cut) }
 
     static func unpack(from reader: inout ByteReader) throws(DecodeError) -> Self {
-        try Self(id: reader.field(), name: reader.field(), label: reader.field(), time: reader.field(), cut: reader.field())
+        try Self(
+            id: reader.field(), name: reader.field(), label: reader.field(), time: reader.field(),
+            cut: reader.field())
     }
 }
 

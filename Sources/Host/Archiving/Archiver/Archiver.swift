@@ -194,13 +194,17 @@ public final class Archiver: Sendable {
         var shown = ArchiveProgress(url: url)
         while true {
             let deadline = monotonicNanoseconds() + 1_000_000_000
-            let changed = state.wait(deadline: deadline) { $0.progress == shown ? nil : $0.progress }
+            let changed = state.wait(deadline: deadline) {
+                $0.progress == shown ? nil : $0.progress
+            }
             shown = changed ?? shown
             let lasting = state.withLock { $0.failures }.values.filter {
                 Self.now - $0.since >= Self.failureMilliseconds
             }
             var report = shown
-            if let failure = lasting.max(by: { $0.since < $1.since }) { report.error = failure.text }
+            if let failure = lasting.max(by: { $0.since < $1.since }) {
+                report.error = failure.text
+            }
             try? cluster.report(report)
         }
     }

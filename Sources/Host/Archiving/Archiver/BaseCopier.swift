@@ -69,7 +69,8 @@ struct BaseCopier: ArchiverTask {
         guard let summary = file.summary, summary.fileBytes == offset,
             (summary.header.clusterHigh, summary.header.clusterLow) == timeline.map.clusterID
         else {
-            throw ArchiveError.refused("the snapshot \(snapshot.id) is incomplete, or another cluster's")
+            throw ArchiveError.refused(
+                "the snapshot \(snapshot.id) is incomplete, or another cluster's")
         }
         let base = ArchivedBase(id: snapshot.id, fileBytes: offset, parts: parts)
         try writer.commit(.addBase(timeline: timeline.id, base))

@@ -20,7 +20,8 @@ struct ScheduledVerification: ArchiverTask {
         record.attempted = latest.cut.time
         try writer.commit(.verify(record))
         do {
-            record.problem = try verify(archive).first.map { "verification found damage: \($0)" } ?? ""
+            record.problem =
+                try verify(archive).first.map { "verification found damage: \($0)" } ?? ""
         } catch ArchiveError.storage(_) {
             // That says nothing about the archive, and must not leave a warning until the next attempt.
             return false

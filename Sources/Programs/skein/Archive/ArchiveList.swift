@@ -54,7 +54,9 @@ private struct Listing {
                 "to": JSON(text(after.times?.lowerBound)), "reason": .string(after.reason),
             ]
         }
-        let backups = timelines.flatMap(\.backups).map { cut -> JSON in ["time": JSON(text(cut.time))] }
+        let backups = timelines.flatMap(\.backups).map { cut -> JSON in
+            ["time": JSON(text(cut.time))]
+        }
         let named = points.map { point -> JSON in
             [
                 "name": .string(point.name), "label": .string(point.label),

@@ -42,7 +42,8 @@ struct ArchiveRun: ParsableCommand {
         let schedule = Archiver.Schedule(
             baseMilliseconds: Int64(baseInterval) * 1000,
             verifyMilliseconds: Int64(verifyInterval) * 1000,
-            retention: Retention(windowMilliseconds: Int64(retention) * 1000, backupsMin: keepBases))
+            retention: Retention(windowMilliseconds: Int64(retention) * 1000, backupsMin: keepBases)
+        )
         try Archiver(
             url: archive, schedule, connect: { [member] in ClusterFeed(member) },
             readKeys: { [encryption] in try encryption.keys?.keys ?? [] },
@@ -71,7 +72,8 @@ extension ClusterFeed: ArchivedCluster {
             hasArchive: state.hadProgress)
     }
 
-    func entries(_ request: ChunkBuilder.Request) throws -> (records: [UInt8], precedingTerm: Term)? {
+    func entries(_ request: ChunkBuilder.Request) throws -> (records: [UInt8], precedingTerm: Term)?
+    {
         switch try entries(of: request.group.raw, from: request.first, through: request.last) {
         case .records(let records, let term): (records, term)
         case .gone: nil
