@@ -79,6 +79,7 @@ import Testing
             Operation(.write, database: 0, version: .two).encode(into: &bytes)
             let flush = PackedRequest([Array("FLUSHALL".utf8)])
             encodeArguments(of: flush.request, into: &bytes)
+            state.context.mode = .apply
             state.applyStep(bytes.readable)
         }
         let division = Redivision(of: sources(2), seed: seed)
