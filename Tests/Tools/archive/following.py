@@ -62,6 +62,7 @@ def only_changes_are_written(site):
     primary, standby, writer, reader = pair(site)
     for kind in KINDS:
         build(writer, kind, 1500, 1000)
+    same(writer("MSET", *range(300)), "OK")
     catch_up(writer, reader)
     before = received(reader)
     for number in range(20):
