@@ -105,6 +105,7 @@ extension Scenario {
         try stage.overwrite(times: 400, at: leader)
         stage.pass(.seconds(2))
         try stage.expect(try isGone(after: archived), "the log waits without a size limit")
+        stage.met("truncations", times: stage.count("log-cut", on: leader))
     }
 }
 
