@@ -7,7 +7,8 @@ import Server
 /// `skein archive follow`
 struct ArchiveFollow: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "follow", abstract: "A standby's follower, which the nodes start by themselves.",
+        commandName: "follow",
+        abstract: "A standby's follower, which the nodes start by themselves.",
         shouldDisplay: false)
 
     @Argument(help: "What standby-of says.")
@@ -23,7 +24,8 @@ struct ArchiveFollow: ParsableCommand {
     func run() throws {
         if endWithInput { try exitAtEndOfInput() }
         Self.dieFirstWithoutMemory()
-        let follower = try StandbyFollower(ImportTarget(member, usesOtherNodes: false)) { readOnly in
+        let follower = try StandbyFollower(ImportTarget(member, usesOtherNodes: false)) {
+            readOnly in
             try ArchiveReader(
                 ObjectStores.open(archive, readOnly: readOnly), keys: encryption.keys?.keys ?? [])
         }

@@ -23,7 +23,9 @@ final class StandbyCopy {
     private(set) var isWritten = false
 
     /// - Parameter hasKeys: whether the standby has the keys of that point already.
-    init(_ point: RestorePoint, from reader: ArchiveReader, into target: ImportTarget, hasKeys: Bool)
+    init(
+        _ point: RestorePoint, from reader: ArchiveReader, into target: ImportTarget, hasKeys: Bool
+    )
         throws
     {
         self.target = target

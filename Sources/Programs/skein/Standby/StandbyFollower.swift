@@ -62,10 +62,12 @@ final class StandbyFollower {
             let isNews =
                 record.phase != reported.record.phase
                 || record.error.isEmpty != reported.record.error.isEmpty
-            if isNews || record != reported.record && now() - reported.at >= Self.reportMilliseconds {
+            if isNews || record != reported.record && now() - reported.at >= Self.reportMilliseconds
+            {
                 try report()
             }
-            usleep(record.error.isEmpty ? Self.pollMicroseconds : UInt32(backoffSeconds) * 1_000_000)
+            usleep(
+                record.error.isEmpty ? Self.pollMicroseconds : UInt32(backoffSeconds) * 1_000_000)
         }
     }
 
@@ -149,7 +151,8 @@ final class StandbyFollower {
         }
     }
 
-    private func reloaded(at point: RestorePoint, from reader: ArchiveReader) throws -> StandbyCopy {
+    private func reloaded(at point: RestorePoint, from reader: ArchiveReader) throws -> StandbyCopy
+    {
         let loaded = try StandbyCopy(point, from: reader, into: target, hasKeys: false)
         (record.phase, record.position, record.error) = (.loading, nil, "")
         try report()

@@ -124,7 +124,8 @@ final class StandbyKeys {
     }
 
     /// Edits cannot be repeated. So positions are put back only after success, and another attempt sends whole values.
-    private func send(_ keys: ArraySlice<Key>, in database: Int, through node: NodeConnection) throws
+    private func send(_ keys: ArraySlice<Key>, in database: Int, through node: NodeConnection)
+        throws
     {
         try node.call(["SELECT", "\(database)"])
         let commands = StandbyCommands()

@@ -51,7 +51,8 @@ final class StandbyTenants {
         for tenant in tenants {
             guard let target = progress.removeValue(forKey: tenant.title)?.target else { continue }
             try configure(tenant, quota: tenant.quota)
-            try target.end(at: Int(tenant.revisionAfterRestore(unixMilliseconds: now(CLOCK_REALTIME))))
+            try target.end(
+                at: Int(tenant.revisionAfterRestore(unixMilliseconds: now(CLOCK_REALTIME))))
         }
     }
 
