@@ -35,6 +35,15 @@ def random_times(site):
 
 
 @trial
+def other_groups_after_a_split(site):
+    cluster = site.primary("initial-groups 2", count=1)
+    client = site.client(cluster.port)
+    client.many([["SET", number, number] for number in range(100)])
+    regroup(cluster, "SKEIN.SPLIT")
+    site.compare_with_latest(cluster, "--groups", 2)
+
+
+@trial
 def before_each_flush(site):
     cluster = site.primary("initial-groups 4", "archive-interval 5000")
     ways = [[["FLUSHALL"]], [["FLUSHDB"]], [["MULTI"], ["FLUSHALL", "ASYNC"], ["EXEC"]]] * site.size(1, 4)
@@ -49,7 +58,7 @@ def before_each_flush(site):
     wait_until_archived(cluster)
     points = site.listing()["points"]
     same([(point["label"], point["restorable"]) for point in points],
-         [("FLUSHALL", True), ("FLUSHDB 0", True), ("FLUSHALL", True)] * site.size(1, 4))
+         [("FLUSHALL", True), ("FLUSHDB 0", True), ("FLUSHALL in MULTI", True)] * site.size(1, 4))
     for point, numbers, flushed in zip(points, expected, [set(), *expected]):
         with site.restored(point["name"]) as (client, _):
             same([numbers - counted(client), flushed & counted(client)], [set(), set()], "missing and surplus keys at " + point["name"])

@@ -106,10 +106,10 @@ class Site(migration.Site):
         node.kill()
         shutil.rmtree(node.parent)
 
-    def compare_with_latest(self, cluster):
+    def compare_with_latest(self, cluster, *options):
         """The cluster must be idle."""
         wait_until_archived(cluster)
-        with self.restored() as (client, _):
+        with self.restored("latest", *options) as (client, _):
             same(digest(client), digest(self.client(cluster.port)), "the restored keys")
 
 

@@ -54,6 +54,8 @@ public final class Redivision {
         spiller = OfflineSpiller()
         loaded.append(state.parts)
         state.resetParts()
+        // That has brought back the slots that the group lost in splits.
+        state.own(sources[loaded.count - 1].slots)
         var keys = takeAllKeys()
         guard let source = sources.dropFirst(loaded.count).first else {
             swap(&keys, &state.context.keyspace)
