@@ -86,7 +86,8 @@ def outage(site, begin):
     elapsed = time.time() - begun
     lag = site.report("archive", "status", "-p", cluster.port, code=1)["lag_ms"] / 1000
     assert elapsed - 1 < lag < time.time() - begun + 10, "a lag of %.1f s after %.1f s" % (lag, elapsed)
-    assert max(sizes) < 2 * WAL_MEGABYTES, "a directory has grown to %.0f MB" % max(sizes)
+    # Nodes keep half as much log again for an archiver, and have a reserve and snapshots. All of the log would be over five times.
+    assert max(sizes) < 3 * WAL_MEGABYTES, "a directory has grown to %.0f MB" % max(sizes)
 
     site.storage.heal()
     healed = time.time()
