@@ -1,9 +1,11 @@
 """skein-s3 against MinIO: objects, listings, conditional writes, faults, credentials and TLS."""
 
 import concurrent.futures
+import contextlib
 import os
 import pathlib
 import re
+import signal
 import socket
 import ssl
 import time
@@ -11,8 +13,10 @@ import urllib.parse
 from xml.etree import ElementTree
 
 from . import SERVER, SLOWDOWN, nodes, trials
+from .archive.support import children
 from .object_stores import Reply, error, open_storage, serve
-from .trials import run, same, trial, wait
+from .resp import call
+from .trials import TOOL, run, same, trial, wait
 
 PROGRAM = os.environ.get("SKEIN_S3") or os.path.join(os.path.dirname(SERVER), "skein-s3")
 YES, NO = ("yes", b""), ("no", b"")
@@ -228,6 +232,39 @@ def tls(site):
     Client(site, url, AWS_CA_BUNDLE=site.directory / "missing").fails("cannot reach", "put", "unchecked")
     same(Client(site, url, AWS_CA_BUNDLE=certificate)("put", "trusted", bytes(1 << 20)), YES)
     same(site.storage.names(), ["trusted"])
+
+
+@trial
+def killed_under_an_archiver(site):
+    storage, port = site.storage, nodes.free_port()
+    node = nodes.spawn(site.cleanup, SERVER, "--port", str(port), "--dir", site.directory / "node", "--archive-url", storage.url,
+                       "--logfile", site.directory / "node.log", env={**os.environ, **storage.environment})
+    wait(lambda: storage.names("bases/"), "the archive begins", 60)
+    archiver, = children(node.pid)
+    killed = []
+
+    def kill(_request=None):
+        for pid in children(archiver):
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(pid, signal.SIGKILL)
+                killed.append(pid)
+
+    def archive_a_write():
+        known = set(storage.names("chunks/"))
+        call(port, "INCR", "count")
+        wait(lambda: set(storage.names("chunks/")) - known and b"archive_lag_ms:0\r" in call(port, "INFO", "archive"),
+             "the write is archived", 60)
+
+    archive_a_write()
+    # While idle, and then in the middle of a call.
+    for fault in kill, lambda: site.next_requests(kill):
+        killed.clear()
+        fault()
+        archive_a_write()
+        assert killed
+    same(list(children(node.pid)), [archiver], "the archiver survives")
+    run(TOOL, "archive", "verify", storage.url, env=storage.environment)
+    assert "scripts/build --s3" in run(TOOL, "archive", "list", storage.url, env={"SKEIN_S3": "/missing"}, code=None)
 
 
 def main():
