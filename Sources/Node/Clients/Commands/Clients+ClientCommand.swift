@@ -4,6 +4,7 @@ internal import Bytes
 internal import ChangeConsumers
 internal import ClientTasks
 public import Commands
+internal import Configuration
 public import NodeCore
 internal import PubSub
 internal import RESP
@@ -98,6 +99,7 @@ extension Clients {
         _ index: Int, _ request: NodeRequest, _ context: borrowing NodeContext
     ) -> String? {
         switch request.word(2) {
+        case "on" where context.configuration.isStandby: return "READONLY This cluster is a standby"
         case "on": sessions[index].migration.importID = context.access.importID
         case "off": sessions[index].migration.importID = nil
         case let word:

@@ -122,6 +122,14 @@ final class StandbyFollower {
         let latest = try reader.point(named: "latest")
         let position = StandbyRecord.Position(
             timeline: latest.timeline.id, sequence: latest.cut.sequence, time: latest.cut.time)
+        // The standby may have the only copy of the later writes.
+        if let known = record.position, position.sequence < known.sequence,
+            position.time <= known.time
+        {
+            throw ArchiveError.refused(
+                "the archive is older than this standby's data; was it set back, or is it an old copy?"
+            )
+        }
         if let copy, copy.isWritten, record.position == position { return copy }
         let copy = try advanced(to: latest, in: reader) ?? reloaded(at: latest, from: reader)
         try copy.write()
