@@ -2,6 +2,7 @@ import Archive
 import Archiving
 import Bytes
 import Dispatch
+import Glibc
 import Raft
 import Recovery
 import Replay
@@ -12,6 +13,9 @@ import Tiering
 
 /// The cut that `skein restore --at` has chosen, and its replay.
 struct ArchivePoint {
+    /// How far this machine's clock may be behind the operator's.
+    private static let clockSkewMilliseconds: Int64 = 60_000
+
     private let reader: ArchiveReader
     private let point: RestorePoint
 
@@ -20,6 +24,10 @@ struct ArchivePoint {
         self.reader = reader
         if text.utf8.count <= 24, let time = UTCTime.milliseconds(text) {
             point = try reader.point(at: time)
+            let present = max(now(CLOCK_REALTIME), point.timeline.newest?.time ?? 0)
+            guard time - present <= Self.clockSkewMilliseconds else {
+                throw ArchiveError.refused("\(text) is in the future; times are in UTC")
+            }
         } else if text.first?.isNumber == true {
             throw ArchiveError.refused("'\(text)' is no time of the form 2026-12-18T01:00:00Z")
         } else {

@@ -90,12 +90,20 @@ final class KeyRestoration {
         keyspace.visitKeys(database) { handle in
             do {
                 if try matches(keyspace.key(of: handle)), !keyspace.isDead(handle) {
-                    try add(DumpedKey(handle, in: keyspace), in: database)
+                    let key = DumpedKey(handle, in: keyspace)
+                    let mayBeEmpty = keyspace.kind(of: handle) == .hash && keyspace.isMortal(handle)
+                    if try !mayBeEmpty || Self.hasLiveFields(key) { try add(key, in: database) }
                 }
             } catch { failure = error }
             return failure == nil
         }
         if let failure { throw failure }
+    }
+
+    /// Restoring a hash whose fields have all expired would only delete the key that it replaces.
+    private static func hasLiveFields(_ key: DumpedKey) throws -> Bool {
+        let payload = key.payload
+        return try DumpedValue(payload: payload.span).digest(at: now(CLOCK_REALTIME)) != nil
     }
 
     private func matches(_ name: Span<UInt8>) throws -> Bool {
