@@ -7,19 +7,26 @@ extension ArchiveReader {
     /// - Throws: `refused`, with the nearest possible times, if it is in a gap or before the oldest backup.
     public func point(at time: Int64) throws(ArchiveError) -> RestorePoint {
         guard let timeline = catalog.timelines.last(where: { $0.times?.contains(time) == true })
-        else {
-            // An idle cluster takes no cuts.
-            if let newest = catalog.timelines.last?.newest, newest.time <= time {
-                return try point(named: "latest")
-            }
-            throw .refused(
-                "the archive cannot restore \(UTCTime.text(milliseconds: time)): \(alternatives(to: time))"
-            )
-        }
+        else { return try point(outsideTimelines: time) }
         guard let summary = timeline.chunks.last(where: { $0.times?.lowerBound ?? .max <= time }),
             let cut = try chunk(summary).cuts.last(where: { $0.time <= time })
         else { throw .damaged("timeline \(timeline.id) lacks the chunk with that cut") }
+        // A clock that was ahead has stretched this timeline over later ones.
+        let laterEnds = catalog.timelines.filter { $0.id > timeline.id }.compactMap(\.newest)
+        if laterEnds.contains(where: { cut.time < $0.time && $0.time < time }) {
+            return try point(outsideTimelines: time)
+        }
         return RestorePoint(timeline: timeline, cut: cut)
+    }
+
+    private func point(outsideTimelines time: Int64) throws(ArchiveError) -> RestorePoint {
+        // An idle cluster takes no cuts.
+        if let newest = catalog.timelines.last?.newest, newest.time <= time {
+            return try point(named: "latest")
+        }
+        throw .refused(
+            "the archive cannot restore \(UTCTime.text(milliseconds: time)): \(alternatives(to: time))"
+        )
     }
 
     /// The cut of a `NamedPoint`, or the last one for `latest`.

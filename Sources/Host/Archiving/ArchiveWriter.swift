@@ -2,6 +2,7 @@ internal import Archive
 internal import Cluster
 internal import Glibc
 internal import ObjectStorage
+internal import Raft
 internal import Synchronization
 
 /// Changes an archive under one claim: see `Manifest.swift`. Several threads share it.
@@ -22,8 +23,13 @@ final class ArchiveWriter: Sendable {
 
     /// Takes the archive over from any other writer.
     ///
-    /// - Parameter mayCreate: whether to begin an archive if the storage has none.
-    init(_ store: any ObjectStore, of map: ClusterMap, keys: [[UInt8]], mayCreate: Bool) throws {
+    /// - Parameters:
+    ///   - mayCreate: whether to begin an archive if the storage has none.
+    ///   - systemIndex: how far the cluster's system group has come.
+    init(
+        _ store: any ObjectStore, of map: ClusterMap, keys: [[UInt8]], mayCreate: Bool,
+        systemIndex: LogIndex = .max
+    ) throws {
         if try ArchiveReader.identity(in: store) == nil {
             guard mayCreate else {
                 throw ArchiveError.refused(
@@ -39,6 +45,11 @@ final class ArchiveWriter: Sendable {
         guard archive.identity.isEncrypted || keys.isEmpty else {
             throw ArchiveError.refused(
                 "the archive is not encrypted, but this node has a key; set archive-url to an empty place"
+            )
+        }
+        guard systemIndex >= archive.catalog.timelines.last?.newest?.sequence ?? 0 else {
+            throw ArchiveError.refused(
+                "the archive is ahead of this cluster. If its directories were set back or copied, set archive-url to an empty place"
             )
         }
         try Self.claim(&archive)

@@ -4,10 +4,10 @@ import argparse
 import functools
 
 from .. import trials
-from . import failover, following, integrity, lag, points, runbooks
+from . import failover, following, integrity, lag, mishaps, points, runbooks
 from .support import Site
 
-MODULES = failover, following, integrity, lag, points, runbooks  # they register the trials
+MODULES = failover, following, integrity, lag, mishaps, points, runbooks  # they register the trials
 
 
 def main():

@@ -58,7 +58,11 @@ final class ArchiveFixture {
         tasks = [
             LogCopier(writer, cluster),
             BaseCopier(writer, cluster, intervalMilliseconds: baseSeconds * 1000),
-            Pruner(writer, Retention(windowMilliseconds: windowSeconds * 1000, backupsMin: 2)),
+            Pruner(
+                writer,
+                Retention(
+                    windowMilliseconds: windowSeconds * 1000, backupsMin: 2,
+                    baseMilliseconds: baseSeconds * 1000)),
         ]
     }
 

@@ -10,6 +10,11 @@ public struct ArchivedCut: Equatable, Sendable {
     /// The last entry of each group, by ascending group.
     public var positions: [SnapshotID]
 
+    /// Whether it can have been made from this record. Archiving may raise a time, but never lowers it.
+    public func matches(_ record: Cut) -> Bool {
+        record.time <= time && record.entries == positions
+    }
+
     /// Nil if the group did not exist then.
     public func position(of group: GroupID) -> SnapshotID? {
         positions.first { $0.group == group }

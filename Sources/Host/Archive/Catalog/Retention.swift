@@ -9,8 +9,15 @@ public struct Retention: Sendable {
     public var windowMilliseconds: Int64
     /// So many backups stay, with all that follows them, however old they are. At least 1.
     public var backupsMin: Int
+    /// The time between two backups counts as this much at most. So a clock that jumps ahead cannot expire the whole window.
+    private let stepMillisecondsMax: Int64
 
-    public init(windowMilliseconds: Int64, backupsMin: Int) {
+    /// The time that a round of bases may add to their interval. Slower ones only keep history for longer.
+    private static let roundMilliseconds: Int64 = 3_600_000
+
+    /// - Parameter baseMilliseconds: the interval of backups.
+    public init(windowMilliseconds: Int64, backupsMin: Int, baseMilliseconds: Int64) {
+        stepMillisecondsMax = baseMilliseconds + Self.roundMilliseconds
         self.windowMilliseconds = windowMilliseconds
         self.backupsMin = max(1, backupsMin)
     }
@@ -25,8 +32,14 @@ public struct Retention: Sendable {
                 backups.append((timeline.id, backup.sequence, next.time))
             }
         }
-        let horizon = latest.cut.time - windowMilliseconds
-        let expired = backups.dropLast(backupsMin).prefix { $0.neededUntil < horizon }.count
+        var (age, later, kept) = (Int64(0), latest.cut.time, 0)
+        for backup in backups.reversed() {
+            age += min(max(0, later - backup.neededUntil), stepMillisecondsMax)
+            guard age <= windowMilliseconds else { break }
+            later = backup.neededUntil
+            kept += 1
+        }
+        let expired = backups.count - max(kept, backupsMin)
         guard expired > 0 else { return nil }
         return .expire(timeline: backups[expired].timeline, before: backups[expired].sequence)
     }

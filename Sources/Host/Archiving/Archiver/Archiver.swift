@@ -107,7 +107,8 @@ public final class Archiver: Sendable {
     private func copyLogs(of cluster: any ArchivedCluster) throws {
         let facts = try cluster.facts()
         let writer = try ArchiveWriter(
-            ObjectStores.open(url), of: facts.map, keys: readKeys(), mayCreate: !facts.hasArchive)
+            ObjectStores.open(url), of: facts.map, keys: readKeys(), mayCreate: !facts.hasArchive,
+            systemIndex: facts.systemIndex)
         defer { writer.close() }
         state.update { $0.writer = writer }
         var copier = LogCopier(writer, cluster)

@@ -31,7 +31,11 @@ struct LogCopier: ArchiverTask {
     mutating func step(now: Int64) throws -> Bool {
         if let breakReason { return try beginTimeline(because: breakReason, now: now) }
         do {
-            if builder == nil { builder = ChunkBuilder(continuing: try checkedTimeline()) }
+            if builder == nil {
+                let timeline = try checkedTimeline()
+                if let newest = timeline.newest { try checkLog(contains: newest) }
+                builder = ChunkBuilder(continuing: timeline)
+            }
             return try copy(now: now)
         } catch let end as TimelineBreak {
             builder = nil
@@ -49,6 +53,17 @@ struct LogCopier: ArchiverTask {
             throw TimelineBreak("a command was skipped with 'skein recover'")
         }
         return timeline
+    }
+
+    /// Directories that were set back use the same indexes and terms again, so only an entry's contents tell the histories apart.
+    private func checkLog(contains archived: ArchivedCut) throws {
+        let index = archived.sequence
+        let request = ChunkBuilder.Request(group: .system, first: index, last: index)
+        let records = try cluster.entries(request)?.records ?? []
+        var entries = EntryRecords(records.span)
+        guard let entry = try entries.next() else { return }
+        if entry.kind == .cut, archived.matches(try Cut(decoding: entry.payload)) { return }
+        throw TimelineBreak("the cluster was set back to an earlier state")
     }
 
     private func checkedFacts() throws -> ClusterFacts {

@@ -42,7 +42,9 @@ struct ArchiveRun: ParsableCommand {
         let schedule = Archiver.Schedule(
             baseMilliseconds: Int64(baseInterval) * 1000,
             verifyMilliseconds: Int64(verifyInterval) * 1000,
-            retention: Retention(windowMilliseconds: Int64(retention) * 1000, backupsMin: keepBases)
+            retention: Retention(
+                windowMilliseconds: Int64(retention) * 1000, backupsMin: keepBases,
+                baseMilliseconds: Int64(baseInterval) * 1000)
         )
         try Archiver(
             url: archive, schedule, connect: { [member] in ClusterFeed(member) },

@@ -1,0 +1,106 @@
+"""Disks and storages that are set back, wrong clocks, and mistakes of operators."""
+
+import os
+import shutil
+import subprocess
+import time
+
+from ..trials import same, trial, wait
+from .following import catch_up, pair, wait_for_error
+from .support import digest, time_text, wait_until_archived
+
+
+def single(site, *directives):
+    cluster = site.primary("initial-groups 1", "archive-interval 100", *directives, count=1)
+    return cluster, cluster.nodes[0]
+
+
+@trial
+def data_directory_is_set_back(site):
+    """The node uses the same indexes and terms again, for other entries."""
+    cluster, node = single(site)
+    node.kill()
+    shutil.copytree(node.dir, node.dir + ".copy")
+    client = site.client(node.start().wait_until_serving().port)
+    for _ in range(8):
+        client("INCR undone")
+        wait_until_archived(cluster)
+    moment, undone = site.listing()["ranges"][0]["to"], digest(client)
+    node.kill()
+    shutil.rmtree(node.dir)
+    os.rename(node.dir + ".copy", node.dir)
+    before = site.objects()
+    client = site.client(node.start().wait_until_serving().port)
+    client("INCR kept")
+    error = wait(lambda: site.status(cluster)["error"], "the archiver complains")
+    assert site.status(cluster)["lag_ms"] > 0, "a write that the archive lacks counts as archived"
+    assert "set back" in error, error
+    assert site.objects() == before, "an old copy of the cluster has changed the archive"
+    wait(lambda: client("INCR kept") and len(site.listing()["ranges"]) == 2, "a new timeline begins", 60)
+    site.compare_with_latest(cluster)
+    with site.restored(moment) as (restored, _):
+        same(digest(restored), undone)
+
+
+@trial
+def standby_meets_an_older_archive(site):
+    """It may have the only copy of the later writes."""
+    _, standby, writer, reader = pair(site)
+    older = os.path.join(site.dir, "older")
+    for name, contents in site.objects().items():
+        os.makedirs(os.path.dirname(path := os.path.join(older, name)), exist_ok=True)
+        with open(path, "wb") as file:
+            file.write(contents)
+    copied = time.time() * 1000
+    catch_up(writer, reader)
+    wait(lambda: int(reader.info("standby")["standby_position_ms"]) > copied, "the position is stored")
+    expected = digest(reader)
+    same(reader("CONFIG", "SET", "standby-of", "file://" + older), "OK")
+    wait_for_error(standby, "older than")
+    same(digest(reader), expected)
+    same(reader("CONFIG", "SET", "standby-of", site.storage.url), "OK")
+    catch_up(writer, reader)
+
+
+@trial
+def import_tool_meets_a_standby(site):
+    *_, reader = pair(site)
+    for command in "CLIENT IMPORT-SOURCE ON", "SET foreign 1":
+        same(reader(command).split()[0], "READONLY", command)
+
+
+@trial
+def clock_is_a_year_ahead_for_a_moment(site):
+    cluster, node = single(site, "archive-base-interval 1", "archive-keep-bases 1")
+    library = subprocess.check_output(["faketime", "-m", "now", "printenv", "LD_PRELOAD"], text=True).strip()
+    ahead = {"LD_PRELOAD": library, "FAKETIME": "+365d", "FAKETIME_DONT_FAKE_MONOTONIC": "1"}
+    first = site.listing()["ranges"][0]["from"]
+    for clock in {}, ahead, {}:
+        node.kill()
+        node.environment = site.environment | clock
+        client = site.client(node.start().wait_until_serving().port)
+        for _ in range(2):
+            last = site.listing()["backups"][-1]
+            wait(lambda: client("INCR count") and site.listing()["backups"][-1] != last, "another base backup", 60)
+    wait_until_archived(cluster)
+    with site.restored(time.time() + 10) as (restored, _):
+        same((restored("GET count"), site.listing()["ranges"][0]["from"]), (client("GET count"), first))
+
+
+@trial
+def time_in_the_future(site):
+    """Local time, given as UTC, must not yield the damage that it was meant to precede."""
+    single(site)
+    assert "future" in site.refusal(time_text(time.time() + 3600))
+
+
+@trial
+def hash_whose_fields_have_expired(site):
+    cluster, _ = single(site)
+    client = site.client(cluster.port)
+    client.many([command.split() for command in ("HSET all a 1", "HSET some a 1 b 2", "HEXPIRE all 2 FIELDS 1 a", "HEXPIRE some 2 FIELDS 1 a")])
+    same([client("FLUSHALL"), client("HSET all live 1")], ["OK", 1])
+    time.sleep(2.1)
+    wait_until_archived(cluster)
+    report = site.restore(site.listing()["points"][0]["name"], "--keys", "*", "--into", "127.0.0.1:%d" % cluster.port, "--replace")
+    same([client("HKEYS all"), client("HKEYS some"), report["restored"]], [[b"live"], [b"b"], 1])
