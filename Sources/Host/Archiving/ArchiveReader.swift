@@ -80,7 +80,7 @@ public struct ArchiveReader: Sendable {
 
     /// Reads and verifies a chunk.
     public func chunk(_ summary: ChunkSummary) throws(ArchiveError) -> Chunk {
-        let chunk = try Chunk(decoding: objects.read(summary.name), of: summary.name)
+        let chunk = try Chunk(decoding: read(summary.name), of: summary.name)
         guard chunk.summary(name: summary.name, level: summary.level) == summary else {
             throw .damaged("\(summary.name) differs from what the manifest says")
         }
@@ -88,7 +88,18 @@ public struct ArchiveReader: Sendable {
     }
 
     /// Reads and verifies a part of a base.
-    public func part(_ name: String) throws(ArchiveError) -> [UInt8] { try objects.read(name) }
+    public func part(_ name: String) throws(ArchiveError) -> [UInt8] { try read(name) }
+
+    /// A reader that outlasts the grace period misses objects although the archive is whole.
+    private func read(_ name: String) throws(ArchiveError) -> [UInt8] {
+        if let contents = try objects.find(name) { return contents }
+        var present = self
+        try present.refresh()
+        guard present.catalog.objects.contains(name) else {
+            throw .storage("\(name) has expired while the archive was read; try again")
+        }
+        throw .damaged("\(name) is missing")
+    }
 
     /// Ends the archive at its latest cut, unless another standby has done so. The store must be writable.
     ///

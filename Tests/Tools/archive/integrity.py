@@ -136,7 +136,8 @@ def retention(site):
         regroup(cluster, command)
         kept()
         if site.is_long:
-            site.verify()
+            report = site.verify(code=None)
+            assert report.get("problems") == [] or "has expired while" in report.get("error", ""), report
     load.run_for(2)
     load.finish()
     wait_until_archived(cluster)

@@ -9,6 +9,18 @@ import Testing
     let key = [UInt8](repeating: 1, count: 32)
     let otherKey = [UInt8](repeating: 2, count: 32)
 
+    @Test func `a slow reader does not take expired objects for damage`() throws {
+        let fixture = try ArchiveFixture(baseSeconds: 2, windowSeconds: 2)
+        try fixture.run(seconds: 2)
+        let slow = try fixture.read()
+        try fixture.run(seconds: 20)
+        let gone = try #require(slow.catalog.objects.first { fixture.store.get($0) == nil })
+        #expect(failure { try slow.part(gone) }.hasSuffix("try again"))
+        let needed = try fixture.read().catalog.objects[0]
+        try fixture.store.delete(needed)
+        #expect(throws: ArchiveError.damaged("\(needed) is missing")) { try slow.part(needed) }
+    }
+
     @Test(arguments: [false, true])
     func `each flipped, truncated, missing or swapped object is found`(isEncrypted: Bool) throws {
         let keys = isEncrypted ? [key] : []
