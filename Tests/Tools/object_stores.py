@@ -146,7 +146,7 @@ class MinIO:
         self.host = "127.0.0.1:%d" % nodes.free_port()
         (directory / "minio").mkdir(parents=True)
         nodes.spawn(cleanup, MINIO, "server", "--quiet", "--address", self.host, directory / "minio/data",
-                    stdout=cleanup.enter_context(open(directory / "minio/output", "w")), stderr=subprocess.STDOUT,
+                    stdout=cleanup.enter_context(open(directory / "minio/output", "w")), stderr=subprocess.STDOUT, start_new_session=True,
                     env={"HOME": directory / "minio", "PATH": os.defpath, "MINIO_BROWSER": "off", "MINIO_UPDATE": "off",
                          "MINIO_ROOT_USER": self.access_key, "MINIO_ROOT_PASSWORD": self.secret_key})
         wait(lambda: self.forward(self.signed("PUT", "/backups")).status == 200, "MinIO serves", 60)

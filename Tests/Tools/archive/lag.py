@@ -2,9 +2,11 @@
 
 import contextlib
 import os
+import pathlib
 import re
 import time
 
+from ..object_stores import Directory
 from ..trials import same, trial, wait
 from .load import Load, overrun_the_log
 from .support import destroy, time_of, wait_until_archived
@@ -16,18 +18,22 @@ WAL_MEGABYTES = 16
 def under_load_and_idle(site):
     """Takes the lag from the storage, not from the nodes. `points.random_times` shows that a cut has all that precedes its time."""
     cluster = site.primary("initial-groups 8", "archive-base-interval 10")
-    load, client, sightings, reported = Load(cluster), site.client(cluster.port), [], []
+    load, client, first_seen, reported = Load(cluster), site.client(cluster.port), {}, []
     same(client("SET expiring x EX 3600"), "OK")
     end = time.time() + site.size(3, 40)
 
     def look():
         load.run_for(0.1)
-        sightings.append((time_of(site.listing()["ranges"][-1]["to"]), time.time()))
-        reported.append(int(client.info("archive")["archive_lag_ms"]) / 1000)
-        return sightings[-1][0] > end
+        for name in site.storage.names("manifests/"):
+            first_seen.setdefault(name, time.time())
+        fields = client.info("archive")
+        reported.append(int(fields["archive_lag_ms"]) / 1000)
+        return int(fields["archive_last_cut_time"]) > end
     wait(look, "the archive has passed the end of the measurement", 90)
+    look()
     load.finish()
-    lags = [next(seen for cut, seen in sightings if cut > moment) - moment for moment in load.acknowledged if moment < end]
+    reach = list(reach_of_manifests(site, first_seen))
+    lags = [next(first_seen[name] for name, cut in reach if cut > moment) - moment for moment in load.acknowledged if moment < end]
     notes = [site.check_time(max(lags), 3, "%d writes restorable within" % len(lags)), site.check_time(max(reported), 3, "reported")]
     assert max(reported) > 0
 
@@ -48,6 +54,16 @@ def under_load_and_idle(site):
     with site.restored() as (restored, _):
         same([restored("GET last"), load.judge(restored)], [b"write", len(load.acknowledged)])
     return "; ".join(notes)
+
+
+def reach_of_manifests(site, names):
+    """Yields each name with the latest time that could be restored while it was the last manifest."""
+    copy = Directory(pathlib.Path(site.path("copy")), site.cleanup)
+    copy.write("identity", site.storage.read("identity"))
+    for name in sorted(names):
+        copy.write(name, site.storage.read(name))
+        for span in site.report("archive", "list", copy.url)["ranges"]:
+            yield name, time_of(span["to"])
 
 
 def settled_names(site, cluster):
