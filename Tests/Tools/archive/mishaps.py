@@ -104,3 +104,12 @@ def hash_whose_fields_have_expired(site):
     wait_until_archived(cluster)
     report = site.restore(site.listing()["points"][0]["name"], "--keys", "*", "--into", "127.0.0.1:%d" % cluster.port, "--replace")
     same([client("HKEYS all"), client("HKEYS some"), report["restored"]], [[b"live"], [b"b"], 1])
+
+
+@trial
+def promoted_cluster_is_made_a_standby_at_once(site):
+    _, standby, _, reader = pair(site)
+    site.run("promote", "-p", standby.port)
+    same([reader("SET mine 1"), reader("CONFIG", "SET", "standby-of", site.storage.url)], ["OK", "OK"])
+    wait_for_error(standby, "only an empty one")
+    same(reader("GET mine"), b"1")

@@ -30,8 +30,8 @@ struct ArchiveFollow: ParsableCommand {
                 ObjectStores.open(archive, readOnly: readOnly), keys: encryption.keys?.keys ?? [])
         }
         try follower.run()
-        // The node would take an exit for a failure.
-        while endWithInput { pause() }
+        // The node would take an earlier exit for a failure. If `standby-of` is back before it looks, it needs a new follower.
+        if endWithInput { sleep(5) }
     }
 
     /// This process holds a copy of all data. If that does not fit, the kernel should end it, and not the node.
