@@ -36,10 +36,10 @@ def wait_for_error(standby, text):
 @trial
 def all_types_through_flushes_and_kills(site):
     primary, standby, writer, reader = pair(site, count=3)
-    fill(primary.port, fields_expire=True)
+    fill(primary.port, 500, fields_expire=True)
     load = Load(site, primary.port, fields_expire=True)
     for command in "SWAPDB 0 3", "FLUSHDB", "SWAPDB 0 3":
-        load.write_more()
+        load.write_more(200)
         same(writer(command), "OK")
         catch_up(writer, reader)
     regroup(standby, "SKEIN.SPLIT")

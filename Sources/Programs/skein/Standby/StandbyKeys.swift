@@ -10,9 +10,8 @@ final class StandbyKeys {
     private typealias Key = (slot: Int, name: [UInt8])
 
     /// After a failover, so many keys are sent again at most.
-    private static let batchKeys = 4096
-    /// The replies are awaited after so many bytes of commands.
-    private static let pipelineBytes = 512 << 10
+    private static let batchKeys = 16_384
+    private static let scanKeys = 4096
 
     /// For each slot, a name in it under which large values are built. A RENAME between groups would copy the value.
     private static let temporaryNames: [[UInt8]] = {
@@ -78,7 +77,7 @@ final class StandbyKeys {
     private func removeSurplus(in database: Int) throws {
         var cursor = words("0")
         repeat {
-            let command = words("SCAN") + cursor + words("COUNT", "\(Self.batchKeys)")
+            let command = words("SCAN") + cursor + words("COUNT", "\(Self.scanKeys)")
             let page = try target.perform([command], in: database)[0].elements
             guard page.count == 2, let next = page[0].bytes else {
                 throw ImportTarget.Refusal(description: "the cluster's reply to SCAN is malformed")
@@ -117,8 +116,10 @@ final class StandbyKeys {
         // A pipeline is fastest while it stays in one group.
         let sorted = keys.sorted { $0.slot < $1.slot }
         for start in stride(from: 0, to: sorted.count, by: Self.batchKeys) {
-            try target.retrying {
-                try send(sorted[start...].prefix(Self.batchKeys), in: database, through: $0)
+            let batch = sorted[start...].prefix(Self.batchKeys)
+            do { try target.retrying { try send(batch, in: database, through: $0) } } catch {
+                target.abandonConnection()
+                throw error
             }
         }
     }
@@ -128,31 +129,26 @@ final class StandbyKeys {
         throws
     {
         try node.call(["SELECT", "\(database)"])
-        let commands = StandbyCommands()
+        let pipeline = StandbyPipeline(to: node)
         var reached: [[UInt8]: StandbyCommands.Position] = [:]
         for key in keys {
             var position = positions[database].removeValue(forKey: key.name)
-            var isDone = false
+            var isDone = groups[key.slot].withContext {
+                pipeline.addString(key.name, slot: key.slot, in: database, of: $0.keyspace)
+            }
+            if isDone { position = nil }
+            try pipeline.sendIfFull()
             while !isDone {
                 isDone = groups[key.slot].withContext {
-                    commands.add(
+                    pipeline.commands.add(
                         key.name, in: database, of: $0, temporary: Self.temporaryNames[key.slot],
                         position: &position)
                 }
-                if commands.byteCount >= Self.pipelineBytes { try execute(commands, through: node) }
+                try pipeline.sendIfFull()
             }
             if let position { reached[key.name] = position }
         }
-        try execute(commands, through: node)
+        try pipeline.finish()
         positions[database].merge(reached) { $1 }
-    }
-
-    private func execute(_ commands: StandbyCommands, through node: NodeConnection) throws {
-        // No other command has its reply, so they need not be counted.
-        try node.write(commands.take() + Array("PING\r\n".utf8))
-        while case let reply = try node.reply(), reply != .simple("PONG") {
-            if reply.isError { target.abandonConnection() }
-            try ImportTarget.check(reply, of: words("a write"))
-        }
     }
 }
