@@ -33,7 +33,7 @@ final class ArchiveWriter: Sendable {
         if try ArchiveReader.identity(in: store) == nil {
             guard mayCreate else {
                 throw ArchiveError.refused(
-                    "the cluster's archive is not at \(store.url) on this node: all nodes must share the storage. To begin a new archive, unset archive-url and set it again"
+                    "the cluster's archive is not at \(store.url) on this node: all nodes must share the storage. To begin a new archive, set archive-url to another place"
                 )
             }
             try store.probeConditionalCreate()

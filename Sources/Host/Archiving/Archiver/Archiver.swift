@@ -1,4 +1,5 @@
 public import Archive
+internal import Cluster
 internal import Glibc
 internal import NodeCore
 internal import ObjectStorage
@@ -73,6 +74,7 @@ public final class Archiver: Sendable {
         }
         try start("pruning", everyMilliseconds: 250) { [self] in Pruner($0, schedule.retention) }
         try start("keys", everyMilliseconds: 1000) { [self] in KeyRotation($0, readKeys: readKeys) }
+        try start("presence", everyMilliseconds: 10_000) { PresenceCheck(writer: $0) }
         try start("verification", everyMilliseconds: 1000) { [self] in
             ScheduledVerification(
                 writer: $0, intervalMilliseconds: schedule.verifyMilliseconds, verify: verify)
@@ -106,6 +108,11 @@ public final class Archiver: Sendable {
     /// Claims the archive, and copies until the writer or its storage fails.
     private func copyLogs(of cluster: any ArchivedCluster) throws {
         let facts = try cluster.facts()
+        // A standby that starts first would take the place from its primary.
+        guard facts.map.settings.values["standby-of"] != Array(url.utf8) else {
+            throw ArchiveError.refused(
+                "archive-url is the same as standby-of; unset it with CONFIG SET")
+        }
         let writer = try ArchiveWriter(
             ObjectStores.open(url), of: facts.map, keys: readKeys(), mayCreate: !facts.hasArchive,
             systemIndex: facts.systemIndex)

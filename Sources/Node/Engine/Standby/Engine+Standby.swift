@@ -64,6 +64,14 @@ extension Engine {
         }
     }
 
+    /// Refuses a `standby-of` that was meant for the standby, but was sent to its primary.
+    func checkStandbySource(of changed: Configuration) throws(ConfigSetError) {
+        guard changed.isStandby, !context.configuration.isStandby,
+            changed.archive.standbyOf == changed.archive.url
+        else { return }
+        throw .failed(directive: "standby-of", reason: "that is this cluster's own archive")
+    }
+
     /// What else changes when an operator sets `standby-of`. The follower must write nothing more, and a cluster that
     /// has taken writes meanwhile must not pass for a copy.
     func settings(forStandbyOf url: String) -> [String: [UInt8]] {

@@ -172,7 +172,9 @@ extension Membership {
         case .done, .unknown: settings.mustReset = false
         case .mayBegin: break
         }
-        let values = firstValues(beside: map.settings, context)
+        var values = firstValues(beside: map.settings, context)
+        // One node's file must not make a running cluster read-only. The empty value gets that file reported.
+        if values["standby-of"] != nil { values["standby-of"] = [] }
         guard !values.isEmpty, change(values, for: nil, result: 0, &control, &peers, &context)
         else {
             if !values.isEmpty {

@@ -34,7 +34,7 @@ struct ArchiveStatus: ParsableCommand {
         commandName: "status", abstract: "Shows how far the archive lags behind the cluster.",
         discussion: """
             The nodes measure the lag, so the storage need not be reachable. Exits with 1 if the cluster has no \
-            archive, or if that needs attention.
+            archive, or if that has no restorable point yet or needs attention.
             """)
 
     @OptionGroup var member: Member
@@ -54,6 +54,6 @@ struct ArchiveStatus: ParsableCommand {
         ]
         if let warning = summary.warning { lines.append(Style.yellow("warning: \(warning)")) }
         Output.result(summary.json) { lines }
-        if summary.warning != nil { throw ExitCode(1) }
+        if summary.warning != nil || summary.cutTime == nil { throw ExitCode(1) }
     }
 }
