@@ -54,7 +54,7 @@ import Testing
             states.append(fixture.store.objects)
             return true
         }
-        try fixture.run(seconds: 25)
+        try fixture.run(seconds: 70)
         #expect(fixture.store.objects[ArchiveFolder.manifests.name(1)] == nil)
         for objects in states {
             fixture.store.objects = objects

@@ -104,7 +104,7 @@ final class ModelCluster: ArchivedCluster {
             members: [
                 .init(id: 1, name: "n1", host: "host", peerPort: 1, clientPort: 2, storeID: 1)
             ],
-            groups: live.sorted().map {
+            groups: live.map {
                 .init(id: UInt32($0), slots: groups[$0].slots!, placement: Placement(founders: [1]))
             })
         return ClusterFacts(

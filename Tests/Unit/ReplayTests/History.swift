@@ -1,6 +1,7 @@
 import Bytes
 import Cluster
 import Commands
+import PeerProtocol
 import RESP
 import Raft
 import Replay
@@ -23,7 +24,8 @@ final class History: ReplaySource {
 
     init() throws {
         let map = try ClusterMap(
-            clusterID: (1, 1), hashSeed: SipHash(key0: 1, key1: 2), clusterVersion: 1,
+            clusterID: (1, 1), hashSeed: SipHash(key0: 1, key1: 2),
+            clusterVersion: Hello.versions.upperBound,
             members: [.init(id: 1, name: "n1", host: "h", peerPort: 1, clientPort: 2, storeID: 1)],
             groups: [.init(id: 1, slots: .all, placement: Placement(founders: [1]))])
         let start = SnapshotID(group: GroupID(1), index: 1, term: 1)
