@@ -1,7 +1,8 @@
 public import Archive
+internal import ObjectStorage
 
 extension ArchiveReader {
-    /// The names of all objects that make up the archive. Any others are garbage.
+    /// The names of all objects that make up the archive. Any others but the heartbeat are garbage.
     public var neededObjects: [String] {
         guard link.number > 0 else { return [ArchiveFolder.identity] }
         let manifests = (link.checkpoint...link.number).map { ArchiveFolder.manifests.name($0) }
@@ -14,6 +15,9 @@ extension ArchiveReader {
     {
         let needed = Set(neededObjects)
         var names = needed
+        if try storage({ try objects.store.get(ArchiveFolder.heartbeat) }) != nil {
+            names.insert(ArchiveFolder.heartbeat)
+        }
         for folder in ArchiveFolder.allCases {
             names.formUnion(try objects.list(folder).map(\.name))
         }

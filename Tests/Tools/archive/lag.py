@@ -44,8 +44,9 @@ def under_load_and_idle(site):
     for _ in range(seconds):
         time.sleep(1)
         same([client("GET expiring"), site.status(cluster)["lag_ms"]], [b"x", 0], "the lag of an idle cluster")
-        written |= set(site.storage.names()) - names
-    assert len(written) <= max(1, seconds // 60), written
+        # The heartbeat is overwritten, so each of its versions counts.
+        written |= {(name, site.storage.read(name)) for name in set(site.storage.names()) - names}
+    assert seconds // 90 <= len(written) <= max(1, seconds // 60), [name for name, _ in written]
 
     same(client("SET last write"), "OK")
     begun = time.time()

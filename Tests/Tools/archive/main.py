@@ -4,10 +4,10 @@ import argparse
 import functools
 
 from .. import trials
-from . import directives, failover, following, integrity, lag, mishaps, points, runbooks
+from . import directives, failover, following, heartbeat, integrity, lag, mishaps, points, runbooks
 from .support import Site
 
-MODULES = directives, failover, following, integrity, lag, mishaps, points, runbooks  # they register the trials
+MODULES = directives, failover, following, heartbeat, integrity, lag, mishaps, points, runbooks  # they register the trials
 
 
 def main():

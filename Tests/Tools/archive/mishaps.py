@@ -1,13 +1,13 @@
 """Disks and storages that are set back, wrong clocks, and mistakes of operators."""
 
+import datetime
 import os
 import shutil
-import subprocess
 import time
 
 from ..trials import same, trial, wait
 from .following import catch_up, pair, wait_for_error
-from .support import digest, time_text, wait_until_archived
+from .support import clock_ahead, destroy, digest, time_text, wait_until_archived
 
 
 def single(site, *directives):
@@ -72,10 +72,8 @@ def import_tool_meets_a_standby(site):
 @trial
 def clock_is_a_year_ahead_for_a_moment(site):
     cluster, node = single(site, "archive-base-interval 1", "archive-keep-bases 1")
-    library = subprocess.check_output(["faketime", "-m", "now", "printenv", "LD_PRELOAD"], text=True).strip()
-    ahead = {"LD_PRELOAD": library, "FAKETIME": "+365d", "FAKETIME_DONT_FAKE_MONOTONIC": "1"}
     first = site.listing()["ranges"][0]["from"]
-    for clock in {}, ahead, {}:
+    for clock in {}, clock_ahead("+365d"), {}:
         node.kill()
         node.environment = site.environment | clock
         client = site.client(node.start().wait_until_serving().port)
@@ -92,6 +90,41 @@ def time_in_the_future(site):
     """Local time, given as UTC, must not yield the damage that it was meant to precede."""
     single(site)
     assert "future" in site.refusal(time_text(time.time() + 3600))
+
+
+@trial
+def time_with_an_offset(site):
+    cluster, _ = single(site)
+    client = site.client(cluster.port)
+    for _ in range(2):
+        moment = datetime.datetime.fromisoformat(site.listing()["ranges"][0]["to"])
+        client("INCR count")
+        wait_until_archived(cluster)
+    for hours in 0, 5.5, -8:
+        text = moment.astimezone(datetime.timezone(datetime.timedelta(hours=hours))).isoformat()
+        same(site.restore(text, "--config", site.new_node()[1])["time"], round(moment.timestamp() * 1000), text)
+    for zone in "", "+24:00", "+01:60", "+1", ".Z":
+        assert "is no time" in site.refusal("2026-12-18T01:00:00" + zone), zone
+
+
+@trial
+def way_out_of_a_damaged_manifest(site):
+    """Follows docs/archive.md."""
+    cluster, _ = single(site)
+    client, manifests = site.client(cluster.port), []
+    for _ in range(3):
+        client("INCR count")
+        wait_until_archived(cluster)
+        manifests.append(site.storage.names("manifests/"))
+    destroy(cluster)
+    lost = sorted(set(site.storage.names("manifests/")) - set(manifests[0]))
+    site.storage.write(lost[0], site.storage.read(lost[0])[:-1])
+    assert lost[0] in site.run("archive", "verify", site.storage.url, code=1).stdout
+    for name in *lost, "head":
+        site.run("archive", "list", site.storage.url, code=1)
+        site.storage.delete(name)
+    with site.restored() as (restored, _):
+        same(restored("GET count"), b"1")
 
 
 @trial

@@ -25,6 +25,12 @@ def time_of(text):
     return datetime.datetime.fromisoformat(text).timestamp()
 
 
+def clock_ahead(offset):
+    """The environment for a process whose clock is off by an offset such as +10m."""
+    library = subprocess.check_output(["faketime", "-m", "now", "printenv", "LD_PRELOAD"], text=True).strip()
+    return {"LD_PRELOAD": library, "FAKETIME": offset, "FAKETIME_DONT_FAKE_MONOTONIC": "1"}
+
+
 class Site(migration.Site):
     """`key_options` go to every command that opens the archive. `transcript` has all that `skein` has printed."""
 

@@ -136,5 +136,7 @@ final class ModelCluster: ArchivedCluster {
     }
 
     func requestCut() { cut() }
+    func isArchived(_ groups: [GroupID], at url: String) -> Bool { false }
+
     func report(_ progress: ArchiveProgress) {}
 }

@@ -5,6 +5,7 @@
 //     chunks/CLAIM-RANDOM     entries and cuts (`Chunk`)
 //     bases/CLAIM-RANDOM      a part of a snapshot's file
 //     head                    the number of a recent manifest, so that the loss of the last ones is noticed
+//     heartbeat               when an idle cluster last had nothing to add (`Heartbeat`); optional
 //
 // Numbers have 16 hexadecimal digits. All objects but the first are in an `Envelope`.
 //
@@ -66,7 +67,7 @@ public enum ArchiveFolder: String, CaseIterable, Sendable {
     case bases = "bases/"
 
     /// The objects that are in no folder.
-    public static let identity = "identity", head = "head"
+    public static let identity = "identity", head = "head", heartbeat = "heartbeat"
 
     /// The name of a manifest, or with `random` that of an object under a claim.
     public func name(_ number: UInt64, random: UInt64? = nil) -> String {

@@ -14,6 +14,8 @@ public protocol ArchivedCluster {
     func snapshot(of group: GroupID, atLeast index: LogIndex) throws -> OfferedSnapshot?
     /// Asks for a cut even if nothing has changed. The request may get lost.
     func requestCut() throws
+    /// Whether most nodes of each group reply, and all that do find that the archive at `url` has all their writes.
+    func isArchived(_ groups: [GroupID], at url: String) throws -> Bool
     func report(_ progress: ArchiveProgress) throws
 }
 

@@ -75,6 +75,9 @@ public final class Archiver: Sendable {
         try start("pruning", everyMilliseconds: 250) { [self] in Pruner($0, schedule.retention) }
         try start("keys", everyMilliseconds: 1000) { [self] in KeyRotation($0, readKeys: readKeys) }
         try start("presence", everyMilliseconds: 10_000) { PresenceCheck(writer: $0) }
+        try start("heartbeat", everyMilliseconds: 10_000) { [self] in
+            Heartbeat(writer: $0, cluster: connect(), url: url)
+        }
         try start("verification", everyMilliseconds: 1000) { [self] in
             ScheduledVerification(
                 writer: $0, intervalMilliseconds: schedule.verifyMilliseconds, verify: verify)

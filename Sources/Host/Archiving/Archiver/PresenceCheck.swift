@@ -1,6 +1,6 @@
 internal import Archive
 
-/// Notices that the archive has been deleted or replaced. An idle cluster writes nothing, and would call it up to date.
+/// Notices that the archive has been deleted or replaced. An idle cluster adds nothing, and would call it up to date.
 struct PresenceCheck: ArchiverTask {
     let writer: ArchiveWriter
 

@@ -22,10 +22,14 @@ struct ArchiveList: ParsableCommand {
 
     func run() throws {
         let archive: ArchiveReader
-        do { archive = try location.open() } catch ArchiveError.damaged(let problem) {
+        let completeAt: Int64?
+        do {
+            archive = try location.open()
+            completeAt = try archive.completeAt()
+        } catch ArchiveError.damaged(let problem) {
             throw Output.failure(problem)
         } catch { throw Output.failure("\(error)", code: 2) }
-        let listing = Listing(archive: archive)
+        let listing = Listing(archive: archive, completeAt: completeAt)
         let names = objects ? archive.neededObjects : []
         let more: [(String, JSON)] = objects ? [("objects", JSON(names))] : []
         Output.result(.object(listing.json.fields + more)) { listing.lines + names }
@@ -34,6 +38,7 @@ struct ArchiveList: ParsableCommand {
 
 private struct Listing {
     let archive: ArchiveReader
+    let completeAt: Int64?
 
     private var timelines: [Timeline] { archive.catalog.timelines }
     private var points: [NamedPoint] { timelines.flatMap(\.points) }
@@ -68,6 +73,7 @@ private struct Listing {
             "encrypted": .bool(archive.identity.isEncrypted),
             "promoted": .bool(archive.catalog.promotion != nil), "ranges": .array(ranges),
             "gaps": .array(gaps), "backups": .array(backups), "points": .array(named),
+            "complete_at": JSON(text(completeAt)),
         ]
     }
 
@@ -80,6 +86,7 @@ private struct Listing {
             else { continue }
             lines.append("restorable: \(from) to \(to), base backups: \(timeline.backups.count)")
         }
+        if let time = text(completeAt) { lines.append("known complete as of \(time)") }
         if archive.catalog.promotion != nil {
             lines.append("It ends here, because a standby was promoted.")
         } else if timelines.last?.newest == nil {

@@ -5,6 +5,7 @@ import Glibc
 import NodeCore
 import PeerProtocol
 import RESP
+import Raft
 
 /// Reads a cluster's logs and snapshots for the archiver, with SKEIN.ARCHIVE.
 ///
@@ -103,7 +104,33 @@ final class ClusterFeed {
         }
     }
 
+    func isArchived(_ groups: [GroupID], at url: String) throws -> Bool {
+        let map = try state().map
+        var confirming: Set<UInt16> = []
+        for node in map.members.map(\.id) {
+            let reply = try send(words("SKEIN.ASK", "\(node)", "SKEIN.STATUS"))
+            guard let inner = reply.elements.last, let status = try? NodeReply(inner) else {
+                continue
+            }
+            let lines = status.elements.map { ReplyFields($0) }
+            guard let archive = lines.first(where: { $0.integer("last_cut_time") > 0 }) else {
+                continue
+            }
+            guard archive["url"] == url, archive["lag_ms"] == "0" else { return false }
+            confirming.insert(node)
+        }
+        return groups.allSatisfy { group in
+            let holders = Self.holders(of: group.raw, in: map)
+            return 2 * confirming.intersection(holders).count > holders.count
+        }
+    }
+
     // MARK: Choosing a node
+
+    private static func holders(of group: UInt32, in map: ClusterMap) -> [UInt16] {
+        let placement = map.placement(of: group)
+        return map.members.map(\.id).filter { group == 0 || placement?.names($0) ?? true }
+    }
 
     private func call(_ request: Words, about group: UInt32) throws -> (
         reply: NodeReply, node: UInt16
@@ -125,8 +152,7 @@ final class ClusterFeed {
         let (map, own) = (try state().map, try connect().node)
         sources = sources.filter { !map.isDropped($0.key) }
         guard !map.isDropped(group) else { return nil }
-        let placement = map.placement(of: group)
-        let holders = map.members.map(\.id).filter { group == 0 || placement?.names($0) ?? true }
+        let holders = Self.holders(of: group, in: map)
         var (hasReply, reasons) = (false, [String]())
         for node in holders.filter({ $0 == own }) + holders.filter({ $0 != own }) {
             do {

@@ -22,17 +22,35 @@ struct ArchivePoint {
     /// - Parameter text: a time, or the name of a point.
     init(_ text: String, in reader: ArchiveReader) throws {
         self.reader = reader
-        if text.utf8.count <= 24, let time = UTCTime.milliseconds(text) {
+        if let time = Self.milliseconds(text) {
             point = try reader.point(at: time)
             let present = max(now(CLOCK_REALTIME), point.timeline.newest?.time ?? 0)
             guard time - present <= Self.clockSkewMilliseconds else {
-                throw ArchiveError.refused("\(text) is in the future; times are in UTC")
+                throw ArchiveError.refused("\(text) is in the future; Z stands for UTC")
             }
         } else if text.first?.isNumber == true {
-            throw ArchiveError.refused("'\(text)' is no time of the form 2026-12-18T01:00:00Z")
+            throw ArchiveError.refused(
+                "'\(text)' is no time of the form 2026-12-18T01:00:00Z or 2026-12-18T03:00:00+02:00"
+            )
         } else {
             point = try reader.point(named: text)
         }
+    }
+
+    /// Parses a time of RFC 3339, and rounds it down to milliseconds since 1970.
+    private static func milliseconds(_ text: String) -> Int64? {
+        let (clock, rest) = (text.prefix(19), text.dropFirst(19))
+        let digits = rest.first == "." ? rest.dropFirst().prefix(while: \.isNumber) : ""
+        let zone = rest.dropFirst(digits.isEmpty ? 0 : digits.count + 1)
+        let fraction = "\(digits)000".prefix(3)
+        guard clock.dropFirst(4).first == "-",
+            let local = UTCTime.milliseconds("\(clock).\(fraction)Z")
+        else { return nil }
+        if zone == "Z" { return local }
+        guard zone.count == 6, zone.first == "+" || zone.first == "-",
+            let offset = UTCTime.milliseconds("1970-01-01T\(zone.dropFirst()):00Z")
+        else { return nil }
+        return zone.first == "+" ? local - offset : local + offset
     }
 
     /// In milliseconds since 1970.

@@ -53,7 +53,7 @@ struct Restore: ParsableCommand {
 
     @Option(
         help:
-            "A time such as 2026-12-18T01:00:00Z, or a point that 'skein archive list' names. Default: latest."
+            "A time such as 2026-12-18T01:00:00Z or 2026-12-18T03:00:00+02:00, or a point that 'skein archive list' names. Default: latest."
     )
     var at: String?
 

@@ -30,9 +30,14 @@ struct Promote: ParsableCommand {
             record = try wait(for: cluster, until: begun + Int64(timeout) * 1000)
         } catch let refusal as ImportTarget.Refusal { throw Output.failure(refusal.description) }
         let time = record.position?.time ?? 0
-        Output.result(["promoted": .bool(true), "time": .integer(Int(time))]) {
+        let age = max(0, now(CLOCK_REALTIME) - record.currentAt) / 1000
+        Output.result([
+            "promoted": .bool(true), "time": .integer(Int(time)),
+            "complete_at": .integer(Int(record.currentAt)),
+        ]) {
             [
                 "promoted in \(seconds(since: begun)) s, with all writes up to \(UTCTime.text(milliseconds: time))",
+                "The archive was known complete as of \(UTCTime.text(milliseconds: record.currentAt)), \(age) s ago. Any later writes are lost.",
                 "Remove standby-of from the nodes' files, and set archive-url to a new place.",
             ]
         }

@@ -29,6 +29,7 @@ final class StandbyFollower {
     private let identity: [UInt8]
     private var archive: ArchiveReader?
     private var copy: StandbyCopy?
+    private var heartbeat = HeartbeatWatch()
     private var record: StandbyRecord
     private var reported: (record: StandbyRecord, at: Int64)
 
@@ -50,14 +51,17 @@ final class StandbyFollower {
     func run() throws {
         var backoffSeconds = 1
         while record.phase != .promoted {
+            var pauseMicroseconds = Self.pollMicroseconds
             do {
                 try step()
-                (record.error, backoffSeconds) = ("", 1)
+                record.error = record.phase == .following ? heartbeat.warning : ""
+                backoffSeconds = 1
             } catch {
                 (record.error, archive) = ("\(error)", nil)
                 if case ArchiveError.damaged = error {
                     backoffSeconds = min(2 * backoffSeconds, Self.backoffSecondsMax)
                 }
+                pauseMicroseconds = UInt32(backoffSeconds) * 1_000_000
             }
             let isNews =
                 record.phase != reported.record.phase
@@ -66,8 +70,7 @@ final class StandbyFollower {
             {
                 try report()
             }
-            usleep(
-                record.error.isEmpty ? Self.pollMicroseconds : UInt32(backoffSeconds) * 1_000_000)
+            usleep(pauseMicroseconds)
         }
     }
 
@@ -90,10 +93,14 @@ final class StandbyFollower {
             copy = try catchUp(with: reader)
         }
         switch reader.catalog.promotion?.record {
-        case nil: (record.phase, record.currentAt) = (.following, begun)
+        case nil:
+            (record.phase, record.currentAt) = (.following, begun)
+            try heartbeat.observe(reader)
         case identity?:
             try copy.finish()
             record.phase = .promoted
+            // There is no lag any more, so this tells `skein promote` when the data was last known to be the primary's.
+            record.currentAt = max(heartbeat.completeAt ?? 0, record.position?.time ?? 0)
         default: record.phase = .superseded
         }
     }
