@@ -73,8 +73,8 @@ extension Scenario {
 
         /// Waits until a cut has just been logged, so that no other is in progress.
         func awaitCut() throws(ScenarioError) {
-            try write(to: fast.group)
             let count = cuts.count
+            try stage.call(1, ClientCommand("SKEIN.SNAPSHOT", "CUT"))
             try stage.wait("a cut") { cuts.count > count }
         }
 
@@ -175,6 +175,8 @@ extension Scenario {
         let expected = ["FLUSHALL", "FLUSHDB 0", "FLUSHALL in MULTI"]
         try stage.expect(labels() == expected, "the labels are \(labels())")
 
+        // Until the consistency checks have ended, whose commits would spoil the next cut.
+        stage.pass(.seconds(10))
         // The flush reaches the slow leader alone, and its notice nobody. So the cut succeeds, and has half of it.
         try cast.delayHold {
             stage.simulation.network.stash(.kinds([.forward]), from: guests[0], to: cast.fast.node)
