@@ -61,7 +61,11 @@ struct ArchiveRun: ParsableCommand {
 /// Ends the process with the node that started it, even while the storage hangs.
 func exitAtEndOfInput() throws {
     try Thread(name: "input") {
-        while readLine() != nil {}
+        // `readLine` would hold the lock of `stdin`, for which flushing all streams waits.
+        var byte: UInt8 = 0
+        while case let count = read(STDIN_FILENO, &byte, 1), count != 0 {
+            if count < 0, errno != EINTR { break }
+        }
         _exit(0)
     }.detach()
 }
