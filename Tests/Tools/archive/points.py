@@ -1,14 +1,15 @@
 """What a restore to a time or to a named point contains."""
 
+import os
 import random
 import signal
 import time
 
 from ..migration.support import KINDS, build, contents, random_write
-from ..resp import encoded
+from ..resp import call, encoded
 from ..trials import same, trial, wait
 from .load import Load, counted, regroup
-from .support import archiver_host, wait_until_archived
+from .support import archiver_host, helpers, wait_until_archived
 
 
 @trial
@@ -41,6 +42,27 @@ def other_groups_after_a_split(site):
     client.many([["SET", number, number] for number in range(100)])
     regroup(cluster, "SKEIN.SPLIT")
     site.compare_with_latest(cluster, "--groups", 2)
+
+
+@trial
+def move_between_two_cuts(site):
+    """The group's new node gets a snapshot, so only the old one has the entries since the last cut."""
+    cluster = site.primary("initial-groups 3", "replication-factor 1")
+    load = Load(cluster, tellers=0)
+    archiver, = helpers(cluster)
+    os.kill(archiver, signal.SIGSTOP)
+    try:
+        load.run_for(0.5)
+        same([call(node.port, "SAVE") for node in cluster.nodes], [b"+OK"] * 3)
+        same(call(cluster.port, "SKEIN.MERGE", 1, 2), b":0")
+        load.run_for(2)
+    finally:
+        os.kill(archiver, signal.SIGCONT)
+    wait(lambda: len(cluster.groups()) == 2, "the groups have merged", 60)
+    load.finish()
+    site.compare_with_latest(cluster)
+    same(site.listing()["gaps"], [])
+    return "the longest write took %.1f s" % max(end - start for start, end in zip(load.sent, load.acknowledged))
 
 
 @trial

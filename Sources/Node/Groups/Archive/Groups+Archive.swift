@@ -65,6 +65,15 @@ extension Groups {
         return .pending
     }
 
+    /// Whether entries that the archive awaits may be only on nodes that have left the group, which this node leads. New
+    /// voters begin with a snapshot, and a small group moves faster than cuts follow each other.
+    func archiveNeedsFormerVoters(of group: GroupID, _ context: borrowing NodeContext) -> Bool {
+        guard let awaitedArchive else { return false }
+        // A leader that has left steps down, and leaves the question to its successor.
+        guard replicas[group].core.members.voters.contains(context.id) else { return true }
+        return awaitedArchive.position(of: group.raw) < replicas[group].core.log.firstIndex - 1
+    }
+
     /// How far the group's log may be truncated. Snapshots can follow each other within moments, so without this limit
     /// even an archiver that keeps up would miss entries. It never lets the WAL grow beyond 1.5 times its limit.
     func truncationLimit(of group: GroupID, _ context: borrowing NodeContext) -> LogIndex {

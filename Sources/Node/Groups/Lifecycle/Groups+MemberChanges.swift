@@ -227,6 +227,12 @@ extension Groups {
                     || members.since > known.since
             else { continue }
             isWaiting = true
+            // The report makes the former voters delete their logs.
+            if entry.parent == nil, known.voters != members.voters.map(\.raw),
+                archiveNeedsFormerVoters(of: group, context)
+            {
+                continue
+            }
             let commit = replicas[group].core.commit
             guard !members.isChanging, members == replicas[group].core.members,
                 replicas[group].core.committedInTerm,
