@@ -66,6 +66,22 @@ def move_between_two_cuts(site):
 
 
 @trial
+def merge_while_the_archiver_pauses(site):
+    """The pause is longer than the parents of a merge stay otherwise."""
+    cluster = site.primary("initial-groups 2", "request-timeout 2000", count=1)
+    archiver, = helpers(cluster)
+    os.kill(archiver, signal.SIGSTOP)
+    try:
+        same(call(cluster.port, "MSET", "a", 1, "b", 2), b"+OK")
+        same(call(cluster.port, "SKEIN.MERGE", 1, 2), b":0")
+        time.sleep(5)
+    finally:
+        os.kill(archiver, signal.SIGCONT)
+    site.compare_with_latest(cluster)
+    same(site.listing()["gaps"], [])
+
+
+@trial
 def before_each_flush(site):
     cluster = site.primary("initial-groups 4", "archive-interval 5000")
     ways = [[["FLUSHALL"]], [["FLUSHDB"]], [["MULTI"], ["FLUSHALL", "ASYNC"], ["EXEC"]]] * site.size(1, 4)

@@ -36,6 +36,8 @@ extension Groups {
         for node in voters where space(on: node, peers, context) ?? .ample != .ample {
             isUrgent = true
         }
+        // The archive needs the parents' logs until it has a cut with their child.
+        if !isUrgent, awaitedArchive?.position(of: child.id) == 0 { return }
         // A witness can help a node that is behind only while it has the parents' logs.
         let needsWitness = 2 * merge.savedOn.count { !map.isWitness($0) } <= voters.count
         for node in voters where !merge.savedOn.contains(node) {
