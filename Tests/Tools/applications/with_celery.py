@@ -7,9 +7,10 @@ import celery
 from . import trial
 
 app = trial.settings("Celery")["app"]
-# So that the task of a dead worker comes back during the test.
+# So that the task of a dead worker comes back during the test. A worker may be killed while it holds the lock for
+# restoring tasks, which would otherwise last five minutes.
 app.conf.broker_transport_options.update(visibility_timeout=20 if trial.FAULTS else 4, unacked_restore_interval=1,
-                                         unacked_restore_throttle=1)
+                                         unacked_restore_throttle=1, unacked_mutex_expire=5)
 
 
 @app.task(name="square")
