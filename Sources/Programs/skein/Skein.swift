@@ -17,7 +17,8 @@ struct Skein: ParsableCommand {
             Status.self, Top.self, Get.self, Put.self, Delete.self, List.self, Watch.self,
             Bench.self, Events.self,
             Node.self, Group.self, Balance.self, Backup.self, Restore.self, Check.self, Import.self,
-            Export.self, Recover.self, Promote.self, Config.self, Secret.self, Etcd.self, ArchiveCommand.self,
+            Export.self, Recover.self, Promote.self, Config.self, Secret.self, Etcd.self,
+            ArchiveCommand.self,
         ],
         // -h names the host, as in redis-cli.
         helpNames: .long)

@@ -11,6 +11,6 @@ def card(site):
     same(browser.texts(".archive"), [])
     client("CONFIG SET archive-url file:///dev/null/archive")
     browser.see("the archiver fails", "#verdict")
-    client("CONFIG SET archive-url file://%s/archive" % site.directory)
+    client("CONFIG SET archive-url file://" + site.path("archive"))
     browser.lists(["ok", "none"], ".archive td:nth-child(2), .archive td:nth-child(3)")
     same(browser.errors(), [])

@@ -9,8 +9,8 @@ import Testing
         // If a size differs, check whether `RaftCore+Fingerprint.swift` must encode the new field,
         // then update it here. `witnesses` is left out: no model has any. So is `doubtsLeader`: none sleeps.
         // And `skippedUpTo`: none prefers a snapshot. And `isLoading`: none loads one.
-        // And `backlogEnd`, `allowance` and `throttledBytes`: none is throttled.
-        #expect(MemoryLayout<RaftCore>.size == 1026)
+        // And `backlogEnd`, `allowance` and `throttledBytes`: none is throttled. And `commitLimit`: none takes a cut.
+        #expect(MemoryLayout<RaftCore>.size == 1034)
         #expect(MemoryLayout<Progress>.size == 264)
         #expect(MemoryLayout<Durability>.size == 104)
         #expect(MemoryLayout<PairLiveness.Peer>.size == 312)
