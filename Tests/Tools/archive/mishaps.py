@@ -77,6 +77,9 @@ def clock_is_a_year_ahead_for_a_moment(site):
         node.kill()
         node.environment = site.environment | clock
         client = site.client(node.start().wait_until_serving().port)
+        if clock and site.storage.url.startswith("s3:"):
+            wait(lambda: client("INCR count") and b"RequestTimeTooSkewed" in client("INFO archive"), "S3 refuses the signature's date")
+            continue
         for _ in range(2):
             last = site.listing()["backups"][-1]
             wait(lambda: client("INCR count") and site.listing()["backups"][-1] != last, "another base backup", 60)
