@@ -3,7 +3,7 @@ internal import ObjectStorage
 
 /// Deletes the objects that no manifest will name again: invariants A3 and A4 in `Manifest.swift`.
 ///
-/// The grace period is only for readers that still use an older manifest. It begins anew with each writer.
+/// The grace period is only for readers that still use an older manifest. It restarts with each writer.
 struct GarbageCollector {
     /// A reader needs manifests only while it opens the archive.
     private static let manifestGraceMilliseconds: Int64 = 60_000

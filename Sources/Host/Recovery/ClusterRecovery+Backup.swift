@@ -65,7 +65,7 @@ extension ClusterRecovery {
         return header
     }
 
-    /// The same for a snapshot that is written anew.
+    /// The same for a snapshot that is rewritten.
     public func header(of id: SnapshotID) -> SnapshotHeader {
         SnapshotHeader(
             id: id, clusterHigh: plan.map.clusterID.high, clusterLow: plan.map.clusterID.low)

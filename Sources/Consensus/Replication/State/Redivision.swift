@@ -9,7 +9,7 @@ public import Tiering
 /// without a tier all values, too.
 ///
 /// Keys carry over, and what each part keeps in `merging`: scripts and client sessions. What concerns the old nodes' commands does not: deduplication, reassembly
-/// and transactions, which are resolved first. Key affinity is learned anew.
+/// and transactions, which are resolved first. Key affinity is relearned.
 public final class Redivision {
     private let seed: SipHash
     private let sources: [ClusterMap.Group]

@@ -1,7 +1,7 @@
 internal import Archive
 internal import ObjectStorage
 
-/// Wraps the archive's key anew whenever the operator's key file changes, so that the file always opens the archive.
+/// Rewraps the archive's key whenever the operator's key file changes, so that the file always opens the archive.
 struct KeyRotation: ArchiverTask {
     private let writer: ArchiveWriter
     private let readKeys: () throws -> [[UInt8]]

@@ -9,7 +9,7 @@ public import Tiering
 public struct RestoreTarget {
     /// The states of all groups at one cut, without open transactions.
     public struct States {
-        /// Takes a piece of an image. Unless the keys are divided anew, it only writes a file, and may run on another thread.
+        /// Takes a piece of an image. Unless the keys are repartitioned, it only writes a file, and may run on another thread.
         public typealias Sink = (SharedBytes) throws -> Void
 
         let map: BackupMap

@@ -20,7 +20,7 @@ struct Restore: ParsableCommand {
 
             The new cluster has nothing to do with the old one, whose nodes it refuses.
 
-            With --groups, the keys are divided anew among that many groups, fewer or more than the \
+            With --groups, the keys are repartitioned among that many groups, fewer or more than the \
             backup has. This needs memory for all keys, and for their values unless the \
             configuration has a storage-engine.
 

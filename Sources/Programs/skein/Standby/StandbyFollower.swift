@@ -5,7 +5,7 @@
 // 1. Only one follower can write, because each is an importer with a new id (`ImportFence`).
 // 2. It overwrites nothing unless `StandbyRecord.source` names the archive's cluster, which is set only on an empty standby.
 // 3. Whatever differs from `StandbyRecord.position` has changed after that cut. So a new follower replays to there, and
-//    copies only later changes, however far its predecessor came. Before all is copied anew, the position is cleared.
+//    copies only later changes, however far its predecessor came. Before a full resync, the position is cleared.
 // 4. The cluster opens only after the archive has named it as the one successor, and the last cut is copied whole.
 
 import Administration

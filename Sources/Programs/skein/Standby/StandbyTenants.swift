@@ -16,11 +16,11 @@ final class StandbyTenants {
         var tombstones = 0
     }
 
-    /// With more tombstones than this and than keys, a tenant is copied anew.
+    /// With more tombstones than this and than keys, a tenant gets a full resync.
     private static let tombstonesMin = 100_000
 
     private let cluster: ImportTarget
-    /// By name, which is ASCII. A tenant without an entry is copied anew.
+    /// By name, which is ASCII. A tenant without an entry gets a full resync.
     private var progress: [String: Progress] = [:]
     /// The tenants that the standby may have; nil until it was asked.
     private var names: Set<String>?
