@@ -137,7 +137,7 @@ public final class PairLiveness: Sendable {
 
     private let ownPriority = Atomic(LivenessPing.usualPriority)
     private let ownLoading = Atomic(false)
-    private let state: Mutex<State>
+    let state: Mutex<State>
 
     struct State: Sendable {
         var node: NodeID
@@ -178,6 +178,7 @@ public final class PairLiveness: Sendable {
         var linkDownSince: Instant?
         /// From a ping until its pong; statistics only.
         var roundTrips = LatencyHistogram()
+        var estimate = RoundTripEstimate()
     }
 
     /// - Parameters:
@@ -432,6 +433,7 @@ public final class PairLiveness: Sendable {
             }
             if pong.pingTime > state.peers[at].acknowledgedSend ?? Instant(nanoseconds: .min) {
                 state.peers[at].roundTrips.record(now - pong.pingTime)
+                state.peers[at].estimate.record(sent: pong.pingTime, received: now)
             }
             state.peers[at].acknowledgedSend = max(
                 state.peers[at].acknowledgedSend ?? pong.pingTime, pong.pingTime)
