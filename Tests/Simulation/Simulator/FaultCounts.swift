@@ -58,6 +58,8 @@ public enum Fault: Int, CaseIterable, Sendable, Comparable {
     case coldLoad, storeDamaged
     /// A read went to its node's own follower or to a partner; it was taken back from either, for the leader.
     case followerRead, partnerRead, readRecalled
+    /// A write between regions was lost, and stalled its connection.
+    case retransmitted
 
     public static func < (left: Fault, right: Fault) -> Bool { left.rawValue < right.rawValue }
 }

@@ -116,9 +116,8 @@ public final class Simulation {
         trace.sink = sink
         var random = SeededGenerator(seed: seed)
         network = VirtualNetwork(
-            nodes: options.nodes + options.spares, options: options.network,
-            interposes: options.interposes,
-            random: random.split())
+            nodes: options.nodes + options.spares, regions: options.regions,
+            options: options.network, interposes: options.interposes, random: random.split())
         faultRandom = random.split()
         workloads = options.workloads.map { $0.make(options) }
         for number in 0...(options.nodes + options.spares) {

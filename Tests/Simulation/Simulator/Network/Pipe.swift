@@ -34,7 +34,7 @@ struct Pipe {
 
     /// Sends unsent bytes while the window has space. `delay` is drawn once per chunk.
     /// - Returns: the arrival times of the chunks sent.
-    mutating func pump(now: Moment, delay: () -> Interval) -> [Moment] {
+    mutating func pump(now: Moment, delay: (_ bytes: Int) -> Interval) -> [Moment] {
         var arrivals: [Moment] = []
         while let bytes = unsent.first,
             inFlightBytes == 0 || inFlightBytes + bytes.count <= windowBytes
@@ -42,7 +42,7 @@ struct Pipe {
             unsent.removeFirst()
             unsentBytes -= bytes.count
             inFlightBytes += bytes.count
-            let arrival = max(lastArrival, now + delay())
+            let arrival = max(lastArrival, now + delay(bytes.count))
             lastArrival = arrival
             inFlight.append(Chunk(arrival: arrival, bytes: bytes))
             arrivals.append(arrival)

@@ -17,6 +17,8 @@ public struct NetworkOptions: Equatable, Sendable {
     public var splitChance = 0.05
     /// The most bytes in flight per direction; further bytes wait in the sending host.
     public var windowBytes = 256 << 10
+    /// The link between every two regions at the start.
+    public var regionLink = RegionLink(roundTrip: .milliseconds(50))
 
     public init() {}
 }
@@ -61,10 +63,16 @@ struct VirtualNetwork {
     private var clogged: [Moment]
     /// Delay that a scenario adds to single directions.
     private var extraDelay: [Interval]
+    var wideArea: WideArea
+    /// When the last liveness message between regions arrives, in each direction.
+    private var livenessArrival: [Moment]
 
     init(
-        nodes: Int, options: NetworkOptions, interposes: Bool = false, random: SeededGenerator
+        nodes: Int, regions: [String] = [], options: NetworkOptions, interposes: Bool = false,
+        random: SeededGenerator
     ) {
+        wideArea = WideArea(regions: regions, link: options.regionLink)
+        livenessArrival = Array(repeating: .zero, count: (nodes + 1) * (nodes + 1))
         self.nodes = nodes
         self.options = options
         self.interposes = interposes || !options.frames.isNone
@@ -111,7 +119,7 @@ struct VirtualNetwork {
 
     /// Ends all clogs. Data already in flight and pending dials then finish within the usual delay.
     mutating func unclog(now: Moment) {
-        for index in clogged.indices { clogged[index] = .zero }
+        for index in clogged.indices { (clogged[index], livenessArrival[index]) = (.zero, .zero) }
         let latest = now + options.delay.upperBound
         for number in live {
             guard let connection = connections[number], connection.isPeerLink else { continue }
@@ -134,7 +142,16 @@ struct VirtualNetwork {
         return isBlocked(from: source, to: target)
     }
 
-    private mutating func delay(_ from: Endpoint, _ to: Endpoint, now: Moment) -> Interval {
+    private func windowBytes(_ from: Endpoint, _ to: Endpoint) -> Int {
+        guard case .node(let source) = from, case .node(let target) = to,
+            wideArea.separates(source, target)
+        else { return options.windowBytes }
+        return WideArea.windowBytes
+    }
+
+    private mutating func delay(
+        _ from: Endpoint, _ to: Endpoint, bytes: Int = 0, isBulk: Bool = false, now: Moment
+    ) -> Interval {
         guard case .node(let source) = from, case .node(let target) = to else {
             return random.interval(options.clientDelay)
         }
@@ -145,7 +162,10 @@ struct VirtualNetwork {
         }
         let clog = clogged[index(source, target)]
         if clog > now { delay = delay + (clog - now) }
-        return delay
+        let transit = wideArea.transit(
+            from: source, to: target, bytes: bytes, isBulk: isBulk, now: now, random: &random,
+            counts: &counts)
+        return delay + transit
     }
 
     // Connections
@@ -157,7 +177,7 @@ struct VirtualNetwork {
         lastNumber += 1
         connections[lastNumber] = Connection(
             number: lastNumber, isPeerLink: isPeerLink, from: from, to: to, life: life,
-            windowBytes: options.windowBytes)
+            windowBytes: windowBytes(from, to))
         live.append(lastNumber)
         var roundTrip = delay(from, to, now: now) + delay(to, from, now: now)
         if isBlocked(from, to) || isBlocked(to, from) { roundTrip = roundTrip + .seconds(1) }
@@ -268,7 +288,9 @@ struct VirtualNetwork {
         let source = connection.sides[1 - end]
         let target = connection.sides[end]
         connections[number] = nil
-        let arrivals = connection.pipes[end].pump(now: now) { delay(source, target, now: now) }
+        let arrivals = connection.pipes[end].pump(now: now) {
+            delay(source, target, bytes: $0, isBulk: true, now: now)
+        }
         connections[number] = connection
         for arrival in arrivals {
             wishes.append((.arrival(connection: number, end: end), arrival))
@@ -415,7 +437,13 @@ struct VirtualNetwork {
             return
         }
         let wish = Wish.liveness(from: from, to: to, bytes: bytes)
-        wishes.append((wish, now + delay(.node(from), .node(to), now: now)))
+        var arrival = now + delay(.node(from), .node(to), bytes: bytes.count, now: now)
+        if wideArea.separates(from, to) {
+            // They share a connection, so a retransmission delays those that follow.
+            arrival = max(arrival, livenessArrival[index(from, to)])
+            livenessArrival[index(from, to)] = arrival
+        }
+        wishes.append((wish, arrival))
         if random.happens(options.livenessDuplicate) {
             counts.add(.livenessDuplicated)
             let late = random.interval(.milliseconds(1) ... .seconds(2))

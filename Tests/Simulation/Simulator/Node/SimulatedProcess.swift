@@ -477,28 +477,31 @@ extension Configuration {
         node: Int, joins: Bool, options: SwarmOptions
     ) throws -> Configuration {
         let members = (1...options.nodes).map { "n\($0)=10.0.0.\($0):17000" }
+        var overrides: [(String, String)] = [
+            ("node-name", "n\(node)"),
+            joins
+                ? ("join", "yes") : ("initial-cluster", members.joined(separator: ",")),
+            ("initial-groups", "\(options.groups)"),
+            ("replication-factor", "\(options.replicationFactor)"),
+            ("witness", options.witnesses.contains(node) ? "yes" : "no"),
+            ("port", "7000"),
+            ("cluster-port", "17000"),
+            ("bind", "10.0.0.\(node)"),
+            // TLS belongs to the host, which is not simulated.
+            ("cluster-insecure", "yes"),
+            ("election-timeout", "\(options.electionTimeout.milliseconds)"),
+            ("heartbeat-interval", "\(options.heartbeat.milliseconds)"),
+            ("request-timeout", "\(options.requestTimeout.milliseconds)"),
+            ("follower-reads", options.followerReads ? "yes" : "auto"),
+            ("leader-priority", "\(options.priority(of: node))"),
+            ("read-lease", options.readLease ? "yes" : "no"),
+            ("appendfsync", options.disk.mode.rawValue),
+        ]
+        let region = options.region(of: node)
+        if !region.isEmpty { overrides.append(("region", region)) }
+        for (name, value) in options.directives.sorted(by: <) { overrides.append((name, value)) }
         var configuration = try Configuration.parse(
-            file: "", name: "simulated",
-            overrides: [
-                ("node-name", "n\(node)"),
-                joins
-                    ? ("join", "yes") : ("initial-cluster", members.joined(separator: ",")),
-                ("initial-groups", "\(options.groups)"),
-                ("replication-factor", "\(options.replicationFactor)"),
-                ("witness", options.witnesses.contains(node) ? "yes" : "no"),
-                ("port", "7000"),
-                ("cluster-port", "17000"),
-                ("bind", "10.0.0.\(node)"),
-                // TLS belongs to the host, which is not simulated.
-                ("cluster-insecure", "yes"),
-                ("election-timeout", "\(options.electionTimeout.milliseconds)"),
-                ("heartbeat-interval", "\(options.heartbeat.milliseconds)"),
-                ("request-timeout", "\(options.requestTimeout.milliseconds)"),
-                ("follower-reads", options.followerReads ? "yes" : "auto"),
-                ("leader-priority", "\(options.priority(of: node))"),
-                ("read-lease", options.readLease ? "yes" : "no"),
-                ("appendfsync", options.disk.mode.rawValue),
-            ])
+            file: "", name: "simulated", overrides: overrides)
         if let interval = options.cutInterval {
             configuration.archive.url = "file:///archive"
             configuration.archive.interval = interval

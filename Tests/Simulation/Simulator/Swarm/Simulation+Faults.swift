@@ -286,6 +286,7 @@ extension Simulation {
         network.options.frames = FrameFaults()
         network.options.livenessLoss = 0
         network.options.spikeChance = 0
+        network.wideArea.heal()
         for from in nodeNumbers {
             for to in nodeNumbers where to != from {
                 network.unblock(from: from, to: to, now: now)

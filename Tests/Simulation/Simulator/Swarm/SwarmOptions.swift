@@ -75,6 +75,10 @@ public struct SwarmOptions: Sendable {
     public var zones: [String] = []
     /// The `host` label of each node, likewise.
     public var machines: [String] = []
+    /// `region` of each node, likewise; see `NetworkOptions.regionLink`.
+    public var regions: [String] = []
+    /// Further directives of all nodes, such as `survive`.
+    public var directives: [String: String] = [:]
     /// Wall clocks differ by up to this many milliseconds.
     public var wallOffset = 0
 
@@ -225,6 +229,8 @@ public struct SwarmOptions: Sendable {
     }
 
     func zone(of node: Int) -> String { node <= zones.count ? zones[node - 1] : "" }
+
+    func region(of node: Int) -> String { node <= regions.count ? regions[node - 1] : "" }
 
     func machine(of node: Int) -> String { node <= machines.count ? machines[node - 1] : "" }
 
