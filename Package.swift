@@ -163,7 +163,7 @@ let targets: [Target] = [
     pure("Sources/Base/RESP", ["Bytes", "CSkein"]),
     library("Sources/Base/JSONValue", []),
     pure("Sources/Base/Cluster", ["Bytes"]),
-    pure("Sources/Base/Configuration", ["Bytes"]),
+    pure("Sources/Base/Configuration", ["Cluster", "Bytes"]),
 
     pure("Sources/Data/Tiering", ["Bytes", deque]),
     pure("Sources/Data/Store", ["Tiering", "Cluster", "Bytes", "CSkein", deque]),

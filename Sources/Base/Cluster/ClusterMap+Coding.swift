@@ -4,18 +4,18 @@
 //   varint members, each: u16 id | name | host | u16 peer port | u16 client port | u64 store id
 //   varint groups, each: u32 id | u16 first slot | u16 last slot
 //   u64 epoch | u16 last node | varint founders, each u16 | varint leaving, each u16
-//   u64 revision | u8 replication factor | for each member: u8 flags (1: away, 2: drained, 4: a machine follows)
-//       | zone | machine
-//   for each group: u8 flags (1: voters follow, 2: a target follows) | founders | voters | target
-//       | varint since | varint term
+//   u64 revision | u8 replication factor | for each member: u8 flags (1: away, 2: drained, 4: a machine follows,
+//       8: a region follows) | zone | machine | region
+//   for each group: u8 flags (1: voters follow, 2: a target follows, 4: readers follow) | founders | voters | target
+//       | varint since | varint term | readers | arriving readers
 //   for each group: u16 last slot at birth | u32 parent, 0 if there is none
 //   u32 last group | the merges, as in Merging+Coding.swift
 //   the layout, as in Layout.swift
 //   the settings, as in ClusterSettings.swift
 //
-// A name, host, zone or machine is a varint length and UTF-8. A list of nodes is a u8 count, then the differences
-// between consecutive ids as varints. Nothing may follow the last field: another field needs a new format version, and
-// unknown versions are refused.
+// A name, host, zone, machine or region is a varint length and UTF-8. A list of nodes is a u8 count, then the differences
+// between consecutive ids as varints. Nothing may follow the last field: another field needs a flag or a new format
+// version, and unknown flags and versions are refused.
 
 public import Bytes
 
@@ -77,22 +77,28 @@ extension ClusterMap {
         buffer.append(littleEndian: revision)
         buffer.append(UInt8(replicationFactor))
         for member in members {
-            let flags: UInt8 = (member.isAway ? 1 : 0) | (member.isDrained ? 2 : 0)
+            var flags: UInt8 = (member.isAway ? 1 : 0) | (member.isDrained ? 2 : 0)
+            if !member.region.isEmpty { flags |= 8 }
             buffer.append(member.machine.isEmpty ? flags : flags | 4)
             buffer.append(lengthPrefixed: Array(member.zone.utf8).span)
-            Self.append(machine: member.machine, to: &buffer)
+            Self.append(label: member.machine, to: &buffer)
+            Self.append(label: member.region, to: &buffer)
         }
         for group in groups { Self.append(group.placement, to: &buffer) }
     }
 
     static func append(_ placement: Placement, to buffer: inout ByteBuffer) {
         let hasChanged = placement.voters != placement.founders
-        buffer.append(UInt8((hasChanged ? 1 : 0) | (placement.isMoving ? 2 : 0)))
+        let flags: UInt8 = (hasChanged ? 1 : 0) | (placement.isMoving ? 2 : 0)
+        buffer.append(placement.readers.isEmpty ? flags : flags | 4)
         Self.append(placement.founders, to: &buffer)
         if hasChanged { Self.append(placement.voters, to: &buffer) }
         if placement.isMoving { Self.append(placement.target, to: &buffer) }
         buffer.append(varint: placement.since)
         buffer.append(varint: placement.term)
+        guard !placement.readers.isEmpty else { return }
+        Self.append(placement.readers, to: &buffer)
+        Self.append(placement.arrivingReaders, to: &buffer)
     }
 
     static func append(_ nodes: [UInt16], to buffer: inout ByteBuffer) {
@@ -142,12 +148,13 @@ extension ClusterMap {
         let factor: UInt8 = try reader.read()
         for at in members.indices {
             let flags: UInt8 = try reader.read()
-            guard flags <= 7 else { throw .invalid("flags of a member") }
+            guard flags <= 15 else { throw .invalid("flags of a member") }
             members[at].isLeaving = leaving.contains(members[at].id)
             members[at].isAway = flags & 1 != 0
             members[at].isDrained = flags & 2 != 0
             members[at].zone = try Self.readText(&reader)
-            if flags & 4 != 0 { members[at].machine = try Self.readMachine(&reader) }
+            if flags & 4 != 0 { members[at].machine = try Self.readLabel(&reader) }
+            if flags & 8 != 0 { members[at].region = try Self.readLabel(&reader) }
         }
         var groups: [Group] = []
         for (id, slots) in ranges {
@@ -182,16 +189,30 @@ extension ClusterMap {
 
     static func readPlacement(_ reader: inout ByteReader) throws(DecodeError) -> Placement {
         let flags: UInt8 = try reader.read()
-        guard flags <= 3 else { throw .invalid("flags of a group") }
+        guard flags <= 7 else { throw .invalid("flags of a group") }
         let founders = try readVoters(&reader)
         let voters = flags & 1 == 0 ? founders : try readVoters(&reader)
-        return Placement(
+        var placement = Placement(
             founders: founders, voters: voters,
             target: flags & 2 == 0 ? voters : try readVoters(&reader),
             since: try reader.readVarint(), term: try reader.readVarint())
+        guard flags & 4 != 0 else { return placement }
+        placement.readers = try readNodes(&reader)
+        placement.arrivingReaders = try readNodes(&reader)
+        let readers = Set(placement.readers)
+        guard !readers.isEmpty, readers.isDisjoint(with: placement.target),
+            readers.isSuperset(of: placement.arrivingReaders)
+        else { throw .invalid("readers of a group") }
+        return placement
     }
 
     static func readVoters(_ reader: inout ByteReader) throws(DecodeError) -> [UInt16] {
+        let nodes = try readNodes(&reader)
+        guard !nodes.isEmpty else { throw .invalid("a group without voters") }
+        return nodes
+    }
+
+    static func readNodes(_ reader: inout ByteReader) throws(DecodeError) -> [UInt16] {
         let count: UInt8 = try reader.read()
         // While a move is being taken back, a group may list more nodes than can vote.
         guard Int(count) <= membersMax else { throw .invalid("number of voters") }
@@ -202,7 +223,6 @@ extension ClusterMap {
             else { throw .invalid("order of voters") }
             nodes.append((nodes.last ?? 0) + step)
         }
-        guard !nodes.isEmpty else { throw .invalid("a group without voters") }
         return nodes
     }
 
@@ -219,14 +239,14 @@ extension ClusterMap {
     }
 
     /// Appends nothing for an empty label.
-    static func append(machine: String, to buffer: inout ByteBuffer) {
-        if !machine.isEmpty { buffer.append(lengthPrefixed: Array(machine.utf8).span) }
+    static func append(label: String, to buffer: inout ByteBuffer) {
+        if !label.isEmpty { buffer.append(lengthPrefixed: Array(label.utf8).span) }
     }
 
-    static func readMachine(_ reader: inout ByteReader) throws(DecodeError) -> String {
-        let machine = try readText(&reader)
-        guard !machine.isEmpty else { throw .invalid("an empty host label") }
-        return machine
+    static func readLabel(_ reader: inout ByteReader) throws(DecodeError) -> String {
+        let label = try readText(&reader)
+        guard !label.isEmpty else { throw .invalid("an empty label") }
+        return label
     }
 
     static func readText(_ reader: inout ByteReader) throws(DecodeError) -> String {

@@ -20,6 +20,8 @@ public struct ClusterMap: Equatable, Sendable {
         public var storeID: UInt64
         /// The node is being removed: first from the groups, then from this map.
         public var isLeaving: Bool
+        /// `region`: the data centre or area that its zone is in; empty if it has none.
+        public var region: String
         /// `zone`: what may fail at once with the node, such as a rack; empty if it was not said.
         public var zone: String
         /// The `host` label, which nodes on one machine share; empty if the node shares no machine.
@@ -31,9 +33,11 @@ public struct ClusterMap: Equatable, Sendable {
 
         public init(
             id: UInt16, name: String, host: String, peerPort: UInt16, clientPort: UInt16,
-            storeID: UInt64, isLeaving: Bool = false, zone: String = "", machine: String = ""
+            storeID: UInt64, isLeaving: Bool = false, zone: String = "", machine: String = "",
+            region: String = ""
         ) {
             self.isLeaving = isLeaving
+            self.region = region
             self.zone = zone
             self.machine = machine
             self.id = id
@@ -98,6 +102,8 @@ public struct ClusterMap: Equatable, Sendable {
     public let replicationFactor: Int
     public let settings: ClusterSettings
     public let layout: Layout
+    /// What `settings` say about placement.
+    public let policies: PlacementPolicies
 
     /// Each slot's position in `groups`.
     private let groupOfSlot: [UInt16]
@@ -122,6 +128,8 @@ public struct ClusterMap: Equatable, Sendable {
         settings: ClusterSettings = ClusterSettings(), layout: Layout? = nil
     ) throws(DecodeError) {
         self.settings = settings
+        // As with any setting, a value that only a newer program understands is ignored.
+        policies = (try? PlacementPolicies(parsing: settings.values)) ?? PlacementPolicies()
         self.revision = revision
         self.replicationFactor = replicationFactor
         guard 1...Placement.votersMax ~= replicationFactor else {

@@ -90,7 +90,7 @@ extension ClusterMap {
         else { return nil }
         var child = Group(
             id: lastGroup + 1, slots: SlotRange(lower.slots.first, upper.slots.last),
-            placement: Placement(founders: lower.placement.voters), parent: id)
+            placement: Placement(childOf: [lower.placement, upper.placement]), parent: id)
         child.merge = Merge(parents: Self.cancellingMerge(of: id, in: [lower, upper]))
         var groups = groups
         groups.replaceSubrange(at...at + 1, with: [child])

@@ -18,10 +18,14 @@ public enum NodeChange: Equatable, Sendable {
     case place(group: UInt32, target: [UInt16])
     /// A group's leader reports that these are its voters as of an entry of its log, which is committed.
     case settled(group: UInt32, voters: [UInt16], since: UInt64, term: UInt64)
+    /// A group shall have these read replicas, ascending. Its leader makes them learners.
+    case placeReaders(group: UInt32, readers: [UInt16])
+    /// A group's leader reports that one of `Placement.arrivingReaders` has caught up.
+    case readerReady(group: UInt32, node: UInt16)
     /// How many replicas each group shall have.
     case replicate(factor: UInt8)
     /// What a node says of itself.
-    case describe(UInt16, zone: String, machine: String = "")
+    case describe(UInt16, zone: String, machine: String = "", region: String = "")
     /// The node has been gone for long, or is back.
     case away(UInt16, Bool)
     /// The slots of a group from this one on go to a new group. The group's leader sees to that.
@@ -54,10 +58,12 @@ public enum NodeChange: Equatable, Sendable {
         public var storeID: UInt64
         /// The `host` label. It comes with the node, so that no replica is placed before it is known.
         public var machine: String
+        /// `region`, for the same reason.
+        public var region: String
 
         public init(
             name: String, host: String, peerPort: UInt16, clientPort: UInt16, storeID: UInt64,
-            machine: String = ""
+            machine: String = "", region: String = ""
         ) {
             self.name = name
             self.host = host
@@ -65,6 +71,7 @@ public enum NodeChange: Equatable, Sendable {
             self.clientPort = clientPort
             self.storeID = storeID
             self.machine = machine
+            self.region = region
         }
     }
 }
@@ -110,7 +117,8 @@ extension ClusterMap {
             members.append(
                 Member(
                     id: last, name: new.name, host: new.host, peerPort: new.peerPort,
-                    clientPort: new.clientPort, storeID: new.storeID, machine: new.machine))
+                    clientPort: new.clientPort, storeID: new.storeID, machine: new.machine,
+                    region: new.region))
         case .leave(let id):
             guard let at = members.firstIndex(where: { $0.id == id && !$0.isLeaving }),
                 !isLastWithKeys(id)
@@ -130,7 +138,8 @@ extension ClusterMap {
             settings = changed
             next = epoch
         case .place, .settled, .replicate, .describe, .away, .split, .drain, .arrange,
-            .resumeMerging, .planMerge, .cancelMerge, .merge, .mergeSaved, .endMerge:
+            .resumeMerging, .planMerge, .cancelMerge, .merge, .mergeSaved, .endMerge, .placeReaders,
+            .readerReady:
             next = epoch
             revision += 1
             guard apply(change, to: &members, &groups, &factor, &layout) else { return nil }
@@ -159,12 +168,19 @@ extension ClusterMap {
                 return false
             }
             groups = changed
+        case .placeReaders(let group, let readers):
+            groups = self.groups(giving: group, readers: readers) ?? groups
+        case .readerReady(let group, let node):
+            groups =
+                self.groups(placing: group) { $0.arrivingReaders.removeAll { $0 == node } }
+                ?? groups
         case .replicate(let wanted):
             guard 1...Placement.votersMax ~= Int(wanted) else { return false }
             factor = Int(wanted)
-        case .describe(let id, let zone, let machine):
+        case .describe(let id, let zone, let machine, let region):
             guard let at = members.firstIndex(where: { $0.id == id }) else { return false }
             (members[at].zone, members[at].machine) = (zone, machine)
+            members[at].region = region
         case .away(let id, let isAway):
             guard let at = members.firstIndex(where: { $0.id == id }) else { return false }
             members[at].isAway = isAway
@@ -209,6 +225,10 @@ extension ClusterMap {
 //   13 an automatic split, as 10
 //   14 arrange  the sets, as in Layout.swift
 //   15 resumeMerging
+//   16 add, in a region       region | as 1
+//   17 describe, in a region  region | as 8
+//   18 placeReaders u32 group | readers, a list as in the map
+//   19 readerReady  u32 group | u16 node
 //   20 planMerge   u32 group | u32 partner
 //   21 cancelMerge u32 group
 //   22 merge       u32 lower | u32 upper
@@ -223,14 +243,15 @@ extension NodeChange {
         buffer.append(Self.formatVersion)
         switch self {
         case .add(let new, let replaced):
-            buffer.append(UInt8(1))
+            buffer.append(UInt8(new.region.isEmpty ? 1 : 16))
+            ClusterMap.append(label: new.region, to: &buffer)
             buffer.append(littleEndian: new.storeID)
             buffer.append(lengthPrefixed: Array(new.name.utf8).span)
             buffer.append(lengthPrefixed: Array(new.host.utf8).span)
             buffer.append(littleEndian: new.peerPort)
             buffer.append(littleEndian: new.clientPort)
             buffer.append(littleEndian: replaced ?? 0)
-            ClusterMap.append(machine: new.machine, to: &buffer)
+            ClusterMap.append(label: new.machine, to: &buffer)
         case .leave(let id):
             buffer.append(UInt8(2))
             buffer.append(littleEndian: id)
@@ -250,14 +271,23 @@ extension NodeChange {
             ClusterMap.append(voters, to: &buffer)
             buffer.append(varint: since)
             buffer.append(varint: term)
+        case .placeReaders(let group, let readers):
+            buffer.append(UInt8(18))
+            buffer.append(littleEndian: group)
+            ClusterMap.append(readers, to: &buffer)
+        case .readerReady(let group, let node):
+            buffer.append(UInt8(19))
+            buffer.append(littleEndian: group)
+            buffer.append(littleEndian: node)
         case .replicate(let factor):
             buffer.append(UInt8(7))
             buffer.append(factor)
-        case .describe(let id, let zone, let machine):
-            buffer.append(UInt8(8))
+        case .describe(let id, let zone, let machine, let region):
+            buffer.append(UInt8(region.isEmpty ? 8 : 17))
+            ClusterMap.append(label: region, to: &buffer)
             buffer.append(littleEndian: id)
             buffer.append(lengthPrefixed: Array(zone.utf8).span)
-            ClusterMap.append(machine: machine, to: &buffer)
+            ClusterMap.append(label: machine, to: &buffer)
         case .away(let id, let isAway):
             buffer.append(UInt8(9))
             buffer.append(littleEndian: id)
@@ -307,15 +337,16 @@ extension NodeChange {
             throw .invalid("version of a node change")
         }
         let kind: UInt8 = try reader.read()
+        let region = kind == 16 || kind == 17 ? try ClusterMap.readLabel(&reader) : ""
         switch kind {
-        case 1:
+        case 1, 16:
             let storeID: UInt64 = try reader.read()
             var new = Newcomer(
                 name: try ClusterMap.readText(&reader), host: try ClusterMap.readText(&reader),
                 peerPort: try reader.read(), clientPort: try reader.read(),
-                storeID: storeID)
+                storeID: storeID, region: region)
             let replaced: UInt16 = try reader.read()
-            if reader.remaining > 0 { new.machine = try ClusterMap.readMachine(&reader) }
+            if reader.remaining > 0 { new.machine = try ClusterMap.readLabel(&reader) }
             guard !new.name.isEmpty, !new.host.isEmpty else { throw .invalid("a nameless node") }
             self = .add(new, replacing: replaced == 0 ? nil : replaced)
         case 2: self = .leave(try reader.read())
@@ -330,11 +361,11 @@ extension NodeChange {
                 group: group, voters: try ClusterMap.readVoters(&reader),
                 since: try reader.readVarint(), term: try reader.readVarint())
         case 7: self = .replicate(factor: try reader.read())
-        case 8:
+        case 8, 17:
             let id: UInt16 = try reader.read()
             let zone = try ClusterMap.readText(&reader)
-            let machine = reader.remaining > 0 ? try ClusterMap.readMachine(&reader) : ""
-            self = .describe(id, zone: zone, machine: machine)
+            let machine = reader.remaining > 0 ? try ClusterMap.readLabel(&reader) : ""
+            self = .describe(id, zone: zone, machine: machine, region: region)
         case 9:
             let id: UInt16 = try reader.read()
             let isAway: UInt8 = try reader.read()
@@ -353,6 +384,10 @@ extension NodeChange {
         case 12: self = .configure(try ClusterSettings.Change(from: &reader))
         case 14: self = .arrange(copysets: try Layout.readSets(&reader))
         case 15: self = .resumeMerging
+        case 18:
+            let group: UInt32 = try reader.read()
+            self = .placeReaders(group: group, readers: try ClusterMap.readNodes(&reader))
+        case 19: self = .readerReady(group: try reader.read(), node: try reader.read())
         case 20: self = .planMerge(group: try reader.read(), with: try reader.read())
         case 21: self = .cancelMerge(group: try reader.read())
         case 22: self = .merge(lower: try reader.read(), upper: try reader.read())

@@ -14,12 +14,19 @@ public struct Placement: Equatable, Sendable {
     /// leave out may drop its replica; 0 for the founders.
     public fileprivate(set) var since: UInt64
     public fileprivate(set) var term: UInt64
+    /// The read replicas that the group shall have: permanent learners. Ascending, and disjoint from `target`.
+    public internal(set) var readers: [UInt16] = []
+    /// Those of `readers` that the group's leader has not yet reported as caught up.
+    public internal(set) var arrivingReaders: [UInt16] = []
 
     /// The most voters of a group, and the highest `replication-factor`.
     public static let votersMax = 7
+    /// The most read replicas that a policy can give a group. While they move, it may have twice as many.
+    public static let readersMax = 8
 
     /// A new group.
-    public init(founders: [UInt16]) {
+    public init(founders: [UInt16], readers: [UInt16] = []) {
+        self.readers = readers
         self.founders = founders
         voters = founders
         target = founders
@@ -39,7 +46,30 @@ public struct Placement: Equatable, Sendable {
     public var isMoving: Bool { voters != target }
 
     /// Whether the node holds the group, or is to hold it.
-    public func names(_ node: UInt16) -> Bool { voters.contains(node) || target.contains(node) }
+    public func names(_ node: UInt16) -> Bool {
+        voters.contains(node) || target.contains(node) || readers.contains(node)
+    }
+
+    /// The read replicas that have caught up once.
+    public var readyReaders: [UInt16] { readers.filter { !arrivingReaders.contains($0) } }
+
+    /// The placement of a group that is split off one parent, or merged from two. A node can only make its replica from
+    /// those of all parents.
+    init(childOf parents: [Placement]) {
+        let common = parents[0].readers.filter { node in
+            parents.allSatisfy { $0.readers.contains(node) }
+        }
+        self.init(founders: parents[0].voters, readers: common)
+        arrivingReaders = common.filter { node in
+            parents.contains { $0.arrivingReaders.contains(node) }
+        }
+    }
+
+    mutating func setReaders(_ nodes: [UInt16]) {
+        let ready = readyReaders
+        readers = nodes
+        arrivingReaders = nodes.filter { !ready.contains($0) }
+    }
 }
 
 extension ClusterMap {
@@ -86,7 +116,21 @@ extension ClusterMap {
             // Until the group's leader reports, nobody knows how far an earlier move has come.
             if $0.isMoving { $0.voters = Set($0.voters + $0.target).sorted() }
             $0.target = target
+            $0.setReaders($0.readers.filter { !target.contains($0) })
         }
+    }
+
+    /// The groups after the system group has chosen one's read replicas; nil if that cannot be.
+    func groups(giving id: UInt32, readers: [UInt16]) -> [Group]? {
+        guard let placement = group(id)?.placement, !splittingGroups.contains(id),
+            readers.isEmpty || Self.areVoters(readers, atMost: 2 * Placement.readersMax)
+        else { return nil }
+        for node in readers where !placement.readers.contains(node) {
+            guard !placement.names(node), member(node)?.isLeaving == false, !isWitness(node) else {
+                return nil
+            }
+        }
+        return groups(placing: id) { $0.setReaders(readers) }
     }
 
     /// The groups after a leader has reported its members; nil if that is old news.

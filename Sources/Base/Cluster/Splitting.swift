@@ -61,7 +61,7 @@ extension ClusterMap {
         var groups = groups
         let slots = groups[at].slots
         groups[at].slots = SlotRange(slots.first, HashSlot(slot.raw - 1))
-        let placement = Placement(founders: groups[at].placement.voters)
+        let placement = Placement(childOf: [groups[at].placement])
         groups.insert(
             Group(
                 id: lastGroup + 1, slots: SlotRange(slot, slots.last), placement: placement,

@@ -5,11 +5,14 @@ struct TeamRules: Sendable {
     /// The nodes of a team: `replicationFactor`, if there are enough.
     var width: Int { best.count }
 
+    private let regions: RegionRules
     private let members: [UInt16: ClusterMap.Member]
     /// The best team of all nodes, which the others must equal.
-    private var best: [UInt16] = []
+    private(set) var best: [UInt16] = []
 
-    init(_ nodes: [ClusterMap.Member], replicationFactor: Int) {
+    init(_ nodes: [ClusterMap.Member], replicationFactor: Int, regions: RegionRules = RegionRules())
+    {
+        self.regions = regions
         self.replicationFactor = replicationFactor
         members = Dictionary(uniqueKeysWithValues: nodes.map { ($0.id, $0) })
         best = pick(from: nodes.map(\.id))

@@ -20,6 +20,10 @@ public struct Configuration: Sendable, Equatable {
     public var initialGroups = 1
     /// `replication-factor`: on how many nodes each group of a new cluster is. CONFIG SET changes it for the cluster.
     public var replicationFactor = 3
+    /// `region`: the data centre or area that this node's zone is in; empty for none.
+    public var region = ""
+    /// In which regions the groups are.
+    public var placement = PlacementDirectives()
     /// `zone`: what may fail at once with this node. Replicas of a group are in different ones, if possible.
     public var zone = ""
     /// `host`: names this node's machine. Nodes with the same label never hold the same group; empty for none.

@@ -5,7 +5,8 @@ extension Directive {
     public static let all: [Directive] =
         Array(
             [
-                node, network, redirects, peerSecurity, tls, access, gateway, etcd, archive,
+                node, placement, network, redirects, peerSecurity, tls, access, gateway, etcd,
+                archive,
                 clientLimits, log, eviction,
                 consensus, encodings, diagnostics, fixed,
             ].joined())

@@ -75,7 +75,7 @@ public struct Hello: Equatable, Sendable {
     public static let versions: ClosedRange<UInt32> = 6...6
     /// Until the first release, the formats of frames and entries change without a new version. This number does, and
     /// builds in which it differs refuse each other.
-    public static let formatRevision: UInt64 = 8
+    public static let formatRevision: UInt64 = 9
     /// How precisely this machine's processor computes INCRBYFLOAT, in bits: see `LongDouble`.
     public static let floatBits = UInt8(LongDouble.significandBitCount)
     /// How many earlier starts of its node a hello lists.
@@ -119,6 +119,8 @@ public struct Hello: Equatable, Sendable {
     /// so on; at most `earlierStartsMax`, and fewer than `boot`. They reveal an older copy of the
     /// directory, which does not know the later ones.
     public var earlierProcesses: [UInt64]
+    /// `region`.
+    public var region = ""
     /// `zone`.
     public var zone = ""
     /// The `host` label.
@@ -235,6 +237,7 @@ public struct Hello: Equatable, Sendable {
         bytes.append(littleEndian: redirects.tlsPort)
         bytes.append(varint: settingsVersion)
         bytes.append(lengthPrefixed: Array(machine.utf8).span)
+        bytes.append(lengthPrefixed: Array(region.utf8).span)
     }
 
     /// Reads the body of a hello frame. Ignores fields that a newer version has appended.
@@ -298,6 +301,7 @@ public struct Hello: Equatable, Sendable {
         redirects.tlsPort = try reader.read()
         settingsVersion = try reader.readVarint()
         machine = try Hello.text(reader.readLengthPrefixed())
+        region = try Hello.text(reader.readLengthPrefixed())
     }
 
     private static func text(_ bytes: Span<UInt8>) throws(DecodeError) -> String {

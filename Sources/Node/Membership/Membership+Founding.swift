@@ -40,13 +40,14 @@ extension Membership {
             }
             let zone = member.id == id ? context.configuration.zone : hello?.zone ?? ""
             let machine = member.id == id ? context.configuration.machine : hello?.machine ?? ""
+            let region = member.id == id ? context.configuration.region : hello?.region ?? ""
             founders.append(
                 ClusterMap.Member(
                     id: member.id.raw, name: member.name, host: member.host,
                     peerPort: UInt16(member.port),
                     clientPort: member.id == id
                         ? UInt16(context.configuration.clientPort) : hello?.clientPort ?? 0,
-                    storeID: storeID.raw, zone: zone, machine: machine))
+                    storeID: storeID.raw, zone: zone, machine: machine, region: region))
         }
         // Where hosts are labelled, a founder without a hello may be on any of them. It gets its replicas later.
         let isLabelled = founders.contains { !$0.machine.isEmpty }

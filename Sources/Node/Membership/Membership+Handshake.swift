@@ -88,7 +88,7 @@ extension Membership {
             process: identity.process,
             floatBits: identity.floatBits, earlierProcesses: identity.earlierProcesses,
             redirects: context.ownRedirects, versions: roster.versions)
-        (hello.zone, hello.machine) = (me.zone, me.machine)
+        (hello.region, hello.zone, hello.machine) = (me.region, me.zone, me.machine)
         hello.tlsPort = UInt16(me.tls.port)
         hello.settingsVersion = settings.version ?? 0
         hello.maxMemory = context.dataBytesMax

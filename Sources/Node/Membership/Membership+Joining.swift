@@ -151,6 +151,6 @@ extension Membership {
         else { return nil }
         return NodeChange.Newcomer(
             name: hello.name, host: place.0, peerPort: place.1, clientPort: hello.clientPort,
-            storeID: hello.storeID.raw, machine: hello.machine)
+            storeID: hello.storeID.raw, machine: hello.machine, region: hello.region)
     }
 }

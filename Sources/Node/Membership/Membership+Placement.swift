@@ -45,9 +45,13 @@ extension Membership {
             let machine =
                 node == id
                 ? context.configuration.machine : peers.hello(of: node)?.machine ?? member.machine
-            if zone != member.zone || machine != member.machine {
+            let region =
+                node == id
+                ? context.configuration.region : peers.hello(of: node)?.region ?? member.region
+            if zone != member.zone || machine != member.machine || region != member.region {
                 proposeNodes(
-                    .describe(member.id, zone: zone, machine: machine), &control, &peers, &context)
+                    .describe(member.id, zone: zone, machine: machine, region: region), &control,
+                    &peers, &context)
                 return true
             }
         }

@@ -1,0 +1,175 @@
+/// The regions of the nodes, and whether they can meet the placement policies.
+///
+/// The refusals are checked where an operator's command arrives, not when its entry is applied. A policy can become
+/// impossible anyway, by a restart with another label, so the planner copes with any policy (`RegionRules`).
+extension ClusterMap {
+    /// The distinct `region` labels of the nodes that are not leaving, sorted.
+    public var regions: [String] { Set(staying.map(\.region)).subtracting([""]).sorted() }
+
+    /// A node's `region`; empty if it has none, or is unknown.
+    public func region(of node: UInt16) -> String { member(node)?.region ?? "" }
+
+    /// The policy that applies to a group.
+    public func policy(of group: Group) -> PlacementPolicy { policies.policy(of: group.slots) }
+
+    /// The same by id. The system group and unknown groups have the cluster's policy.
+    public func policy(of id: UInt32) -> PlacementPolicy {
+        group(id).map { policy(of: $0) } ?? policies.base
+    }
+
+    /// Why the nodes cannot meet the policies, even if all of them are up; nil if they can.
+    public var policyObstacle: String? { obstacles(on: assignable).first }
+
+    /// Why a group's replicas are not where its policy wants them; nil if they are. Ignores the leader, and nodes that
+    /// are down.
+    public func policyViolation(of group: Group) -> String? {
+        if let slot = policies.boundary(within: group.slots) {
+            return "it is not yet split at slot \(slot.raw)"
+        }
+        let (policy, placement) = (policy(of: group), group.placement)
+        let voters = placement.voters.compactMap { member($0) }
+        if policy.survive == .region, let region = Self.indispensableRegion(of: voters) {
+            return region.isEmpty
+                ? "it depends on voters without a region" : "it has no majority without \(region)"
+        }
+        if let home = regionRules(for: policy).home, voters.contains(where: { $0.region != home }) {
+            return home.isEmpty
+                ? "its voters are in several regions" : "not all of its voters are in \(home)"
+        }
+        let withKeys = voters.filter { !$0.isWitness }
+        if let first = policy.leaderRegions.first, !withKeys.contains(where: { $0.region == first })
+        {
+            return "it has no voter with keys in \(first)"
+        }
+        let readers = placement.readyReaders.compactMap { member($0) }
+        if policy.readRegions.isEmpty, readers.count < policy.readReplicas {
+            return "it has \(readers.count) of \(policy.readReplicas) read replicas"
+        }
+        let short = policy.readRegions.first { region in
+            (withKeys + readers).count { $0.region == region } < policy.readersPerRegion
+        }
+        return short.map { "it lacks a read replica in \($0)" }
+    }
+
+    /// Why the cluster cannot take these values of cluster-wide directives and this `replication-factor`; nil if it can.
+    /// An obstacle that exists already does not keep the other parts of a policy from changing.
+    public func refusal(ofSetting values: [String: [UInt8]], replicationFactor factor: Int)
+        -> String?
+    {
+        do throws(PlacementPolicy.SyntaxError) {
+            let next = try PlacementPolicies(parsing: settings.values.merging(values) { $1 })
+            let known = obstacles(on: assignable)
+            return next.obstacles(on: assignable, replicationFactor: factor)
+                .first { !known.contains($0) }
+        } catch {
+            return error.reason
+        }
+    }
+
+    /// Why the policies need a node that is to be drained or removed; nil if they do not.
+    ///
+    /// - Parameter down: the nodes that cannot be reached. They may always go, since their region may be lost for good,
+    ///   and they cannot take another node's place.
+    public func policyRefusal(ofLosing id: UInt16, down: [UInt16] = []) -> String? {
+        guard !down.contains(id), member(id)?.isAway == false else { return nil }
+        for nodes in [assignable, holders.filter({ !down.contains($0.id) })] {
+            let known = obstacles(on: nodes)
+            let reason = obstacles(on: nodes.filter { $0.id != id }).first { !known.contains($0) }
+            if let reason { return "the placement policy could not be met without it: \(reason)" }
+        }
+        return nil
+    }
+
+    /// The nodes that a policy can count on: `holders`, and those that are away.
+    var assignable: [Member] { staying.filter { !$0.isDrained } }
+
+    func groups(under policy: PlacementPolicy) -> [Group] {
+        policies.overrides.isEmpty ? groups : groups.filter { self.policy(of: $0) == policy }
+    }
+
+    func regionRules(for policy: PlacementPolicy) -> RegionRules {
+        guard members.contains(where: { !$0.region.isEmpty }) else { return RegionRules() }
+        return RegionRules(
+            policy, nodes: assignable, replicationFactor: replicationFactor,
+            groups: policy.leaderRegions.isEmpty ? groups(under: policy) : [])
+    }
+
+    /// A region without which these voters have no majority.
+    static func indispensableRegion(of voters: [Member]) -> String? {
+        voters.map(\.region).first { region in
+            2 * voters.count { $0.region == region } >= voters.count
+        }
+    }
+
+    private func obstacles(on nodes: [Member]) -> [String] {
+        policies.obstacles(on: nodes, replicationFactor: replicationFactor)
+    }
+}
+
+extension PlacementPolicies {
+    /// All reasons why these nodes cannot meet the policies.
+    public func obstacles(on nodes: [ClusterMap.Member], replicationFactor: Int) -> [String] {
+        base.obstacles(on: nodes, replicationFactor)
+            + overrides.flatMap { one in
+                one.policy.obstacles(on: nodes, replicationFactor).map { "for \(one.name), \($0)" }
+            }
+    }
+}
+
+extension PlacementPolicy {
+    fileprivate func obstacles(on nodes: [ClusterMap.Member], _ factor: Int) -> [String] {
+        let regions = Set(nodes.map(\.region)).subtracting([""]).sorted()
+        let hint =
+            regions.isEmpty
+            ? "no node has a region" : "known regions: \(regions.joined(separator: ", "))"
+        let withKeys = ClusterMap.onePerMachine(nodes.filter { !$0.isWitness })
+        var reasons: [String] = []
+        if survive == .region, regions.count < 3 {
+            reasons.append("survive region needs nodes in at least 3 regions (\(hint))")
+        } else if let reason = obstacleToVoters(on: nodes, factor) {
+            reasons.append(reason)
+        }
+        for region in leaderRegions + readRegions {
+            let count = withKeys.count { $0.region == region }
+            if !regions.contains(region) {
+                reasons.append("no node is in region \(region) (\(hint))")
+            } else if count == 0 {
+                reasons.append("region \(region) has no host for keys")
+            } else if readRegions.contains(region), count < readersPerRegion {
+                reasons.append(
+                    "read-replicas \(readReplicas) needs as many hosts in \(region), which has \(count)"
+                )
+            }
+        }
+        if readRegions.count * readersPerRegion > Placement.readersMax {
+            reasons.append("a group can have at most \(Placement.readersMax) read replicas")
+        }
+        if readRegions.isEmpty, readReplicas > 0 {
+            let rules = RegionRules(self, nodes: nodes, replicationFactor: factor)
+            let team = TeamRules(nodes, replicationFactor: factor, regions: rules)
+            let spare = withKeys.count - team.best.count { !team.isWitness($0) }
+            if spare < readReplicas {
+                reasons.append(
+                    "read-replicas \(readReplicas) needs as many hosts besides a group's voters, and there are \(spare)"
+                )
+            }
+        }
+        return reasons
+    }
+
+    private func obstacleToVoters(on nodes: [ClusterMap.Member], _ factor: Int) -> String? {
+        if survive == .region {
+            let most = (factor - 1) / 2
+            guard most > 0 else { return "survive region needs a replication-factor of at least 3" }
+            let count = RegionRules.votersPossible(on: nodes, perRegion: most)
+            guard count < factor else { return nil }
+            return
+                "survive region allows \(most) of \(factor) voters in each region, so the nodes can hold only \(count)"
+        }
+        guard let home = leaderRegions.first else { return nil }
+        let count = ClusterMap.votersPossible(on: nodes.filter { $0.region == home })
+        let needed = min(factor, ClusterMap.votersPossible(on: nodes))
+        guard count > 0, count < needed else { return nil }
+        return "survive zone keeps all \(needed) voters in \(home), which can hold only \(count)"
+    }
+}

@@ -1,0 +1,48 @@
+internal import Cluster
+
+/// The cluster's placement policy, as it was written. `PlacementPolicies` reads it.
+public struct PlacementDirectives: Sendable, Equatable {
+    /// `survive`: `zone` or `region`.
+    public var survive = "zone"
+    /// `leader-region`: names, separated by blanks.
+    public var leaderRegions = ""
+    /// `read-regions`: names, separated by blanks.
+    public var readRegions = ""
+    /// `read-replicas`.
+    public var readReplicas = 0
+    /// `placement-overrides`.
+    public var overrides = ""
+}
+
+extension Directive {
+    static let placement: [Directive] = [
+        .text("region", \.region, .atStart) { (name) throws(ValueError) in
+            do throws(PlacementPolicy.SyntaxError) {
+                try PlacementPolicy.check(region: name)
+            } catch {
+                throw ValueError(error.reason)
+            }
+        },
+        policy("survive", \.placement.survive),
+        policy("leader-region", \.placement.leaderRegions),
+        policy("read-regions", \.placement.readRegions),
+        .integer("read-replicas", \.placement.readReplicas, 0...Placement.readersMax, .clusterWide),
+        policy("placement-overrides", \.placement.overrides),
+    ]
+
+    private static func policy(
+        _ name: String, _ field: any WritableKeyPath<Configuration, String> & Sendable
+    ) -> Directive {
+        .words(
+            name, .clusterWide, read: { $0[keyPath: field] },
+            write: { (configuration, words) throws(ValueError) in
+                let text = words.flatMap { Configuration.words(of: $0) }.joined(separator: " ")
+                do throws(PlacementPolicy.SyntaxError) {
+                    _ = try PlacementPolicies(parsing: [name: Array(text.utf8)])
+                } catch {
+                    throw ValueError(error.reason)
+                }
+                configuration[keyPath: field] = name == "survive" ? text.lowercased() : text
+            })
+    }
+}
