@@ -1,4 +1,4 @@
-internal import Bytes
+public import Bytes
 internal import Commands
 internal import Configuration
 public import NodeCore
@@ -19,12 +19,22 @@ extension Clients {
 
     static let uncertainError = Router.uncertainError
 
+    /// Whether timeouts are deferred, because replies that came while this process was suspended may have yet to be read.
+    private func defersTimeouts(_ context: borrowing NodeContext) -> Bool {
+        context.now.boot - context.configuration.requestTimeout < resumedAt
+    }
+
+    /// The earliest time at which to check overdue commands again. A deadline in the past would make the loop spin while
+    /// timeouts are deferred, and would look like another suspension.
+    public func earliestTimeout(_ context: borrowing NodeContext) -> Instant {
+        context.now.boot + .milliseconds(defersTimeouts(context) ? 1 : 0)
+    }
+
     mutating func expireWaiting(
         _ router: inout Router, _ intake: inout CommandIntake, _ context: inout NodeContext
     ) {
         var limit = context.now.boot - context.configuration.requestTimeout
-        // Replies that came while this process was suspended have yet to be read.
-        if limit < resumedAt { limit = Instant(nanoseconds: .min) }
+        if defersTimeouts(context) { limit = Instant(nanoseconds: .min) }
         for group in router.routes.active {
             expireWaiting(for: group, since: limit, &router, &intake, &context)
         }

@@ -22,7 +22,7 @@ extension Engine {
     /// - Parameter now: read after the last event of the turn was processed. The leases that the turn's reads relied on
     ///   must still hold at this time.
     public mutating func endTurn(now: ClockReading) {
-        context.now = now
+        advance(to: now)
         let leasesHold = groups.confirmLeases(&peers, &context)
         clients.endLeaseReads(leasesHold: leasesHold, &context)
         clients.confirmSubscriptions(&context)
@@ -389,7 +389,9 @@ extension Engine {
         }
         var deadline = min(
             clients.nextDeadline(context),
-            router.nextDeadline(backpressure, groups.replicas, context))
+            max(
+                router.nextDeadline(backpressure, groups.replicas, context),
+                clients.earliestTimeout(context)))
         deadline = min(
             deadline,
             min(

@@ -115,11 +115,16 @@ public struct Engine: ~Copyable {
 
     /// Takes the clock reading of a new event, which may be the first of its turn.
     mutating func begin(_ reading: ClockReading) {
+        advance(to: reading)
+        context.diagnostics.begin(at: reading.boot)
+    }
+
+    /// Sets the time, and notes whether the process has been suspended.
+    mutating func advance(to reading: ClockReading) {
         context.now = reading
         if reading.boot - EngineLimits.standstill > nextDeadline {
             clients.resumedAt = reading.boot
         }
-        context.diagnostics.begin(at: reading.boot)
     }
 
     // MARK: Events

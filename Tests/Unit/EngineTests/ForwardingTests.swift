@@ -22,6 +22,21 @@ import Testing
         #expect(cluster.expect("+OK\r\n$1\r\n1\r\n", to: "GET a\r\n", client) == nil)
     }
 
+    @Test func `a command that became overdue during a suspension times out afterwards`() throws {
+        let cluster = try EngineCluster.formed()
+        let node = cluster.follower()
+        let client = try cluster.open(node)
+        cluster.send("SET a 1\r\n", client)
+        cluster.turn(cluster.nodes[node])
+        for each in cluster.nodes { each.isPaused = true }
+        cluster.run(milliseconds: 20_000)
+        cluster.nodes[node].isPaused = false
+        cluster.run(milliseconds: 3_000)
+        #expect(cluster.output(client).isEmpty)
+        cluster.run(milliseconds: 1_500)
+        #expect(cluster.output(client).hasPrefix("-UNCERTAIN"))
+    }
+
     /// Sends increments, one pipeline per step, while `fault` happens. Then expects consecutive
     /// numbers as replies.
     private func countUp(
