@@ -97,6 +97,8 @@ public enum PeerFrameKind: UInt8, Sendable {
     case followerAccesses = 41
     /// A step of a consistent cut; see `CutMessage`.
     case cut = 42
+    /// To a leader, whether a learner wants entries or has no memory for the group: `varint group | u8 wants`.
+    case readerDemand = 48
 }
 
 /// Sizes of the peer protocol.

@@ -74,6 +74,11 @@ public struct GroupMembers: Equatable, Sendable {
 
     public func contains(_ node: NodeID) -> Bool { isVoter(node) || learners.contains(node) }
 
+    /// Whether the node is a read replica: a learner that neither votes any more nor is about to.
+    public func isReader(_ node: NodeID) -> Bool {
+        learners.contains(node) && !isVoter(node) && wish?.voters.contains(node) != true
+    }
+
     /// The sets of voters that `node` belongs to.
     func halves(of node: NodeID) -> Halves {
         var halves: Halves = []

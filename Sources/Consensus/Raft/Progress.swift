@@ -246,4 +246,6 @@ public struct FollowerStatus: Sendable, Equatable {
     public let isLinked: Bool
     /// Whether it is a voter; otherwise it is a learner.
     public let isVoter: Bool
+    /// Whether it is a learner that is not about to become a voter.
+    public let isReader: Bool
 }

@@ -25,6 +25,10 @@ extension RaftCore {
             staging.isEmpty, quorumIsActive(now: now, liveness: liveness)
         else { return false }
         for position in progress.indices where progress[position].linkUp {
+            // A link can outlast a frozen node. Its return changes its `PeerHealth`.
+            if members.isReader(peers[position]), !liveness.isUp(peers[position], now: now) {
+                continue
+            }
             guard progress[position].state == .replicate, progress[position].match == commit,
                 !progress[position].isWaiting(commit: commit),
                 !hasNewEpoch(position, now: now, liveness: liveness)

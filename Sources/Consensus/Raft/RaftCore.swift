@@ -304,7 +304,7 @@ public struct RaftCore: ~Copyable {
             return FollowerStatus(
                 id: $0.id, state: state, match: $0.match, next: $0.next,
                 inflightBytes: $0.inflightBytes, repliedAt: $0.repliedAt, isLinked: $0.linkUp,
-                isVoter: members.isVoter($0.id))
+                isVoter: members.isVoter($0.id), isReader: members.isReader($0.id))
         }
     }
 

@@ -68,6 +68,10 @@ public struct ClusterRecovery: ~Copyable {
         random seed: UInt64
     ) throws {
         var plan = try Plan(recovered, directory, try directory.interruptedMerges(), nodeName, seed)
+        if !directory.map.groups(readBy: directory.member.id).isEmpty {
+            // A read replica may have been loading or suspended, and must not pass for an empty group.
+            _ = try ReplicaSelection(from: [directory], by: directory.map).result()
+        }
         try plan.findSplitChildren(in: directory)
         try plan.requireMergedGroups()
         self.init(plan, in: &recovered)
@@ -209,7 +213,9 @@ extension ClusterRecovery.Plan {
         guard old.staying.count > 1 || log.wasCut || !history.distrusted.isEmpty else {
             throw .alone(member.name)
         }
-        let elsewhere = old.groups.filter { !$0.placement.voters.contains(member.id) }
+        let elsewhere = old.groups.filter {
+            !$0.placement.voters.contains(member.id) && !$0.placement.readers.contains(member.id)
+        }
         guard elsewhere.isEmpty else {
             let missing = elsewhere.map { "\(GroupID($0.id))" }.joined(separator: ", ")
             throw .unusable(
@@ -246,7 +252,7 @@ extension ClusterRecovery.Plan {
         }
         account = ClusterRecovery.account(
             of: member.name, becoming: node.name, history, old, groups, tail: log.tornTail,
-            wasCut: log.wasCut, losses: merges.losses)
+            wasCut: log.wasCut, losses: merges.losses + old.losses(ofReader: member.id))
     }
 
     /// Adds the groups that an entry of the log splits off, but that the node had not created yet. Their parent's `restored` entry

@@ -140,7 +140,7 @@ public struct DirectoryMerge {
                 )
             }
         }
-        if !absent.isEmpty {
+        if map.members.contains(where: { !present.contains($0.id) && !map.onlyReads($0.id) }) {
             lines.append("  writes that the missing nodes accepted after these had stopped")
         }
         lines.append("kept:")

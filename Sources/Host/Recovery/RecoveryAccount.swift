@@ -44,6 +44,26 @@ struct RecoveryGroup {
     }
 }
 
+extension ClusterMap {
+    /// The groups of which a node is a read replica.
+    func groups(readBy node: UInt16) -> [GroupID] {
+        groups.filter { $0.placement.readers.contains(node) }.map { GroupID($0.id) }
+    }
+
+    /// A line for the operator if the node is a read replica.
+    func losses(ofReader node: UInt16) -> [String] {
+        let names = groups(readBy: node).map { "\($0)" }.joined(separator: ", ")
+        return names.isEmpty
+            ? [] : ["  the node was a read replica of \(names), so no write has waited for it"]
+    }
+
+    /// Whether a node is a read replica, and votes in no data group.
+    func onlyReads(_ node: UInt16) -> Bool {
+        !groups(readBy: node).isEmpty
+            && !groups.contains { ($0.placement.voters + $0.placement.target).contains(node) }
+    }
+}
+
 extension ClusterRecovery {
     static func account(
         of oldName: String, becoming name: String, _ history: NodeHistory, _ old: ClusterMap,

@@ -66,7 +66,18 @@ extension Engine {
         guard let map = membership.map, groups.replicas.contains(.system) else { return false }
         return map.groups.allSatisfy {
             map.isHeld($0, by: membership.id.raw) == groups.replicas.contains(GroupID($0.id))
+                || groups.readerStatus(of: GroupID($0.id), context) == .suspended
         }
+    }
+
+    /// `loading`, `serving` or `suspended`; nil unless this node is a read replica of the group.
+    public func readerStatus(of group: GroupID) -> String? {
+        groups.readerStatus(of: group, context)?.rawValue
+    }
+
+    /// Whether this node leads the group, and a voter lags so far that the witness's log is half full.
+    public func hasCriticalWitnessLag(in group: GroupID) -> Bool {
+        groups.witnessLag(of: group, context)?.isCritical == true
     }
 
     /// For each group, its voters according to the map, and the target voters if it is moving.

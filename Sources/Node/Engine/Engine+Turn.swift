@@ -231,6 +231,7 @@ extension Engine {
             followMembership()
             membership.considerPlanning(groups.replicas, peers, &context)
             groups.suggestSplit(peers, &context)
+            groups.maintainReaders(&peers, &context)
         }
         if context.cluster.isStarted, context.reconcileAt <= context.now.boot { reconcile() }
         followMembership()
@@ -313,19 +314,24 @@ extension Engine {
         let (garbage, images, pending) = groups.transientBytes
         let processBytes = context.diagnostics.host.memoryBytes
         // Copies of cold values can be dropped at any time.
-        let usedBytes = max(0, keyBytes - garbage - images - (context.tier?.cachedBytes ?? 0))
+        let allBytes = max(0, keyBytes - garbage - images - (context.tier?.cachedBytes ?? 0))
+        groups.limitReaders(usedBytes: allBytes, pendingBytes: pending, context)
+        let readers = groups.readerBytes
+        let usedBytes = max(0, allBytes - readers.keys)
         let limit = context.keyBytesMax
         var memory = MemoryLimits(
-            keyBytes: usedBytes, coldBytes: context.tier?.storedBytes ?? 0, pendingBytes: pending,
+            keyBytes: usedBytes, coldBytes: context.tier?.storedBytes ?? 0,
+            pendingBytes: max(0, pending - readers.pending),
             on: .init(processBytes: processBytes, maxMemory: limit))
-        for at in peers.indices {
+        memory.readerBytes = allBytes - usedBytes + readers.pending
+        for at in peers.indices where !context.cluster.nonVoters.contains(peers.all[at].id) {
             memory.add(
                 peers.memory(of: at),
                 sharedBytes: peers.isTiered(at) ? 0 : groups.dataBytes(sharedWith: peers.all[at].id)
             )
         }
         memory.divide(
-            among: groups.replicas.ids.count - 1,
+            among: groups.replicas.ids.count - 1 - groups.readerCount,
             mayEvict: groups.relieveMemory(usedBytes: usedBytes, &peers, context))
         context.capacity.memory = memory
         let isFull = memory.isBeyondMaxMemory && context.hasLargerPeer
@@ -351,7 +357,7 @@ extension Engine {
             groups.removeGroup(group, &peers, &context)
             router.routes.remove(group)
         }
-        for group in groups.takeReplicasToDrop(context) {
+        for group in groups.takeReplicasToDrop(&context) {
             groups.dropReplica(group, &peers, &context)
             clients.replicaDropped(group, &router, &context)
         }

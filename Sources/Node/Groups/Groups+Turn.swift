@@ -30,6 +30,7 @@ extension Groups {
         let hasApplied = replicas[group].applyCommitted(
             &applyAllowance, as: context.origin, replyLimit: context.replyLimit,
             readBytesMax: context.limits.applyReadBytes)
+        if replicas[group].isReader { replicas[group].updateReaderPhase() }
         if let splitChild = replicas[group].takeSplitChild() {
             settle(splitChild, of: group, &peers, &context)
         }

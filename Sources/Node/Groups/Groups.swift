@@ -38,6 +38,7 @@ public struct Groups: ~Copyable {
     var recovered: RecoveredDirectory
     var splits = Splits()
     var merges = Merges()
+    var readers = ReadReplicas()
     var archiveReads = ArchiveReads()
     /// What the archive has, while the log is kept for it: see `truncationLimit`.
     public var awaitedArchive: ArchiveProgress?
@@ -228,10 +229,11 @@ public struct Groups: ~Copyable {
     /// Memory used by the keys of all groups, in bytes, including garbage and values retained for snapshots.
     public func keyBytes() -> Int { quiescence.keyBytes(replicas) + merges.inheritedBytes }
 
-    /// The size of the groups that a peer replicates too, with their cold values. O(groups).
+    /// The size of the groups in which both this node and a peer vote, with their cold values. O(groups).
     public func dataBytes(sharedWith peer: NodeID) -> Int {
         var bytes = 0
         for group in replicas.ids.data where replicas[group].core.members.contains(peer) {
+            if replicas[group].isReader || replicas[group].core.members.isReader(peer) { continue }
             bytes += replicas[group].state.context.keyspace.memoryBytes
             bytes += replicas[group].state.context.keyspace.coldBytes
         }

@@ -97,8 +97,11 @@ extension Membership {
             }
             newest = max(newest, replicas[group].state.context.keyspace.logTime - now.milliseconds)
         }
+        // Stopped read replicas must not keep the voters from starting.
+        let absent = context.cluster.observers.count { !context.reaches($0) }
         clusterClock.start(
-            walls, of: peers.count + 1, ahead: context.cluster.ahead, newest: newest,
+            walls, of: max(walls.count, peers.count + 1 - absent), ahead: context.cluster.ahead,
+            newest: newest,
             mayGuess: mayGuess)
         if clusterClock.offset != nil {
             context.log(.notice, "clock-started wall-clocks=\(walls.count) of=\(peers.count + 1)")

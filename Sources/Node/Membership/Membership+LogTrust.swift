@@ -19,7 +19,8 @@ extension Membership {
             return
         }
         var isCaughtUp = true
-        for group in replicas.ids where !replicas[group].core.isCaughtUp {
+        for group in replicas.ids
+        where !replicas[group].core.isCaughtUp && !replicas[group].isReader {
             guard isHopeless(group, replicas, peers) else { return }
             isCaughtUp = false
         }

@@ -59,6 +59,10 @@ public struct ClusterView {
     public private(set) var map: ClusterMap?
     /// Each group's last slot plus one: see `CommandPayload`.
     public private(set) var slotsEnds: [GroupID: UInt16] = [:]
+    /// In a cluster with read replicas, the nodes that vote in no data group.
+    public private(set) var nonVoters: Set<NodeID> = []
+    /// Those of `nonVoters` that do not vote in the system group either. No majority of the nodes includes them.
+    public private(set) var observers: Set<NodeID> = []
     /// The first voters of the system group.
     public var founders: [NodeID] = []
     /// The names of all members; before genesis, of the founders.
@@ -92,6 +96,11 @@ public struct ClusterView {
         slotsEnds = Dictionary(
             uniqueKeysWithValues: next.groups.map { (GroupID($0.id), $0.slots.last.raw + 1) })
         announcedLeaders = announcedLeaders.filter { !next.isDropped($0.key.raw) }
+        (nonVoters, observers) = ([], [])
+        guard next.groups.contains(where: { !$0.placement.readers.isEmpty }) else { return }
+        let voters = Set(next.groups.flatMap { $0.placement.voters + $0.placement.target })
+        nonVoters = Set(next.members.filter { !voters.contains($0.id) }.map { NodeID($0.id) })
+        observers = nonVoters.subtracting(next.systemVoters.map { NodeID($0) })
     }
 
     /// The version that the cluster uses; the oldest supported one before there is a cluster.

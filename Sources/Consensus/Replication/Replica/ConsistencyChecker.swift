@@ -12,6 +12,10 @@ public struct ConsistencyChecker {
     private struct Pending {
         var index: LogIndex
         var digests: [(node: NodeID, digest: UInt64)] = []
+        /// The digest of the majority, once there is one.
+        var verdict: UInt64?
+        /// The digests of read replicas that wait for the verdict.
+        var ofReaders: [(node: NodeID, digest: UInt64)] = []
     }
 
     /// The first slot of the next slice.
@@ -87,7 +91,7 @@ public struct ConsistencyChecker {
 
     /// Adds a member's digest. Returns the nodes that a majority contradicts, once there is one.
     ///
-    /// - Parameter members: their number, silent ones included.
+    /// - Parameter members: their number, with silent ones and without read replicas.
     public mutating func add(
         _ digest: UInt64, of node: NodeID, at index: LogIndex, members: Int
     ) -> [NodeID] {
@@ -104,11 +108,21 @@ public struct ConsistencyChecker {
             digests.count { $0.digest == one.digest } > members / 2
         }
         guard let majority else { return [] }
-        if digests.allSatisfy({ $0.digest == majority.digest }) {
-            if digests.count == members { pending.remove(at: at) }
-            return []
-        }
-        return digests.filter { $0.digest != majority.digest }.map(\.node)
+        pending[at].verdict = majority.digest
+        let judged = digests + exchange(&pending[at].ofReaders, with: [])
+        return judged.filter { $0.digest != majority.digest }.map(\.node)
+    }
+
+    /// Adds the digest of a read replica, which is judged but has no say. Returns the node if the majority contradicts it.
+    public mutating func add(_ digest: UInt64, ofReader node: NodeID, at index: LogIndex)
+        -> [NodeID]
+    {
+        // One that lags must not displace the checks in progress.
+        guard let at = pending.firstIndex(where: { $0.index == index }) else { return [] }
+        if let verdict = pending[at].verdict { return digest == verdict ? [] : [node] }
+        pending[at].ofReaders.removeAll { $0.node == node }
+        pending[at].ofReaders.append((node, digest))
+        return []
     }
 
     /// Whether all members have reported, and no digest has a majority.

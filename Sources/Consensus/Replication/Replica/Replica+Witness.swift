@@ -21,7 +21,7 @@ extension Replica {
         return witnesses.isEmpty ? nodes : nodes.filter { !witnesses.contains($0) }
     }
 
-    /// The followers that are not witnesses.
+    /// The followers that are neither witnesses nor read replicas.
     public var followersWithKeys: [FollowerStatus] { core.followersWithKeys }
 
     /// A leader replies to all nodes in full but those that work out the replies themselves.
@@ -49,7 +49,7 @@ extension Replica {
         if !linked.contains(where: { $0.state == .replicate }),
             moment.now - since > ReplicationLimits.witnessTimeout
         {
-            ready = core.followers.filter { $0.isLinked && $0.match == last }
+            ready = core.followers.filter { $0.isLinked && $0.isVoter && $0.match == last }
         }
         guard !ready.isEmpty else { return nil }
         // At random, so that one that cannot win does not get every attempt.
@@ -59,5 +59,7 @@ extension Replica {
 }
 
 extension RaftCore {
-    var followersWithKeys: [FollowerStatus] { followers.filter { !witnesses.contains($0.id) } }
+    var followersWithKeys: [FollowerStatus] {
+        followers.filter { !$0.isReader && !witnesses.contains($0.id) }
+    }
 }

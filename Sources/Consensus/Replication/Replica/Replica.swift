@@ -42,6 +42,8 @@ public struct Replica: ~Copyable {
     public internal(set) var leaderChanges = 0
     /// The replica is arriving on this node or leaving it, so clients should not be sent here for it.
     public var isMoving = false
+    /// Nil unless this is a read replica.
+    public var readerPhase: ReaderPhase?
     private let addressOnly = AddressOnly()
 
     /// - Parameters:

@@ -108,8 +108,7 @@ extension Dispatcher {
     {
         if let reason = context.whyNoMember { return reason }
         if context.isShuttingDown { return "this node is shutting down" }
-        let reached = context.reachedNodes()
-        if 2 * reached.count > context.cluster.peers.count + 1 { return nil }
+        if context.reachesMajority { return nil }
         let health = ClusterHealth(replicas, context)
         let servesKeys = health.groups.contains { $0.key != .system && $0.value.state.isAvailable }
         return servesKeys ? nil : "this node reaches neither a majority of the nodes nor a leader"

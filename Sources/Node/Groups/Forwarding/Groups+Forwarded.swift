@@ -22,6 +22,9 @@ extension Groups {
         var whole = ByteReader(body)
         guard replicas.contains(group) else {
             if kind == .raft { hear(ofAbsent: group, context) }
+            if kind == .raft || kind == .snapshotPiece {
+                declineIfSuspended(group, to: peer, &peers)
+            }
             guard kind == .forward || kind == .forwardRead || kind == .partnerRead else { return }
             let header = try ForwardHeader(from: &whole)
             return refuse(header, of: peer, &peers, context)
@@ -48,6 +51,7 @@ extension Groups {
             }
         case .excessMemory:
             replicas[group].requestEviction(try ExcessReport(from: &reader), context.moment)
+        case .readerDemand: try receiveReaderDemand(&reader, group: group, from: peer)
         case .heldEntriesWanted: tellHeldEntries(of: group, to: peer, &peers, context)
         case .heldEntries:
             receive(try HeldEntriesFrame(from: &reader), of: group, from: peer, &context)

@@ -38,10 +38,13 @@ extension Groups {
         _ group: GroupID, _ digest: UInt64, of node: NodeID, at index: LogIndex,
         _ peers: inout Peers, _ context: inout NodeContext
     ) {
-        let all = replicas[group].core.members.all
+        let current = replicas[group].core.members
+        let all = current.all.filter { !current.isReader($0) }
         let members = replicas[group].withKeys(all).count
-        let contradicted = replicas[group].checker.add(
-            digest, of: node, at: index, members: members)
+        let contradicted =
+            all.contains(node)
+            ? replicas[group].checker.add(digest, of: node, at: index, members: members)
+            : replicas[group].checker.add(digest, ofReader: node, at: index)
         // A witness breaks ties in elections, but not here.
         if members < all.count, replicas[group].checker.isTied(at: index, members: members) {
             context.log(.warning, "state-diverged group=\(group) index=\(index) node=unknown")

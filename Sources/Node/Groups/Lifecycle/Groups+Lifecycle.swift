@@ -37,7 +37,9 @@ extension Groups {
         splits.mustArrange = false
         merges.prune(by: map)
         removeRemains(by: map)
-        for group in map.allGroups {
+        let node = context.id
+        readers.keepSuspensions { map.placement(of: $0.raw)?.onlyReads(node) == true }
+        for group in map.allGroups where !readers.isSuspended(GroupID(group.id)) {
             if let merge = group.merge {
                 arrange(merged: group, merge, &peers, &context)
                 context.reconcile(at: context.now.boot)
@@ -58,13 +60,16 @@ extension Groups {
         let witnesses = context.cluster.witnesses
         let own = context.id.raw
         leaving = replicas.ids.data.filter {
-            map.placement(of: $0.raw)?.target.contains(own) == false
+            guard let placement = map.placement(of: $0.raw) else { return false }
+            return !placement.target.contains(own) && !placement.readers.contains(own)
         }
         for group in leaving { replicas.wake(group) }
         for group in replicas.ids.data {
             if replicas[group].core.witnesses != witnesses {
                 replicas[group].setWitnesses(witnesses)
             }
+            assignReaderPhase(of: group, context)
+            guard !replicas[group].isReader else { continue }
             let isMoving = leaving.contains(group) || isArriving(in: group, context)
             if replicas[group].isMoving != isMoving { replicas[group].isMoving = isMoving }
         }
@@ -81,6 +86,7 @@ extension Groups {
         }
         if considerSplits(map, peers, &context) { isPending = true }
         if reportVoters(map, context) { isPending = true }
+        if reportReaders(map, context) { isPending = true }
         if considerMerges(map, peers, &context) { isPending = true }
         return isPending
     }
@@ -178,13 +184,16 @@ extension Groups {
     /// Removes from `leaving`, and returns, the groups whose replicas can be dropped: the leader has reported a
     /// committed membership that excludes this node. The replica's own state is checked too, because a leader with a
     /// stale map may have re-added this node since the report.
-    public mutating func takeReplicasToDrop(_ context: borrowing NodeContext) -> [GroupID] {
-        guard !leaving.isEmpty, let map = context.map else { return [] }
+    ///
+    /// A read replica needs no report, and is also dropped if memory is full.
+    public mutating func takeReplicasToDrop(_ context: inout NodeContext) -> [GroupID] {
+        guard !leaving.isEmpty || readers.isFull, let map = context.map else { return [] }
         let gone = leaving.filter { group in
             guard let placement = map.placement(of: group.raw), !placement.names(context.id.raw)
             else {
                 return false
             }
+            if isDispensableReader(group) { return !splits.needLog(of: group) }
             // Its log may be all that this node has on disk of a group that was split off it.
             return placement.since > 0 && !splits.needLog(of: group)
                 && !replicas[group].core.isLeader
@@ -193,6 +202,7 @@ extension Groups {
         var dropped: [GroupID] = []
         for group in gone where !replaysSplits(of: group, map, context) { dropped.append(group) }
         leaving.removeAll { dropped.contains($0) }
+        if dropped.isEmpty, let group = suspendReader(map, &context) { return [group] }
         return dropped
     }
 
@@ -204,12 +214,21 @@ extension Groups {
             invariantFailed("a replica that nobody said to drop")
         }
         invariant(
-            replicas[group].core.isNoMember(asOf: placement.since, term: placement.term),
+            isDispensableReader(group)
+                || replicas[group].core.isNoMember(asOf: placement.since, term: placement.term),
             "a replica is dropped that may still be needed")
         if let leader = replicas.leadership(of: group, context) {
             context.cluster.hear(of: leader, in: group)
         }
-        removeReplica(group, after: placement.since, term: placement.term, &peers, &context)
+        var end = (index: placement.since, term: placement.term)
+        // A read replica may have voted after the report that this node's map has.
+        let known = max(replicas[group].core.commit, replicas[group].core.log.firstIndex - 1)
+        if replicas[group].isReader, known > end.index,
+            let term = replicas[group].core.log.term(at: known)
+        {
+            end = (known, term)
+        }
+        removeReplica(group, after: end.index, term: end.term, &peers, &context)
         // Groups may have been split off it elsewhere.
         splits.mustArrange = true
     }
@@ -221,7 +240,7 @@ extension Groups {
     /// stay in the WAL, and the group's log now begins after the removal.
     ///
     /// - Parameters:
-    ///   - index: a committed entry as of which this node is not a member.
+    ///   - index: a committed entry as of which this node is not a voter.
     ///   - term: the term of the entry at `index`.
     private mutating func removeReplica(
         _ group: GroupID, after index: LogIndex, term: Term, _ peers: inout Peers,
@@ -243,6 +262,7 @@ extension Groups {
         memberChanges.remove(group)
         snapshots.remove(group)
         splits.isGone(group)
+        readers.held.removeAll { $0 == group }
         merges.retirements[group] = nil
         meters[group] = nil
     }
@@ -275,6 +295,9 @@ extension Groups {
     /// Checks that a replica's state is consistent with `snapshots`.
     private func checkReplica(_ group: GroupID) {
         invariant(replicas[group].group == group, "\(group) has the replica of another group")
+        invariant(
+            replicas[group].isReader == readers.held.contains(group) && !readers.isSuspended(group),
+            "the read replica of \(group) is miscounted")
         invariant(
             replicas[group].isLoading == (snapshots.groups[group].loading != nil),
             "\(group) waits for a snapshot that nobody loads")

@@ -60,8 +60,10 @@ extension Groups {
         }
         if !wanted.contains(context.id) {
             // The new leader continues the change. If no voter can take over, this node removes itself, unless it is to
-            // become a learner, which cannot lead.
-            if handOver(group, to: wanted, peers, &context) || learners.contains(context.id) {
+            // become a learner of the system group: see `wantedSystemMembers`.
+            if handOver(group, to: wanted, peers, &context)
+                || group == .system && learners.contains(context.id)
+            {
                 return true
             }
         }
@@ -75,7 +77,7 @@ extension Groups {
         {
             return true
         }
-        if group != .system,
+        if group != .system, wanted != members.voters,
             context.now.boot < memberChanges[group].wantedSince + Self.notice
         {
             return true
@@ -94,11 +96,12 @@ extension Groups {
         }
         // Without the missing node, witnesses may make up too many of the voters.
         guard group == .system || map.outnumberWitnesses(target.map(\.raw)) else { return true }
-        guard !target.isEmpty, target != members.voters || learners != members.learners else {
+        let nonVoters = learners.filter { !target.contains($0) }
+        guard !target.isEmpty, target != members.voters || nonVoters != members.learners else {
             return true
         }
         do throws(ChangeRefusal) {
-            try replicas[group].changeMembers(to: target, learners: learners, context.moment)
+            try replicas[group].changeMembers(to: target, learners: nonVoters, context.moment)
             let nodes = target.map { "\($0.raw)" }.joined(separator: ",")
             context.log(.notice, "members-change group=\(group) voters=\(nodes)")
         } catch {
@@ -135,10 +138,12 @@ extension Groups {
         of group: GroupID, _ map: ClusterMap
     ) -> (voters: [NodeID], learners: [NodeID]) {
         if group == .system { return wantedSystemMembers(map) }
-        return (
-            map.placement(of: group.raw)?.target.map { NodeID($0) }
-                ?? map.staying.map { NodeID($0.id) }, []
-        )
+        guard let placement = map.placement(of: group.raw) else {
+            // The map is older than the group.
+            let members = replicas[group].core.members
+            return (members.wish?.voters ?? members.voters, members.learners)
+        }
+        return (placement.target.map { NodeID($0) }, placement.readers.map { NodeID($0) })
     }
 
     /// Every node is a member of the system group, and a few of them vote.

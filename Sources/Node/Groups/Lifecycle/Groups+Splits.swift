@@ -196,15 +196,16 @@ extension Groups {
         // A link can outlast its node for minutes, and the plan of a merge would time out.
         let isMerging = map.isMerging(group.raw)
         return replicas[group].core.followers.allSatisfy {
-            !peers.isLinked($0.id) || isMerging && !context.reaches($0.id)
+            $0.isReader || !peers.isLinked($0.id) || isMerging && !context.reaches($0.id)
                 || $0.state == .replicate && $0.match + Self.lagMax >= commit
         }
     }
 
-    /// Whether the group's members are stable and match the map. They become the new group's initial members.
+    /// Whether the group's members are stable and its voters match the map. They become the new group's initial
+    /// members, and its first leader adds the read replicas.
     private func hasFinalMembers(_ group: GroupID, _ map: ClusterMap) -> Bool {
         let members = replicas[group].core.members
-        return !members.isChanging && members.learners.isEmpty
+        return !members.isChanging
             && members == replicas[group].core.committedMembers
             && map.placement(of: group.raw)?.voters == members.voters.map(\.raw)
     }
@@ -279,6 +280,7 @@ extension Groups {
         snapshots.add(child, [], isInherited: false)
         snapshots.want(child)
         splits.begin(child, from: parent)
+        assignReaderPhase(of: child, parent: parent, context)
         if replicas[parent].isLeader { replicas[child].core.campaignSoon(now: context.now.boot) }
     }
 
@@ -301,7 +303,7 @@ extension Groups {
             let slots = replicas[group].state.slots,
             map.allGroups.contains(where: {
                 $0.id > group.raw && slots.contains($0.slots.first)
-                    && map.isHeld($0, by: context.id.raw)
+                    && map.isHeld($0, by: context.id.raw) && !$0.placement.onlyReads(context.id)
                     && !replicas.contains(GroupID($0.id))
             })
         else { return false }
@@ -318,7 +320,7 @@ extension Groups {
             return true
         }
         return map.allGroups.contains {
-            !replicas.contains(GroupID($0.id))
+            !replicas.contains(GroupID($0.id)) && !$0.placement.onlyReads(context.id)
                 && (map.isHeld($0, by: context.id.raw)
                     || recovered.holdsEntries(of: GroupID($0.id)))
         }

@@ -39,7 +39,7 @@ struct MemoryPressure {
 
     /// Call once per turn, before the leaders propose.
     ///
-    /// - Parameter usedBytes: the size of this node's keys, without garbage.
+    /// - Parameter usedBytes: the size of this node's keys, without garbage and without read replicas.
     mutating func update(
         usedBytes: Int, _ replicas: inout LocalReplicas, _ peers: inout Peers,
         _ context: borrowing NodeContext
@@ -93,7 +93,8 @@ struct MemoryPressure {
         let oldest = context.now.boot - ExcessReport.lifetime
         var fresh: [GroupID] = []
         staleBytes = 0
-        for group in replicas.ids.data where !replicas[group].isWitness {
+        for group in replicas.ids.data where !replicas[group].isWitness && !replicas[group].isReader
+        {
             if replicas[group].isFresh(
                 after: oldest, renewal: moment.now - Self.proofRenewalAge, moment)
             {

@@ -99,6 +99,7 @@ extension Groups {
         _ group: GroupID, _ merge: ClusterMap.Merge, _ context: borrowing NodeContext
     ) -> Bool {
         guard let heardAt = merges.heardAt[group] else { return false }
+        for parent in merge.parents where readers.isSuspended(GroupID(parent.id)) { return true }
         for parent in merge.parents.map({ GroupID($0.id) }) where replicas.contains(parent) {
             if replicas[parent].lacksState { return true }
         }
@@ -115,7 +116,8 @@ extension Groups {
             if cannotBuild(group, merge, context) { splits.mustArrange = true }
             return
         }
-        guard !merge.savedOn.contains(context.id.raw), replicas[group].hasState,
+        guard !replicas[group].isReader, !merge.savedOn.contains(context.id.raw),
+            replicas[group].hasState,
             snapshots.groups[group].newestIndex > 0
         else { return }
         // One parent may have been split off the other, and will never have a snapshot of its own.

@@ -169,6 +169,10 @@ extension Groups {
         if peers.isEmpty || snapshots.groups[group].grantedAt != nil { return true }
         // A witness writes only an outline, which is too cheap to need a permit.
         if replicas[group].isWitness { return true }
+        // No command waits for a read replica, and no voter should wait for its permit.
+        if replicas[group].core.members.isReader(context.id) || replicas[group].isReader {
+            return true
+        }
         guard let leader = replicas[group].core.leader else { return false }
         if leader == context.id { return snapshots.grant(group, to: leader, now: context.now.boot) }
         if snapshots.mustAskForPermit(group, every: Self.askInterval, now: context.now.boot) {
@@ -181,7 +185,8 @@ extension Groups {
     private mutating func renewPermit(_ peers: inout Peers, _ context: borrowing NodeContext) {
         let now = context.now.boot
         guard let taking = snapshots.taking, now < taking.startedAt + Self.turnTimeMax,
-            !replicas[taking.group].isWitness, let leader = replicas[taking.group].core.leader
+            !replicas[taking.group].isWitness, !replicas[taking.group].isReader,
+            let leader = replicas[taking.group].core.leader
         else { return }
         if leader == context.id {
             _ = snapshots.grant(taking.group, to: leader, now: now)
@@ -357,6 +362,12 @@ extension Groups {
         if replicas[group].isLeader {
             for follower in replicas[group].core.followers
             where peers.isLinked(follower.id) {
+                // A read replica keeps the log only while it takes a snapshot, without which it could never catch up.
+                if follower.isReader,
+                    follower.state != .snapshot || isTight || !context.reaches(follower.id)
+                {
+                    continue
+                }
                 if let sending = snapshots.groups[group].sending.first(where: {
                     $0.peer == follower.id
                 }) {
@@ -407,7 +418,7 @@ extension Groups {
     /// lead that group.
     public var slowestFollower: NodeID? {
         guard let group = wal.oldestHolder, replicas.contains(group) else { return nil }
-        let followers = replicas[group].core.followers
+        let followers = replicas[group].core.followers.filter { !$0.isReader }
         guard let last = followers.min(by: { $0.match < $1.match }),
             last.match < replicas[group].core.commit
         else { return nil }
@@ -428,6 +439,7 @@ extension Groups {
     ) throws(DecodeError) {
         switch try SnapshotPermit(from: &reader) {
         case .ask:
+            guard !replicas[group].core.members.isReader(peer) else { return }
             guard replicas[group].isLeader, snapshots.grant(group, to: peer, now: context.now.boot)
             else { return }
             sendSnapshotPermit(.grant, group: group, to: peer, &peers)

@@ -122,10 +122,12 @@ extension Membership {
         context.access.isCurrent = isCurrent
         guard isCurrent, context.reachesMajority else { return }
         // A peer counts as reached for a while after its last ping. That time must not extend `acl-max-staleness`.
-        let peers = context.cluster.peers.map(\.id)
+        let peers = context.cluster.peers.map(\.id).filter {
+            !context.cluster.observers.contains($0)
+        }
         let heard = peers.filter { context.reaches($0) }
             .compactMap { context.liveness.lastHeard(from: $0) }
-        let byMajority = heard.sorted(by: >).prefix((peers.count + 1) / 2).last
+        let byMajority = heard.sorted(by: >).prefix(max(0, context.peersForMajority)).last
         context.access.confirmedAt = min(context.now.boot, byMajority ?? context.now.boot)
     }
 

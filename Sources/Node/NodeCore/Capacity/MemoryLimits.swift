@@ -26,6 +26,9 @@ public struct MemoryLimits {
     /// Each group's memory budget; nil if nothing limits memory.
     public private(set) var share: MemoryShare?
 
+    /// The bytes that read replicas take. They reduce the spare memory, but limit no write.
+    public var readerBytes = 0
+
     /// The bytes that are free on the fullest node so far; nil if none has a known size.
     private var freeBytes: Int?
     private var smallestProcessBytes = Int.max
@@ -103,7 +106,7 @@ public struct MemoryLimits {
     /// Nil if the size of the process is not known.
     private var spareBytes: Int? {
         guard own.processBytes > 0 else { return nil }
-        let used = keyBytes + pendingBytes
+        let used = keyBytes + pendingBytes + readerBytes
         let growth = max(0, Self.capacity(ofProcess: own.processBytes) - used) / 2
         return max(0, own.processBytes - Self.baseBytes - logCacheBytes - used - growth)
     }
