@@ -151,10 +151,13 @@ public struct ClusterMap: Equatable, Sendable {
         guard !self.founders.isEmpty, self.founders.count <= Self.membersMax else {
             throw .invalid("founders")
         }
+        let policy = policies.base
         self.layout =
             layout
             ?? Layout(
-                copysets: Copysets(of: members, replicationFactor: replicationFactor).sets,
+                copysets: Copysets(
+                    founders: members, under: policy, replicationFactor: replicationFactor
+                ).sets,
                 isManual: groups.count > 1)
         groupOfSlot = try Self.slotTable(groups)
         positionOfGroup = Dictionary(zip(groups.map(\.id), groups.indices)) { first, _ in first }

@@ -9,6 +9,8 @@
 /// 1. Every team is as safe as the cluster's nodes allow (`TeamRules`).
 /// 2. A set keeps its nodes for as long as it can, and a spare node takes the place of one that goes.
 /// 3. Forming the sets again from their result changes nothing.
+///
+/// Each placement policy has sets of its own. Only those of the cluster's policy are logged; the others start from them.
 public struct Copysets: Sendable {
     /// Nodes that hold groups together.
     struct Team: Equatable {
@@ -25,16 +27,30 @@ public struct Copysets: Sendable {
     private let rules: TeamRules
 
     /// The sets that the map's nodes should form now. `map.layout` follows with the next entry.
-    public init(_ map: ClusterMap) {
+    public init(_ map: ClusterMap) { self.init(map, under: map.policies.base) }
+
+    init(_ map: ClusterMap, under policy: PlacementPolicy) {
         // A node that comes back with an empty directory has another id, and takes its own place.
         let former = map.layout.copysets.map { set in
             set.map { id in map.member(id).flatMap { map.member(named: $0.name)?.id } ?? id }
         }
-        self.init(of: map.holders, former: former, replicationFactor: map.replicationFactor)
+        self.init(
+            of: map.holders, former: former, replicationFactor: map.replicationFactor,
+            regions: map.regionRules(for: policy))
     }
 
-    init(of holders: [ClusterMap.Member], former: [[UInt16]] = [], replicationFactor: Int) {
-        let rules = TeamRules(holders, replicationFactor: replicationFactor)
+    /// The sets of a new cluster.
+    init(founders: [ClusterMap.Member], under policy: PlacementPolicy, replicationFactor: Int) {
+        let regions = RegionRules(policy, nodes: founders, replicationFactor: replicationFactor)
+        self.init(of: founders, replicationFactor: replicationFactor, regions: regions)
+    }
+
+    init(
+        of holders: [ClusterMap.Member], former: [[UInt16]] = [], replicationFactor: Int,
+        regions: RegionRules = RegionRules()
+    ) {
+        let holders = holders.filter { regions.allows($0.region) }
+        let rules = TeamRules(holders, replicationFactor: replicationFactor, regions: regions)
         var unseen = Set(holders.map(\.id))
         let nodes = (former.joined() + holders.map(\.id)).filter { unseen.remove($0) != nil }
         var kept = Self.mend(former, with: nodes, rules)

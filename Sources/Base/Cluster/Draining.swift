@@ -10,7 +10,7 @@ extension ClusterMap {
     public func refusal(ofDraining id: UInt16, down: [UInt16] = []) -> String? {
         let left = Self.votersPossible(on: holders.filter { $0.id != id && !down.contains($0.id) })
         let needed = max(1, min(replicationFactor, Self.votersPossible(on: holders)))
-        guard left < needed else { return nil }
+        guard left < needed else { return policyRefusal(ofLosing: id, down: down) }
         let what = holders.allSatisfy(\.machine.isEmpty) ? "nodes" : "hosts"
         return "\(left) \(what) would be left for the \(needed) replicas of each group"
     }

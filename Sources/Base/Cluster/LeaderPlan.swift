@@ -3,8 +3,8 @@
 /// The groups of a team get one leader. Then the team's logs sync in step, and a pipeline waits for one node. They
 /// are spread only for work that a leader does alone: scripts, and the connections of clients in cluster mode.
 ///
-/// A node that is drained gives up all, ahead of its replicas. And only the voters with the highest `leader-priority`
-/// are chosen.
+/// A node that is drained gives up all, ahead of its replicas. And only the voters in the best `leader-region` are
+/// chosen, and of those the ones with the highest `leader-priority`.
 public struct LeaderPlan {
     /// One node shall hand a group over to another.
     public struct Transfer: Equatable, Sendable {
@@ -19,19 +19,26 @@ public struct LeaderPlan {
 
     private let conditions: Conditions
     private let drained: [UInt16]
+    /// The rank of each node's region, under the policy whose groups are being planned.
+    private var ranks: [UInt16: Int] = [:]
 
     public init(_ map: ClusterMap, _ conditions: Conditions) {
         self.conditions = conditions
         drained = map.members.filter(\.isDrained).map(\.id)
+        for policy in map.policies.all { plan(map, under: policy) }
+    }
+
+    private mutating func plan(_ map: ClusterMap, under policy: PlacementPolicy) {
+        for node in map.members { ranks[node.id] = policy.leaderRank(of: node.region) }
         // Another leader of a moving group would send its snapshot from the start.
-        let settled = map.groups.filter { !$0.placement.isMoving }
+        let settled = map.groups(under: policy).filter { !$0.placement.isMoving }
         let groups = Dictionary(grouping: settled, by: \.placement.voters)
         let shared = groups.filter {
             conditions.redirectsClients
                 || 2 * conditions.peak(of: $1).scripts > conditions.slight.rate
         }
-        let copysets = Copysets(map)
-        let used = Set(map.groups.map(\.placement.target))
+        let copysets = Copysets(map, under: policy)
+        let used = Set(map.groups(under: policy).map(\.placement.target))
         var chosen: [[UInt16]: UInt16] = [:]
         for set in copysets.sets {
             let ring = copysets.teams.map(\.nodes).filter { set.contains($0[0]) }
@@ -53,8 +60,10 @@ public struct LeaderPlan {
     /// Those of the voters that may be given a leadership.
     private func eligible(_ voters: [UInt16]) -> [UInt16] {
         let healthy = voters.filter { conditions.priorities[$0] != nil && !drained.contains($0) }
-        let highest = healthy.compactMap { conditions.priorities[$0] }.max()
-        return healthy.filter { conditions.priorities[$0] == highest }
+        let best = healthy.compactMap { ranks[$0] }.min()
+        let preferred = healthy.filter { ranks[$0] == best }
+        let highest = preferred.compactMap { conditions.priorities[$0] }.max()
+        return preferred.filter { conditions.priorities[$0] == highest }
     }
 
     /// The node that leads most of a team's groups. Each transfer confirms that choice.

@@ -52,6 +52,11 @@ extension ClusterMap {
         guard moved.precedes(host) || host.precedes(moved) else {
             return "the slots of groups \(id) and \(other) are not adjacent"
         }
+        let slots = SlotRange(
+            min(moved.slots.first, host.slots.first), max(moved.slots.last, host.slots.last))
+        if let slot = policies.boundary(within: slots) {
+            return "placement-overrides has a boundary at slot \(slot.raw)"
+        }
         for group in [moved, host] {
             guard !isMerging(group.id) else { return "group \(group.id) is being merged already" }
             guard !isSplitting(group.id) else { return "group \(group.id) is being split" }

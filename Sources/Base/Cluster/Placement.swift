@@ -73,9 +73,6 @@ public struct Placement: Equatable, Sendable {
 }
 
 extension ClusterMap {
-    /// The most voters of the system group. All other nodes are learners there, so that they know the map.
-    public static let systemVotersMax = 5
-
     /// Where a group's replicas are, also a retired one's; nil for the system group, and for an unknown one.
     public func placement(of group: UInt32) -> Placement? {
         (self.group(group) ?? retiredGroup(group))?.placement
@@ -84,16 +81,6 @@ extension ClusterMap {
     /// Whether the node holds the group, or is to hold it.
     public func isHeld(_ group: Group, by node: UInt16) -> Bool {
         group.placement.names(node)
-    }
-
-    /// The nodes that vote in the system group, unless they are on their way out: the first ones by id that can hold
-    /// groups, one per machine, from each zone in turn.
-    public var systemVoters: [UInt16] {
-        let present = Self.onePerMachine(holders.isEmpty ? staying : holders)
-        let turns = present.map { node in
-            (turn: present.count { $0.zone == node.zone && $0.id < node.id }, id: node.id)
-        }
-        return turns.sorted(by: <).prefix(Self.systemVotersMax).map(\.id).sorted()
     }
 
     /// The groups after a change of one placement; nil if it changes nothing.

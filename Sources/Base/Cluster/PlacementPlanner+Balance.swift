@@ -31,9 +31,10 @@ extension PlacementPlanner {
 
     private func mayMove(_ group: ClusterMap.Group) -> Bool {
         let target = group.placement.target
-        return !group.placement.isMoving && !splitting.contains(group.id) && group.partner == nil
+        return !group.placement.isMoving && !pinned.contains(group.id) && group.partner == nil
             && ranges.cuts[group.id] == nil && target.count == teams.first?.count
             && target.allSatisfy(candidates.contains)
+            && map.policies.boundary(within: group.slots) == nil
     }
 
     private func arriving(_ group: ClusterMap.Group, at team: [UInt16]) -> [UInt16] {
@@ -67,6 +68,7 @@ extension PlacementPlanner {
     private func strayReason(_ group: ClusterMap.Group) -> Reason? {
         guard !teams.contains(group.placement.target) else { return nil }
         let (own, best) = (rules.flaws(of: group.placement.target), rules.flaws(of: teams[0]))
+        if own.regions > best.regions { return .policy }
         if own.crowding > best.crowding { return .sharedZone }
         return own.witnesses > best.witnesses ? .needlessWitness : .copyset
     }

@@ -52,7 +52,8 @@ extension PlacementPlanner {
                 ?? spare.max { rank($0, beside: target) < rank($1, beside: target) }
             return target.filter { $0 != last }
         case .sharedMachine: return separating(target, group)
-        case .sharedZone, .needlessWitness, .copyset, .merge, .balance, .bytes, .load, .memory:
+        case .policy, .readers, .sharedZone, .needlessWitness, .copyset, .merge, .balance, .bytes,
+            .load, .memory:
             return nil
         }
     }
@@ -117,9 +118,12 @@ extension PlacementPlanner {
         return own.map { team in others.count { !team.contains($0) } }.min() ?? others.count
     }
 
-    /// Lower is better: first another zone than those of the others, then a node with keys, then one of their team.
-    private func rank(_ node: UInt16, beside others: [UInt16]) -> (Int, Int, Int, Int, UInt16) {
+    /// Lower is better: first the right region, then another zone than those of the others, then a node with keys,
+    /// then one of their team.
+    private func rank(_ node: UInt16, beside others: [UInt16]) -> (Int, Int, Int, Int, Int, UInt16)
+    {
         (
+            rules.regionCost(of: node, beside: others),
             rules.crowding(of: node, beside: others), rules.isWitness(node) ? 1 : 0,
             conditions.unavailable.contains(node) ? .max : distance(of: node, from: others),
             cost(of: node).weight, node
@@ -132,10 +136,10 @@ extension PlacementPlanner {
         let size = size(of: group)
         let home = ranges.homes[group.id] ?? []
         let ranked = free(beside: others).map { node in
-            let (zone, witness, distance, weight, _) = rank(node, beside: others)
+            let (region, zone, witness, distance, weight, _) = rank(node, beside: others)
             let overfill = max(0, fill(of: node, adding: size) - Self.fillMax)
             return (
-                node: node, fit: (overfill, zone, witness, distance),
+                node: node, fit: (overfill, region, zone, witness, distance),
                 load: (hasCapacity(node, for: size) ? 0 : 1, home.contains(node) ? 0 : 1, weight)
             )
         }

@@ -3,6 +3,8 @@
 ///
 /// It makes one decision at a time, from the map and the present conditions, and counts moves in progress as done. So it
 /// needs no memory of its own, and another node can take its place at any time.
+///
+/// An instance moves the voters of the groups under one placement policy. `ReaderPlan` places the read replicas.
 public struct PlacementPlanner {
     /// Replicas that one node may be receiving at a time.
     public static let arrivalsMax = 2
@@ -19,6 +21,10 @@ public struct PlacementPlanner {
         case tooManyReplicas = "too-many-replicas"
         /// A `host` label has changed, so that two replicas are on one machine.
         case sharedMachine = "shared-host"
+        /// The voters are not in the regions that the group's policy wants.
+        case policy
+        /// The group's read replicas change, and its voters do not.
+        case readers = "read-replicas"
         case sharedZone = "shared-zone"
         /// A node with keys can take the place of a witness.
         case needlessWitness = "needless-witness"
@@ -41,8 +47,13 @@ public struct PlacementPlanner {
         public let group: UInt32
         public let target: [UInt16]
         public let reason: Reason
+        /// The group's new read replicas; nil if the decision is about its voters.
+        public internal(set) var readers: [UInt16]?
 
-        public var change: NodeChange { .place(group: group, target: target) }
+        public var change: NodeChange {
+            readers.map { .placeReaders(group: group, readers: $0) }
+                ?? .place(group: group, target: target)
+        }
     }
 
     /// A replica that will move.
@@ -62,8 +73,8 @@ public struct PlacementPlanner {
     let teams: [[UInt16]]
     let ranges: RangePlan
     private(set) var groups: [ClusterMap.Group]
-    /// Groups that must not move now.
-    let splitting: Set<UInt32>
+    /// Groups that must not move now, or are under another policy.
+    let pinned: Set<UInt32>
 
     /// What a replica of each of `groups` weighs.
     let weights: [PlacementCost]
@@ -74,16 +85,19 @@ public struct PlacementPlanner {
     private var arrivals: [UInt16: Int] = [:]
     private var departures: [UInt16: Int] = [:]
 
-    private init(_ map: ClusterMap, _ conditions: Conditions) {
-        let copysets = Copysets(map)
+    private init(_ map: ClusterMap, _ conditions: Conditions, under policy: PlacementPolicy) {
+        let copysets = Copysets(map, under: policy)
         self.map = map
         self.conditions = conditions
-        rules = TeamRules(map.members, replicationFactor: map.replicationFactor)
+        rules = TeamRules(
+            map.members, replicationFactor: map.replicationFactor,
+            regions: map.regionRules(for: policy))
         candidates = map.holders.map(\.id)
         teams = copysets.teams.map(\.nodes)
-        ranges = RangePlan(map, teams: copysets.teams, conditions)
+        ranges = RangePlan(map, under: policy, teams: copysets.teams, conditions)
         groups = map.groups
-        splitting = map.splittingGroups
+        pinned = map.splittingGroups.union(
+            map.groups.filter { map.policy(of: $0) != policy }.map(\.id))
         let mean = conditions.mean(of: groups)
         weights = groups.map {
             PlacementCost(replica: conditions.loads[$0.id] ?? GroupLoad(), mean: mean)
@@ -104,18 +118,29 @@ public struct PlacementPlanner {
         }
     }
 
-    /// The next change of a group's `target`; nil if nothing is to be done, or not now.
+    /// The next change of a group's `target` or `readers`; nil if nothing is to be done, or not now.
     public static func next(_ map: ClusterMap, _ conditions: Conditions = Conditions()) -> Decision?
     {
-        PlacementPlanner(map, conditions).next()
+        let planners = map.policies.all.map { PlacementPlanner(map, conditions, under: $0) }
+        for planner in planners {
+            if let decision = planner.repair() { return decision }
+        }
+        for planner in planners {
+            if let decision = planner.improvement() { return decision }
+        }
+        return ReaderPlan(map, conditions).next
     }
 
     /// What will move once all moves in progress have ended, in this order.
     public static func plan(
         _ map: ClusterMap, _ conditions: Conditions = Conditions(), atMost most: Int
     ) -> [Step] {
-        var planner = PlacementPlanner(map, conditions)
-        return planner.plan(atMost: most)
+        var steps: [Step] = []
+        for policy in map.policies.all {
+            var planner = PlacementPlanner(map, conditions, under: policy)
+            steps += planner.plan(atMost: most - steps.count)
+        }
+        return steps + ReaderPlan(map, conditions).steps.prefix(most - steps.count)
     }
 
     /// The nodes that the next decisions will give more replicas to, once all moves in progress have ended.
@@ -125,7 +150,7 @@ public struct PlacementPlanner {
         // Decisions go to the emptiest node first, so a few of them name every node that is short of groups. A node that
         // has enough of them does not lack what bytes or load may bring.
         let steps = plan(map, conditions, atMost: 4 * arrivalsMax)
-            .filter { ![.bytes, .load].contains($0.decision.reason) }
+            .filter { ![.bytes, .load, .readers].contains($0.decision.reason) }
         return Set(steps.flatMap(\.arriving)).filter { node in
             steps.count { $0.arriving.contains(node) } > steps.count { $0.leaving.contains(node) }
         }
@@ -135,11 +160,17 @@ public struct PlacementPlanner {
     ///
     /// - Parameter down: the nodes that cannot be reached.
     public static func awaitsRepair(_ map: ClusterMap, down: Set<UInt16>) -> Bool {
+        map.policies.all.contains { awaitsRepair(map, under: $0, down: down) }
+    }
+
+    private static func awaitsRepair(
+        _ map: ClusterMap, under policy: PlacementPolicy, down: Set<UInt16>
+    ) -> Bool {
         var conditions = Conditions()
         conditions.unavailable = down
-        var planner = PlacementPlanner(map, conditions)
+        var planner = PlacementPlanner(map, conditions, under: policy)
         planner.arrivals = [:]
-        return map.groups.contains { group in
+        return map.groups(under: policy).contains { group in
             let placement = group.placement
             guard let reason = planner.flaw(of: placement) else { return false }
             let hasLostNode = placement.target.contains {
@@ -156,7 +187,7 @@ public struct PlacementPlanner {
         ofMoving group: ClusterMap.Group, to nodes: [UInt16], _ map: ClusterMap,
         _ conditions: Conditions
     ) -> String? {
-        let planner = PlacementPlanner(map, conditions)
+        let planner = PlacementPlanner(map, conditions, under: map.policy(of: group))
         for node in nodes where !group.placement.target.contains(node) {
             let move = "group \(group.id) would move to \(map.member(node)?.name ?? "a node")"
             if conditions.unavailable.contains(node) {
@@ -169,8 +200,8 @@ public struct PlacementPlanner {
         return nil
     }
 
-    private func next() -> Decision? {
-        for group in groups where !splitting.contains(group.id) {
+    private func repair() -> Decision? {
+        for group in groups where !pinned.contains(group.id) {
             let placement = group.placement
             guard let reason = flaw(of: placement),
                 let target = mended(group, reason),
@@ -178,8 +209,10 @@ public struct PlacementPlanner {
             else { continue }
             return Decision(group: group.id, target: target, reason: reason)
         }
-        return conditions.awaitsLoads ? nil : balance()
+        return nil
     }
+
+    private func improvement() -> Decision? { conditions.awaitsLoads ? nil : balance() }
 
     private mutating func plan(atMost most: Int) -> [Step] {
         (arrivals, departures) = ([:], [:])
@@ -187,7 +220,7 @@ public struct PlacementPlanner {
             groups[at].placement = Placement(founders: groups[at].placement.target)
         }
         var steps: [Step] = []
-        while steps.count < most, let decision = next(),
+        while steps.count < most, let decision = repair() ?? improvement(),
             let at = groups.firstIndex(where: { $0.id == decision.group })
         {
             let before = groups[at].placement.target
@@ -204,12 +237,18 @@ public struct PlacementPlanner {
 
     /// The groups of a new cluster.
     public static func found(
-        _ slots: [SlotRange], on members: [ClusterMap.Member], replicationFactor: Int
+        _ slots: [SlotRange], on members: [ClusterMap.Member], replicationFactor: Int,
+        policies: PlacementPolicies = PlacementPolicies()
     ) -> [ClusterMap.Group] {
-        let teams = Copysets(of: members, replicationFactor: replicationFactor).teams.map(\.nodes)
+        var copysets: [PlacementPolicy: Copysets] = [:]
+        for policy in policies.all {
+            copysets[policy] = Copysets(
+                founders: members, under: policy, replicationFactor: replicationFactor)
+        }
         var counts: [UInt16: Int] = [:]
         func count(_ team: [UInt16]) -> Int { team.reduce(0) { $0 + counts[$1, default: 0] } }
         return slots.enumerated().map { at, slots in
+            let teams = copysets[policies.policy(of: slots)]?.teams.map(\.nodes) ?? []
             let team = teams.min { count($0) < count($1) } ?? []
             for node in team { counts[node, default: 0] += 1 }
             return ClusterMap.Group(

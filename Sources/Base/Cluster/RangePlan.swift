@@ -2,6 +2,8 @@
 ///
 /// Splits and merges do not oscillate, for two reasons. Both follow the same `Tiling`. And what a threshold has split
 /// is merged only below half of it, going by the peaks of the last `merge-after`.
+///
+/// The slots of each placement policy are planned apart, since each has its own teams.
 public struct RangePlan: Sendable {
     /// How the groups get to the teams.
     enum Mode: Equatable {
@@ -25,23 +27,39 @@ public struct RangePlan: Sendable {
     private var refusedCuts: [UInt32: HashSlot] = [:]
 
     private let map: ClusterMap
+    /// Those under one policy. Their slots may have gaps.
+    private let groups: [ClusterMap.Group]
+    /// The nodes that may vote in them.
+    private let holders: [ClusterMap.Member]
+    /// The plans for the other policies, if this is the plan of the whole cluster.
+    private var overrides: [RangePlan] = []
     private let conditions: Conditions
     let teams: [Copysets.Team]
     /// The metrics of all groups together; nil if some are unknown.
     private let total: GroupLoad?
 
     public init(_ map: ClusterMap, _ conditions: Conditions) {
-        self.init(map, teams: Copysets(map).teams, conditions)
+        let plans = map.policies.all.map {
+            RangePlan(map, under: $0, teams: Copysets(map, under: $0).teams, conditions)
+        }
+        self = plans[0]
+        overrides = Array(plans.dropFirst())
     }
 
-    init(_ map: ClusterMap, teams: [Copysets.Team], _ conditions: Conditions) {
+    init(
+        _ map: ClusterMap, under placement: PlacementPolicy, teams: [Copysets.Team],
+        _ conditions: Conditions
+    ) {
+        let regions = map.regionRules(for: placement)
+        groups = map.groups(under: placement)
+        holders = map.holders.filter { regions.allows($0.region) }
         self.map = map
         self.teams = teams
         self.conditions = conditions
-        let isKnown = map.groups.allSatisfy {
+        let isKnown = groups.allSatisfy {
             conditions.blocks[$0.id]?.count == $0.slots.blocks.count
         }
-        total = isKnown ? GroupLoad(sumOf: map.groups.compactMap { conditions.loads[$0.id] }) : nil
+        total = isKnown ? GroupLoad(sumOf: groups.compactMap { conditions.loads[$0.id] }) : nil
         guard let policy = mergingPolicy, policy.shareBytes > 0, teams.count > 1 else { return }
         mode = mode(under: policy)
         if case .tiled(let reason) = mode { tile(by: reason, policy) }
@@ -56,33 +74,33 @@ public struct RangePlan: Sendable {
     private func mode(under policy: SplitPolicy) -> Mode {
         guard let total else { return .held }
         // The limit is higher for leaving a tiling than for entering one.
-        let nodes = map.holders.count { !$0.isWitness }
+        let nodes = holders.count { !$0.isWitness }
         let perNode = total.bytes / nodes * teams[0].nodes.count
         if policy.bytes > 0, perNode > (isInOrder ? 9 : 6) * policy.bytes { return .dealt }
         let least = policy.bytes > 0 ? min(policy.shareBytes, policy.bytes) : policy.shareBytes
         if total.bytes > least { return .tiled(by: .share) }
         if policy.rate > 0, total.rate > policy.rate {
             let isShared =
-                2 * total.bytes > least && tiling(by: .share, policy).isReached(by: map.groups)
+                2 * total.bytes > least && tiling(by: .share, policy).isReached(by: groups)
             return .tiled(by: isShared ? .share : .load)
         }
-        let peak = conditions.peak(of: map.groups)
+        let peak = conditions.peak(of: groups)
         let isSlight = 2 * peak.bytes <= least && (policy.rate == 0 || 2 * peak.rate <= policy.rate)
         return isSlight ? .gathered : .held
     }
 
     /// Whether the groups are on the teams in the order of a tiling.
     private var isInOrder: Bool {
-        let positions = map.groups.compactMap { group in
+        let positions = groups.compactMap { group in
             teams.firstIndex { $0.nodes == group.placement.target }
         }
-        return positions.count == map.groups.count && positions == positions.sorted()
+        return positions.count == groups.count && positions == positions.sorted()
     }
 
     private mutating func tile(by reason: SplitPolicy.Reason, _ policy: SplitPolicy) {
         let tiling = tiling(by: reason, policy)
         // A single group is as well where it is.
-        if map.groups.count > 1 { homes = tiling.homes }
+        if groups.count > 1 { homes = tiling.homes }
         guard map.groups.count < policy.groupsMax else { return }
         cuts = tiling.cuts
         guard !conditions.protected.isEmpty else { return }
@@ -94,14 +112,14 @@ public struct RangePlan: Sendable {
     private func tiling(
         by reason: SplitPolicy.Reason, _ policy: SplitPolicy, avoiding protected: Set<Int>? = nil
     ) -> Tiling {
-        let metrics = map.groups.map { group in
+        let metrics = groups.map { group in
             (conditions.blocks[group.id] ?? []).map { Double(reason == .load ? $0.rate : $0.bytes) }
         }
         let sum = max(1, metrics.joined().reduce(0, +))
         let teams = Array(teams.prefix(policy.groupsMax))
         // Rates waver more than sizes.
         return Tiling(
-            map.groups, weights: metrics.map { $0.map { $0 / sum } }, teams: teams.map(\.nodes),
+            groups, weights: metrics.map { $0.map { $0 / sum } }, teams: teams.map(\.nodes),
             shares: shares(of: teams), margin: reason == .load ? 1.0 / 8 : 1.0 / 24,
             avoiding: protected ?? conditions.protected)
     }
@@ -134,12 +152,12 @@ public struct RangePlan: Sendable {
     /// Sends all groups to the team that has most slots.
     private mutating func gather() {
         func slots(_ team: Copysets.Team) -> Int {
-            map.groups.reduce(0) { $0 + ($1.placement.target == team.nodes ? $1.slots.count : 0) }
+            groups.reduce(0) { $0 + ($1.placement.target == team.nodes ? $1.slots.count : 0) }
         }
-        guard map.groups.count > 1, let team = teams.max(by: { slots($0) < slots($1) }) else {
+        guard groups.count > 1, let team = teams.max(by: { slots($0) < slots($1) }) else {
             return
         }
-        for group in map.groups { homes[group.id] = team.nodes }
+        for group in groups { homes[group.id] = team.nodes }
     }
 
     /// Into how many equal parts the data is to be halved for dealing. Unless halving gives each team one, it takes
@@ -147,7 +165,7 @@ public struct RangePlan: Sendable {
     private var parts: Int {
         guard mode == .dealt, let most = teams.map(\.divisor).max() else { return 1 }
         let parts = teams.reduce(0) { $0 + most / $1.divisor }
-        return parts.nonzeroBitCount == 1 ? parts : min(2 * parts, map.holders.count)
+        return parts.nonzeroBitCount == 1 ? parts : min(2 * parts, holders.count)
     }
 
     /// The split that a group needs; nil if none.
@@ -158,6 +176,9 @@ public struct RangePlan: Sendable {
     public func split(
         of group: UInt32, _ slots: SlotRange, blocks: [GroupLoad], avoiding protected: Set<Int>
     ) -> SplitPolicy.Decision? {
+        if let plan = override(for: group) {
+            return plan.split(of: group, slots, blocks: blocks, avoiding: protected)
+        }
         guard let policy = conditions.policy, map.groups.count < policy.groupsMax else {
             return nil
         }
@@ -175,19 +196,34 @@ public struct RangePlan: Sendable {
             }
     }
 
-    /// Why a group is to be split at a border between teams; nil if it is not.
+    private func override(for group: UInt32) -> RangePlan? {
+        overrides.first { $0.groups.contains { $0.id == group } }
+    }
+
+    /// Why a group is to be split at a border between teams or policies; nil if it is not.
     public func reason(forCutting group: UInt32) -> SplitPolicy.Reason? {
+        if map.policyBoundary(in: group) != nil { return .policy }
+        if let plan = override(for: group) { return plan.reason(forCutting: group) }
         guard case .tiled(let reason) = mode, cuts[group] != nil else { return nil }
         return reason
     }
 
     /// The neighbors that should merge, in the order of their slots. A group may be in two pairs.
     public var merges: [(lower: ClusterMap.Group, upper: ClusterMap.Group)] {
+        ([self] + overrides).flatMap(\.smallPairs).filter { lower, upper in
+            lower.precedes(upper) && lower.placement.readers == upper.placement.readers
+                && map.policies.boundary(within: SlotRange(lower.slots.first, upper.slots.last))
+                    == nil
+        }.sorted { $0.lower.slots.first < $1.lower.slots.first }
+    }
+
+    /// Consecutive ones of `groups` that stay on the same team, and are small enough to merge.
+    private var smallPairs: [(lower: ClusterMap.Group, upper: ClusterMap.Group)] {
         guard let policy = mergingPolicy, let total else { return [] }
         let parts = parts
         // Groups that were split for a peak wait for the next one.
-        if mode == .held, policy.isWorthSharing(conditions.peak(of: map.groups)) { return [] }
-        return zip(map.groups, map.groups.dropFirst()).filter { lower, upper in
+        if mode == .held, policy.isWorthSharing(conditions.peak(of: groups)) { return [] }
+        return zip(groups, groups.dropFirst()).filter { lower, upper in
             lower.placement.target == upper.placement.target && stays(lower) && stays(upper)
                 && policy.allowsMerge(
                     to: conditions.peak(of: [lower, upper]), total: total, parts: parts)
@@ -214,7 +250,10 @@ public struct RangePlan: Sendable {
 extension RangePlan {
     /// Where the teams' ranges begin; nil unless there is a tiling, and no group has to split or move for it.
     var reachedBorders: [HashSlot]? {
-        guard case .tiled = mode, map.groups.allSatisfy(stays) else { return nil }
+        let tiled = ([self] + overrides).filter { if case .tiled = $0.mode { true } else { false } }
+        guard !tiled.isEmpty, tiled.allSatisfy({ $0.groups.allSatisfy($0.stays) }) else {
+            return nil
+        }
         return zip(map.groups, map.groups.dropFirst()).compactMap { lower, upper in
             lower.placement.target == upper.placement.target ? nil : upper.slots.first
         }
@@ -228,5 +267,8 @@ extension RangePlan {
         }
     }
 
-    mutating func postponeCuts() { cuts = [:] }
+    mutating func postponeCuts() {
+        cuts = [:]
+        for at in overrides.indices { overrides[at].postponeCuts() }
+    }
 }

@@ -26,6 +26,9 @@ struct RegionRules: Sendable {
         groups: [ClusterMap.Group] = []
     ) {
         guard nodes.contains(where: { $0.region != nodes[0].region }) else { return }
+        // While a cluster gets its first label in a rolling restart, its data must not flee from the labelled nodes.
+        let labels = Set(nodes.map(\.region)).subtracting([""])
+        if labels.count == 1, policy.leaderRegions.isEmpty, policy.readRegions.isEmpty { return }
         hasRegions = true
         self.policy = policy
         minority = (replicationFactor - 1) / 2

@@ -1,7 +1,7 @@
 /// The regions of the nodes, and whether they can meet the placement policies.
 ///
-/// The refusals are checked where an operator's command arrives, not when its entry is applied. A policy can become
-/// impossible anyway, by a restart with another label, so the planner copes with any policy (`RegionRules`).
+/// Commands that would make a policy impossible are refused. It can become so anyway, by a restart with another label or
+/// the removal of dead nodes, so the planner copes with any policy (`RegionRules`).
 extension ClusterMap {
     /// The distinct `region` labels of the nodes that are not leaving, sorted.
     public var regions: [String] { Set(staying.map(\.region)).subtracting([""]).sorted() }
@@ -15,6 +15,16 @@ extension ClusterMap {
     /// The same by id. The system group and unknown groups have the cluster's policy.
     public func policy(of id: UInt32) -> PlacementPolicy {
         group(id).map { policy(of: $0) } ?? policies.base
+    }
+
+    /// Where a group must be split because an override begins or ends within its slots; nil if nowhere.
+    public func policyBoundary(in id: UInt32) -> HashSlot? {
+        group(id).flatMap { policies.boundary(within: $0.slots) }
+    }
+
+    /// How well a node's region suits a group's leader. Lower is better; 0 for all nodes without a `leader-region`.
+    public func leaderRank(of node: UInt16, in group: UInt32) -> Int {
+        policy(of: group).leaderRank(of: region(of: node))
     }
 
     /// Why the nodes cannot meet the policies, even if all of them are up; nil if they can.
@@ -68,10 +78,8 @@ extension ClusterMap {
 
     /// Why the policies need a node that is to be drained or removed; nil if they do not.
     ///
-    /// - Parameter down: the nodes that cannot be reached. They may always go, since their region may be lost for good,
-    ///   and they cannot take another node's place.
+    /// - Parameter down: the nodes that cannot be reached. They cannot take its place.
     public func policyRefusal(ofLosing id: UInt16, down: [UInt16] = []) -> String? {
-        guard !down.contains(id), member(id)?.isAway == false else { return nil }
         for nodes in [assignable, holders.filter({ !down.contains($0.id) })] {
             let known = obstacles(on: nodes)
             let reason = obstacles(on: nodes.filter { $0.id != id }).first { !known.contains($0) }

@@ -12,6 +12,8 @@ public struct SplitPolicy: Sendable {
         case share
         /// It has too much of the cluster's load.
         case load
+        /// One of `placement-overrides` begins or ends within its slots.
+        case policy
     }
 
     /// `split-size`, `split-share-size`, `split-load`; 0 turns one off.

@@ -1,5 +1,5 @@
-/// Which nodes may hold a group together: never two of one host, witnesses only as a minority, in as many zones as
-/// there are, and with no witness where a node with keys would do.
+/// Which nodes may hold a group together: never two of one host, witnesses only as a minority, in the regions
+/// that the policy wants, in as many zones as there are, and with no witness where a node with keys would do.
 struct TeamRules: Sendable {
     let replicationFactor: Int
     /// The nodes of a team: `replicationFactor`, if there are enough.
@@ -32,18 +32,41 @@ struct TeamRules: Sendable {
     /// How many of the others are in a node's zone.
     func crowding(of node: UInt16, beside others: [UInt16]) -> Int {
         guard let zone = members[node]?.zone, !zone.isEmpty else { return 0 }
-        return others.count { $0 != node && members[$0]?.zone == zone }
+        return neighbors(of: node, among: others).count { members[$0]?.zone == zone }
+    }
+
+    /// See `RegionRules.cost`.
+    func regionCost(of node: UInt16, beside others: [UInt16]) -> Int {
+        guard regions.hasRegions else { return 0 }
+        return regions.cost(of: region(of: node), beside: neighbors(of: node, among: others).count)
+    }
+
+    private func isInAllowedRegion(_ node: UInt16, beside others: [UInt16]) -> Bool {
+        !regions.isStrict
+            || regions.allows(region(of: node), beside: neighbors(of: node, among: others).count)
+    }
+
+    private func region(of node: UInt16) -> String { members[node]?.region ?? "" }
+
+    /// Those of the others that are in a node's region.
+    private func neighbors(of node: UInt16, among others: [UInt16]) -> [UInt16] {
+        others.filter { $0 != node && (!regions.hasRegions || region(of: $0) == region(of: node)) }
     }
 
     /// Whether a node may join these in a group.
     func fits(_ node: UInt16, beside others: [UInt16]) -> Bool {
         !others.contains(node) && !sharesMachine(node, with: others)
             && (!isWitness(node) || outnumberWitnesses(others + [node]))
+            && isInAllowedRegion(node, beside: others)
     }
 
     /// Lower is better.
-    func flaws(of team: [UInt16]) -> (crowding: Int, witnesses: Int) {
-        (team.reduce(0) { $0 + crowding(of: $1, beside: team) }, team.count(where: isWitness))
+    func flaws(of team: [UInt16]) -> (regions: Int, crowding: Int, witnesses: Int) {
+        let cost = team.indices.reduce(0) {
+            $0 + regionCost(of: team[$1], beside: Array(team[..<$1]))
+        }
+        let crowded = team.reduce(0) { $0 + crowding(of: $1, beside: team) }
+        return (cost, crowded, team.count(where: isWitness))
     }
 
     /// Whether these nodes are as good a team as the cluster can have.
@@ -57,23 +80,28 @@ struct TeamRules: Sendable {
         var team: [UInt16] = []
         while team.count < replicationFactor {
             let ranked = nodes.enumerated().filter { fits($1, beside: team) }.map {
-                (crowding(of: $1, beside: team), isWitness($1) ? 1 : 0, $0)
+                (
+                    regionCost(of: $1, beside: team), crowding(of: $1, beside: team),
+                    isWitness($1) ? 1 : 0, $0
+                )
             }
-            guard let (_, _, at) = ranked.min(by: <) else { break }
+            guard let (_, _, _, at) = ranked.min(by: <) else { break }
             team.append(nodes[at])
         }
         return team
     }
 
-    /// A sound team of these nodes. It draws on the largest zones and hosts, so that the rest can form teams, too.
+    /// A sound team of these nodes. It draws on the largest regions, zones and hosts, so that the rest can form teams, too.
     func soundTeam(from nodes: [UInt16]) -> [UInt16]? {
         let known = nodes.compactMap { members[$0] }
         let zones = Dictionary(grouping: known.filter { !$0.zone.isEmpty }, by: \.zone)
         let hosts = Dictionary(grouping: known.filter { !$0.machine.isEmpty }, by: \.machine)
-        let ranked = known.map {
-            (-(zones[$0.zone]?.count ?? 1), -(hosts[$0.machine]?.count ?? 1), $0.id)
+        let sizes = Dictionary(grouping: known, by: \.region).mapValues(\.count)
+        let ranked = known.map { node in
+            let (zone, host) = (zones[node.zone]?.count ?? 1, hosts[node.machine]?.count ?? 1)
+            return (-sizes[node.region, default: 0], -zone, -host, node.id)
         }
-        return [ranked.sorted(by: <).map(\.2), nodes].lazy.map(pick).first(where: isSound)
+        return [ranked.sorted(by: <).map(\.3), nodes].lazy.map(pick).first(where: isSound)
     }
 
     /// How many of these nodes could be in one sound team, if the right nodes joined them.

@@ -49,17 +49,19 @@ extension Membership {
                         ? UInt16(context.configuration.clientPort) : hello?.clientPort ?? 0,
                     storeID: storeID.raw, zone: zone, machine: machine, region: region))
         }
-        // Where hosts are labelled, a founder without a hello may be on any of them. It gets its replicas later.
-        let isLabelled = founders.contains { !$0.machine.isEmpty }
+        // Where hosts or regions are labelled, a founder without a hello may be in any. It gets its replicas later.
+        let isLabelled = founders.contains { !$0.machine.isEmpty || !$0.region.isEmpty }
         let holders = founders.filter {
             !isLabelled || $0.id == id.raw || peers.hello(of: NodeID($0.id)) != nil
         }
         guard holders.contains(where: { !$0.isWitness }) else { return }
         let ranges = SlotRange.even(groups: context.configuration.initialGroups)
+        let settings = ClusterSettings(firstValues(beside: ClusterSettings(), context))
+        let policies = (try? PlacementPolicies(parsing: settings.values)) ?? PlacementPolicies()
         let groups =
             PlacementPlanner.found(
-                ranges, on: holders, replicationFactor: context.configuration.replicationFactor)
-        let settings = ClusterSettings(firstValues(beside: ClusterSettings(), context))
+                ranges, on: holders, replicationFactor: context.configuration.replicationFactor,
+                policies: policies)
         do throws(DecodeError) {
             let map = try ClusterMap(
                 clusterID: (context.random.next(), context.random.next()),

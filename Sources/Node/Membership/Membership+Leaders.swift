@@ -127,16 +127,18 @@ extension Membership {
     }
 
     /// The peer that should lead a group instead of this node: the one with the highest priority
-    /// among those that have been healthy for long enough and are nearly caught up. nil if this
-    /// node should continue to lead.
+    /// among those in an equally good `leader-region` that have been healthy for long enough and are
+    /// nearly caught up. nil if this node should continue to lead.
     private func preferredPeer(
         for group: GroupID, now: Instant, _ replicas: borrowing LocalReplicas,
         _ peers: borrowing Peers, _ context: borrowing NodeContext
     ) -> Int? {
         var best: (at: Int, priority: Int)?
+        let rank = map?.leaderRank(of: id.raw, in: group.raw)
         for follower in replicas[group].followersWithKeys
         where map?.member(follower.id.raw)?.isDrained != true {
             guard canTakeOver(follower, group, now: now, replicas, peers),
+                map?.leaderRank(of: follower.id.raw, in: group.raw) == rank,
                 let at = peers.index(of: follower.id)
             else { continue }
             let priority = context.liveness.priority(of: follower.id)

@@ -24,6 +24,9 @@ extension Membership {
                 "too-few-hosts hosts=\(count) replication-factor=\(map.replicationFactor) effect=\"groups have one replica per host\""
             )
         }
+        if let reason = map.policyObstacle, reason != self.map?.policyObstacle {
+            context.log(.warning, "policy-unmet reason=\"\(reason)\"")
+        }
         roster.adopt(map, context.configuration)
         // The configuration file only sets the initial value for a new cluster.
         context.configuration.replicationFactor = map.replicationFactor
@@ -83,7 +86,7 @@ extension Membership {
                     loads.noteFilled(node, now: context.now.boot)
                 }
             }
-            let nodes = decision.target.map { "\($0)" }.joined(separator: ",")
+            let nodes = (decision.readers ?? decision.target).map { "\($0)" }.joined(separator: ",")
             context.log(
                 .notice,
                 "place group=\(decision.group) nodes=\(nodes) reason=\(decision.reason.rawValue)")

@@ -183,10 +183,14 @@ extension Membership {
         _ peers: inout Peers, _ context: inout NodeContext
     ) {
         // `map` may not yet reflect the entries applied in this turn.
-        guard context.configuration.autoSplit, let bytes = control.replicas[.system].state.map,
-            let applied = try? ClusterMap(decoding: bytes.span),
-            applied.groups.count < context.configuration.splitMaxGroups
+        guard let bytes = control.replicas[.system].state.map,
+            let applied = try? ClusterMap(decoding: bytes.span)
         else { return }
+        if applied.policyBoundary(in: group) != slot {
+            guard context.configuration.autoSplit,
+                applied.groups.count < context.configuration.splitMaxGroups
+            else { return }
+        }
         proposeNodes(.split(group: group, at: slot, isAutomatic: true), &control, &peers, &context)
     }
 }

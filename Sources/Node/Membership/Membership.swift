@@ -53,6 +53,8 @@ public struct Membership: ~Copyable {
     public var firstExpansion = FirstExpansion.notAsked
     /// Leadership may be unbalanced, so `arrangeLeaders` must recompute its plan.
     var leadsTooMany = true
+    /// The groups that this node is to hand to a better region, as of the last check.
+    var leaderReturns: [GroupID: LeaderReturn] = [:]
     /// The version of the system group's map that this node examined last.
     var examinedVersion = 0
     var orders: [Order] = []
@@ -196,6 +198,7 @@ public struct Membership: ~Copyable {
         _ control: inout LeaderControl, _ peers: inout Peers, _ context: inout NodeContext
     ) {
         tellAwaited(now: context.now.boot, control.replicas, &peers, &context)
+        considerLeaderRegions(&control, peers, &context)
         considerPreference(&control, &peers, &context)
         arrangeLeaders(&control, peers, &context)
     }
@@ -205,7 +208,9 @@ public struct Membership: ~Copyable {
         _ context: borrowing NodeContext
     ) -> Instant {
         var deadline = Instant.distantFuture
-        if prefersPeer(replicas, peers, context) || leadsTooMany && !peers.isEmpty {
+        if prefersPeer(replicas, peers, context) || leadsTooMany && !peers.isEmpty
+            || !leaderReturns.isEmpty
+        {
             deadline = peers.watchAt
         }
         if replicas.contains(.system), state == .bound {

@@ -69,6 +69,13 @@ extension Engine {
         guard !map.isLastWithKeys(member.id) else {
             return reply(index, "ERR The node cannot be removed: all others are witnesses")
         }
+        // A dead node may always go: its region may be lost for good.
+        let down = map.members.map(\.id).filter { !context.reaches(NodeID($0)) }
+        if !down.contains(member.id),
+            let reason = map.policyRefusal(ofLosing: member.id, down: down)
+        {
+            return reply(index, "ERR The node cannot be removed: \(reason)")
+        }
         return submit(.leave(member.id), index)
     }
 

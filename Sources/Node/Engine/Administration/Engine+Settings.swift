@@ -105,6 +105,7 @@ extension Engine {
                     ).reply)
             }
         }
+        let policyError = policyRefusal(ofSetting: directives, in: changed)
         // Outside a cluster only a value that changes nothing is accepted.
         if directives.contains(where: \.isReplicationFactor), !clients.hasProposedSettings(index),
             context.whyNoMember == nil || changed.replicationFactor != own.replicationFactor
@@ -112,6 +113,7 @@ extension Engine {
             if let refusal = refusal(index) { return reply(index, refusal) }
             guard let map = currentMap(index) else { return clients.retryLater(index, context) }
             if map.replicationFactor != changed.replicationFactor {
+                if let policyError { return reply(index, policyError) }
                 return submit(.replicate(factor: UInt8(changed.replicationFactor)), index)
             }
         }
@@ -124,6 +126,7 @@ extension Engine {
                 if let error = importer.flatMap({ ImportFence.refusal(of: $0, current: current) }) {
                     return .failure(SettingsRefusal(error: error))
                 }
+                if let policyError { return .failure(SettingsRefusal(error: policyError)) }
                 var values = implied
                 for directive in shared {
                     values[directive.mainName] = Array(directive.value(in: changed).utf8)
@@ -149,6 +152,23 @@ extension Engine {
         do { try changed.set(local) } catch { return reply(index, error.reply) }
         adopt(changed)
         return reply(index) { $0.ok() }
+    }
+
+    /// The error reply if the nodes could not meet the placement policy after a CONFIG SET of these directives.
+    private func policyRefusal(ofSetting directives: [Directive], in changed: Configuration)
+        -> String?
+    {
+        let relevant = directives.filter {
+            $0.isReplicationFactor || PlacementPolicies.directives.contains($0.name)
+        }
+        guard let first = relevant.first, let map = membership.map else { return nil }
+        var values: [String: [UInt8]] = [:]
+        for directive in relevant {
+            values[directive.name] = Array(directive.value(in: changed).utf8)
+        }
+        return map.refusal(ofSetting: values, replicationFactor: changed.replicationFactor).map {
+            ConfigSetError.failed(directive: first.name, reason: $0).reply
+        }
     }
 
     private mutating func rewriteConfiguration(_ index: Int) -> NodeCommandStep? {

@@ -16,11 +16,14 @@ extension Groups {
 
     /// Called once a second, when the meters have been read. A suggestion that leads to no split is repeated.
     public mutating func suggestSplit(_ peers: borrowing Peers, _ context: inout NodeContext) {
-        guard let map = context.map, maySplitAutomatically(map, context), !context.isShuttingDown,
+        guard let map = context.map, !context.isShuttingDown,
             context.capacity.onDisk == .ample,
             // Each new group needs a snapshot at once, and a node writes one at a time.
             splits.unsaved.isEmpty
         else { return }
+        guard !suggestPolicySplit(map, peers, &context), maySplitAutomatically(map, context) else {
+            return
+        }
         // The widest first, so that the groups are of similar size when their number reaches its limit.
         let meters = meters.sorted {
             ($1.value.slots.count, $0.key) < ($0.value.slots.count, $1.key)
@@ -60,6 +63,25 @@ extension Groups {
             context.reconcile(at: context.now.boot)
             return
         }
+    }
+
+    /// Suggests a split at a boundary of `placement-overrides`, and returns whether it did. The operator has asked for
+    /// it, so `auto-split` and `split-max-groups` do not apply.
+    private mutating func suggestPolicySplit(
+        _ map: ClusterMap, _ peers: borrowing Peers, _ context: inout NodeContext
+    ) -> Bool {
+        guard !map.policies.overrides.isEmpty else { return false }
+        for group in meters.keys.sorted() {
+            guard let slot = map.policyBoundary(in: group.raw),
+                map.refusal(ofSplitting: group.raw, at: slot) == nil, splits.requests[group] == nil,
+                !replicas[group].isClosedForSplit, isReadyToSplit(group, map, peers, context)
+            else { continue }
+            context.log(.notice, "split-suggested group=\(group) at=\(slot.raw) reason=policy")
+            splits.requests[group] = Splits.Request(slot: slot, isAutomatic: true)
+            context.reconcile(at: context.now.boot)
+            return true
+        }
+        return false
     }
 
     private func decideSplit(

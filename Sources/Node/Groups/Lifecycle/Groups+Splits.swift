@@ -111,6 +111,7 @@ extension Groups {
                 !replicas.contains(group) || !replicas[group].isLeader
                     || map.refusal(ofSplitting: group.raw, at: request.slot) != nil
                     || request.isAutomatic && !maySplitAutomatically(map, context)
+                        && map.policyBoundary(in: group.raw) != request.slot
             else { continue }
             splits.requests[group] = nil
             splits.endBackoff(group)

@@ -160,7 +160,21 @@ extension Membership {
             // A file must not replace passwords that ACL SETUSER has set.
             values["requirepass"] = nil
         }
-        return values
+        return Self.completingPolicy(in: values, beside: cluster)
+    }
+
+    /// The first change that sets a part of the placement policy sets the other parts to their defaults. Otherwise other
+    /// nodes' files would fill them in, and the result would be a policy that nobody wrote.
+    private static func completingPolicy(
+        in values: [String: [UInt8]], beside cluster: ClusterSettings
+    ) -> [String: [UInt8]] {
+        let unset = PlacementPolicies.directives.filter { cluster.values[$0] == nil }
+        guard unset.contains(where: { values[$0] != nil }) else { return values }
+        var complete = values
+        for name in unset where values[name] == nil {
+            complete[name] = Directive.named(name).map { Array($0.defaultValue.utf8) }
+        }
+        return complete
     }
 
     /// Proposes the first values until the cluster has them. Returns whether that is still pending.
@@ -241,6 +255,7 @@ extension Membership {
         _ control: inout LeaderControl, _ peers: inout Peers,
         _ context: inout NodeContext
     ) -> Bool {
+        let values = Self.completingPolicy(in: values, beside: map?.settings ?? ClusterSettings())
         let change = ClusterSettings.Change(
             base: map?.settings.version ?? 0, token: context.random.next(), values: values)
         guard map?.applying(.configure(change)) != nil else { return false }

@@ -1,0 +1,52 @@
+/// Who votes in the system group. It must survive whatever any data group survives, or that group could not be repaired.
+extension ClusterMap {
+    /// The most voters of the system group. All other nodes are learners there, so that they know the map.
+    public static let systemVotersMax = 5
+
+    /// The nodes that vote in the system group, unless they are on their way out: the first ones by id that can hold
+    /// groups, one per machine, from each region and zone in turn. If all data groups vote in one region, so do they.
+    public var systemVoters: [UInt16] {
+        let present = holders.isEmpty ? staying : holders
+        let rules = regionRules(for: policies.base)
+        let isLocal =
+            rules.isStrict && rules.home != nil
+            && policies.all.dropFirst().allSatisfy { regionRules(for: $0).home == rules.home }
+        if rules.hasRegions, !isLocal, let voters = systemVotersAcrossRegions { return voters }
+        let allowed = present.filter { rules.allows($0.region) }
+        return inTurns(allowed.isEmpty ? present : allowed).prefix(Self.systemVotersMax).map(\.id)
+            .sorted()
+    }
+
+    /// Voters of which no region has half; nil if there are none. Read regions vote only if that needs them, and then
+    /// regions that are away.
+    private var systemVotersAcrossRegions: [UInt16]? {
+        let preferred = holders.filter { !policies.base.isOnlyForReads($0.region) }
+        for nodes in [preferred, holders, assignable] {
+            let order = inTurns(nodes.filter { !$0.region.isEmpty })
+            for count in [Self.systemVotersMax, 3] where count <= order.count {
+                let voters = Array(order.prefix(count))
+                if Self.indispensableRegion(of: voters) == nil,
+                    2 * voters.count(where: \.isAway) < count
+                {
+                    return voters.map(\.id).sorted()
+                }
+            }
+        }
+        return nil
+    }
+
+    /// One node per machine: from each region in turn, and within a region from each zone in turn.
+    private func inTurns(_ nodes: [Member]) -> [Member] {
+        let present = Self.onePerMachine(nodes)
+        let regions = Dictionary(grouping: present, by: \.region)
+        let ranked = regions.flatMap { region, members in
+            let turns = members.map { node in
+                let turn = members.count { $0.zone == node.zone && $0.id < node.id }
+                return (away: regions.count > 1 && node.isAway ? 1 : 0, turn: turn, id: node.id)
+            }
+            let rank = policies.base.leaderRank(of: region)
+            return turns.sorted(by: <).enumerated().map { ($0, $1.away, rank, $1.id) }
+        }
+        return ranked.sorted(by: <).compactMap { member($0.3) }
+    }
+}
