@@ -1,3 +1,4 @@
+public import Bytes
 internal import Clients
 public import Cluster
 internal import Commands
@@ -178,6 +179,14 @@ extension Engine {
                 keyBytes: groups.replicas[group].state.context.keyspace.memoryBytes,
                 lastEviction: groups.replicas[group].evictor.proposedIndex)
         }
+    }
+
+    /// The term in which this node leads a group, and whether its lease holds at `now`; nil if it does not lead.
+    public func leadership(of group: GroupID, now: Instant) -> (term: Term, holdsLease: Bool)? {
+        guard groups.replicas.contains(group), groups.replicas[group].isLeader else { return nil }
+        let holdsLease = groups.replicas[group].core.holdsLease(
+            now: now, liveness: context.liveness)
+        return (groups.replicas[group].core.term, holdsLease)
     }
 
     /// The durable snapshots that are believed to be intact.

@@ -60,6 +60,14 @@ public enum Fault: Int, CaseIterable, Sendable, Comparable {
     case followerRead, partnerRead, readRecalled
     /// A write between regions was lost, and stalled its connection.
     case retransmitted
+    /// A region was cut off from all others, or from one; it lost power; a round trip changed.
+    case regionIsolated, regionsCut, regionCrashed, distanceChanged
+    /// The cluster took another placement policy; it met its policy at the end of a run.
+    case policyChanged, policyMet
+    /// A read replica has caught up.
+    case readerAdded
+    /// A replica still led after its successor's election, so its lease was checked.
+    case leadersOverlapped
 
     public static func < (left: Fault, right: Fault) -> Bool { left.rawValue < right.rawValue }
 }

@@ -436,6 +436,7 @@ extension Simulation {
         process.groups = held
         for reading in readings {
             if reading.isLeader {
+                checkLeases(leader: node.number, reading)
                 checker.leads(
                     node: node.number, group: reading.group, term: reading.term, at: now)
             }
@@ -450,6 +451,26 @@ extension Simulation {
                     + "commit \(reading.commit) applied \(reading.applied) last \(reading.lastIndex)"
             )
             if hashesNow { compareState(of: process, reading, node: node.number) }
+        }
+    }
+
+    /// Once a leader is elected, no leader of an earlier term may hold a lease, by its own clock. This finds an overlap
+    /// even if no client reads during it.
+    private func checkLeases(leader: Int, _ reading: ReplicaReading) {
+        let known = checker.newestLeaderTerms[reading.group] ?? 0
+        guard reading.term != known else { return }
+        let newest = max(known, reading.term)
+        for number in reading.term > known ? nodeNumbers : leader...leader {
+            let clock = nodes[number].clock.reading(at: now).boot
+            guard let old = nodes[number].process?.leadership(of: reading.group, now: clock),
+                old.term < newest
+            else { continue }
+            if reading.term > known { counts.add(.leadersOverlapped) }
+            guard old.holdsLease else { continue }
+            fail(
+                "lease",
+                "node \(number) holds a lease of group \(reading.group) in term \(old.term), but term \(newest) has a leader (\(now))"
+            )
         }
     }
 

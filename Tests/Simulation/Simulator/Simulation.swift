@@ -255,6 +255,7 @@ public final class Simulation {
                 after: random.interval(.milliseconds(0) ... .milliseconds(800)))
         }
         isRandom = true
+        drawDistances()
         if !options.faults.disasters.isEmpty {
             let start = faultRandom.pick([Interval.milliseconds(1), .seconds(1), .seconds(2)])
             schedule(.disaster, after: start)
@@ -269,8 +270,9 @@ public final class Simulation {
         if isBeyondRepair { return }
         enter(.healing)
         guard demandProgress() else { return }
-        let start = now + .seconds(1)
-        guard advance(by: .seconds(3)) else { return }
+        let distance = (options.longestTimeout - options.electionTimeout).scaled(by: 2)
+        let start = now + .seconds(1) + distance
+        guard advance(by: .seconds(3) + distance) else { return }
         if options.network.frames.isNone, operations.areOver {
             messages?.isCalm(from: start, to: now)
         }
@@ -321,7 +323,8 @@ public final class Simulation {
             complainAboutLiveness("the last reads were not answered")
             return
         }
-        guard demandFinishedWork() else { return }
+        // A scenario may end with nodes that are drained or short of memory.
+        guard !isRandom || demandPolicy(), demandFinishedWork() else { return }
         advance(inSteps: checkStep, within: options.healing) { replicasAgree }
         compareReplicas()
         demandRepair()

@@ -56,6 +56,9 @@ struct SkeinSim: ParsableCommand {
     @Flag(help: "Play the seeds as short runs of the etcd workload, with many kinds of faults.")
     var etcd = false
 
+    @Flag(help: "Play all seeds with regions or read replicas, instead of one in five.")
+    var regions = false
+
     @Option(help: "Groups at the beginning, for --large.")
     var groups: Int?
 
@@ -88,6 +91,9 @@ struct SkeinSim: ParsableCommand {
     var untilFailure = false
 
     func validate() throws {
+        guard !regions || !etcd && !large && appendfsync == nil else {
+            throw ValidationError("--regions takes none of --etcd, --large and --appendfsync")
+        }
         guard !etcd || !large && appendfsync == nil else {
             throw ValidationError("--etcd takes neither --large nor --appendfsync")
         }
@@ -136,10 +142,11 @@ struct SkeinSim: ParsableCommand {
             session.playEtcd(until: limit)
         } else {
             // A long run also includes the scenarios.
-            if minutes != nil, appendfsync == nil, !large {
+            if minutes != nil, appendfsync == nil, !large, !regions {
                 try session.play(scenarios: "all", isPart: true)
             }
-            session.playSeeds(until: limit, isLarge: large, nodes: nodes, groups: groups)
+            session.playSeeds(
+                until: limit, hasRegions: regions, isLarge: large, nodes: nodes, groups: groups)
         }
         session.announce()
         if session.failures > 0 { throw ExitCode(1) }
@@ -201,7 +208,9 @@ struct Session {
     /// Prints the first and last line.
     func announce() { print("skein-sim: seed=\(seed) commit=\(commit)") }
 
-    mutating func playSeeds(until limit: Limit, isLarge: Bool, nodes: Int?, groups: Int?) {
+    mutating func playSeeds(
+        until limit: Limit, hasRegions: Bool, isLarge: Bool, nodes: Int?, groups: Int?
+    ) {
         let first = seed
         while !isOver(limit), !isEnough {
             seed = first &+ UInt64(runs - scenarios)
@@ -209,6 +218,10 @@ struct Session {
             var replay = "skein-sim \(seed)" + (mode.map { " --appendfsync \($0)" } ?? "")
             var options =
                 mode.map { SwarmOptions(seed: seed, appendfsync: $0) } ?? SwarmOptions(seed: seed)
+            if hasRegions {
+                options = SwarmOptions(seed: seed, regions: true)
+                replay += " --regions"
+            }
             if isLarge {
                 options = SwarmOptions(large: seed, nodes: nodes, groups: groups)
                 replay += " --large --nodes \(options.nodes) --groups \(options.groups)"

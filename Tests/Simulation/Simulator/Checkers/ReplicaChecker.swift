@@ -18,6 +18,8 @@ struct ReplicaChecker {
 
     var homes = HomeChecker()
     private var leaders: [Place: Int] = [:]
+    /// The highest term in which each group has had a leader.
+    private(set) var newestLeaderTerms: [UInt32: UInt64] = [:]
     private var hashes: [Place: (hash: UInt64, node: Int)] = [:]
     private var snapshots: [SnapshotID: (checksum: UInt32, node: Int)] = [:]
     /// After a possible loss of entries there may be several histories, so hashes are kept by the
@@ -41,6 +43,7 @@ struct ReplicaChecker {
         let place = Place(group: group, number: term)
         guard let other = leaders[place] else {
             leaders[place] = node
+            newestLeaderTerms[group] = max(newestLeaderTerms[group] ?? 0, term)
             leaderships += 1
             return
         }

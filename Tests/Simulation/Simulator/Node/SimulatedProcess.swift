@@ -381,6 +381,11 @@ final class SimulatedProcess {
         }
     }
 
+    /// Nil unless it leads the group.
+    func leadership(of group: UInt32, now: Instant) -> (term: UInt64, holdsLease: Bool)? {
+        engine.leadership(of: GroupID(group), now: now)
+    }
+
     /// The voter sets whose majorities some group needs, according to the logs here: one set of
     /// node ids per group, two during a membership change.
     func electorates() -> [[Int]] {

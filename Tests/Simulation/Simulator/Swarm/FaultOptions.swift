@@ -15,6 +15,7 @@ public struct FaultOptions: Equatable, Sendable {
         case fullDisk, bitRot
         case join, forget, wipe
         case replicate, split, merge, drain, longAbsence
+        case isolateRegion, cutRegions, crashRegion, changeDistance, changePolicy
 
         /// The disasters that a run draws one by one. The others
         /// are drawn later, so that old seeds keep their runs.
@@ -22,6 +23,7 @@ public struct FaultOptions: Equatable, Sendable {
             ![
                 .fullDisk, .bitRot, .join, .forget, .wipe, .cutPair, .cutOneWay, .cutGraph,
                 .wallJumpEverywhere, .replicate, .split, .merge, .drain, .longAbsence,
+                .isolateRegion, .cutRegions, .crashRegion, .changeDistance, .changePolicy,
             ]
             .contains($0)
         }
@@ -89,6 +91,11 @@ extension FaultOptions.Disaster {
         case .merge: [.groupsMerged]
         case .drain: [.drained]
         case .longAbsence: [.givenUp]
+        case .isolateRegion: [.regionIsolated]
+        case .cutRegions: [.regionsCut]
+        case .crashRegion: [.regionCrashed]
+        case .changeDistance: [.distanceChanged]
+        case .changePolicy: [.policyChanged]
         }
     }
 }

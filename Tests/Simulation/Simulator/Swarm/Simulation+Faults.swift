@@ -63,6 +63,11 @@ extension Simulation {
         case .split: splitGroup()
         case .merge: mergeGroups()
         case .drain: drain(node)
+        case .isolateRegion: cutRegion(fromAll: true, duration)
+        case .cutRegions: cutRegion(fromAll: false, duration)
+        case .crashRegion: crashRegion()
+        case .changeDistance: changeDistance(duration)
+        case .changePolicy: changePolicy()
         case .longAbsence:
             kill(node, powerCut: true, .seconds(3 * Int64(options.replaceAfterSeconds)))
         }
@@ -126,7 +131,7 @@ extension Simulation {
         block(others.map { (node, $0) } + others.map { ($0, node) }, for: duration)
     }
 
-    private func block(_ pairs: [(from: Int, to: Int)], for duration: Interval) {
+    func block(_ pairs: [(from: Int, to: Int)], for duration: Interval) {
         for pair in pairs { network.block(from: pair.from, to: pair.to) }
         schedule(.relief(.unblock(pairs)), after: duration)
     }

@@ -21,6 +21,11 @@ extension Simulation {
         let last = map ?? next
         guard (next.epoch, next.revision) >= (last.epoch, last.revision) else { return }
         map = next
+        if next.policies != last.policies { counts.add(.policyChanged) }
+        for group in next.groups where !group.placement.readers.isEmpty {
+            let arriving = last.placement(of: group.id)?.arrivingReaders ?? []
+            counts.add(.readerAdded, group.placement.readyReaders.count(where: arriving.contains))
+        }
         for child in last.groups where next.group(child.id)?.merge == nil {
             noteEnd(ofMergeInto: child, next)
         }

@@ -120,6 +120,7 @@ extension Simulation {
                 operations.leaving = nil
                 recycle(node)
             } else {
+                relaxPolicy(toRemove: id)
                 // The number of a later node could be mistaken for a name.
                 operate("SKEIN.FORGET \(Int(id) == node ? "\(id)" : "n\(node)")")
             }

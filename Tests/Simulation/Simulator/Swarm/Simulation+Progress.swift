@@ -58,7 +58,7 @@ extension Simulation {
         }
         let began = now
         trace.record(.phase, at: now, who: 0, UInt64(core.count), text: "the core is \(core)")
-        let bound = Interval(nanoseconds: 10 * options.electionTimeout.nanoseconds)
+        let bound = Interval(nanoseconds: 10 * options.longestTimeout.nanoseconds)
         let gotOn = advance(inSteps: checkStep, within: bound) { isLed(without: others) }
         guard foundSoFar.isEmpty else { return false }
         guard gotOn else {
@@ -70,7 +70,7 @@ extension Simulation {
         progress.demanded += 1
         progress.slowest = now - began
         progress.slowestInTenths = Int(
-            10 * (now - began).nanoseconds / options.electionTimeout.nanoseconds)
+            10 * (now - began).nanoseconds / options.longestTimeout.nanoseconds)
         if !others.isEmpty { counts.add(.healedCore) }
         leftOut = []
         heal()

@@ -8,7 +8,7 @@ extension SwarmOptions {
     ///   - nodes: the founders, at least 7; drawn from 10 to 50 if nil.
     ///   - groups: drawn from 100 to 300 if nil.
     public init(large seed: UInt64, nodes: Int?, groups: Int?) {
-        self.init(seed: seed)
+        self.init(seed: seed, regions: false)
         var random = SeededGenerator(seed: seed ^ 0x1a26_1a26)
         let drawn = (
             nodes: random.pick([10, 10, 12, 16, 25, 50]), groups: random.pick([100, 100, 200, 300])

@@ -98,7 +98,8 @@ public struct SwarmOptions: Sendable {
     public init() {}
 
     /// Draws the options of a run.
-    public init(seed: UInt64) {
+    /// - Parameter hasRegions: whether it has regions or read replicas; drawn if nil.
+    public init(seed: UInt64, regions hasRegions: Bool? = nil) {
         var random = SeededGenerator(seed: seed ^ 0x0b71_0b71)
         nodes = random.pick([1, 3, 3, 3, 3, 5])
         groups = random.pick([1, 1, 2, 3, 4])
@@ -214,6 +215,7 @@ public struct SwarmOptions: Sendable {
         if later.happens(0.25) {
             cutInterval = later.pick([.milliseconds(100), .milliseconds(500)])
         }
+        drawRegions(seed: seed, isWanted: hasRegions)
     }
 
     /// As with splits, no entries may be lost.
@@ -324,6 +326,9 @@ public struct SwarmOptions: Sendable {
         ask(.groupSplit, if: splitSize > 0)
         ask(.mergedUnasked, if: mergeAfterSeconds != nil)
         ask(.consistentCut, if: cutInterval != nil)
+        ask(.retransmitted, if: network.regionLink.loss > 0)
+        ask(.policyMet, if: hasPolicy)
+        ask(.readerAdded, if: faults.disasters.contains(.changePolicy))
         ask(.upgraded, if: mixesVersions)
         ask(.versionsMixed, if: mixesVersions && isCluster)
         ask(.versionRaised, if: mixesVersions)
@@ -337,7 +342,7 @@ public struct SwarmOptions: Sendable {
     /// The options of a seed, but with another `appendfsync`
     /// and with frequent power cuts and kills.
     public init(seed: UInt64, appendfsync mode: SyncMode) {
-        self.init(seed: seed)
+        self.init(seed: seed, regions: false)
         disk.mode = mode
         if mode != .always { witnesses = [] }
         spansGroups = false
@@ -395,7 +400,7 @@ public struct SwarmOptions: Sendable {
         let list = witnesses.map { "\($0)" }.joined(separator: ",")
         let cuts = cutInterval.map { "cuts=\($0.milliseconds)ms " } ?? ""
         return (mergeAfterSeconds.map { "merge-after=\($0) " } ?? "")
-            + cuts
+            + "\(cuts)\(regionSummary)"
             + (list.isEmpty ? "" : "witnesses=\(list) ")
             + (zones.isEmpty ? "" : "zones=\(zones.joined()) ")
     }
@@ -447,7 +452,10 @@ public enum WorkloadKind: CaseIterable, Sendable {
         case .messages: MessageWorkload(channels: 3)
         case .fields: RegisterWorkload(keys: 4, expiring: true, inHashes: true)
         case .transfers: TransferWorkload(pairs: 3, usesMulti: !options.workloads.contains(.watch))
-        case .stale: StaleReadWorkload(keys: 3, spansGroups: options.spansGroups)
+        case .stale:
+            StaleReadWorkload(
+                keys: 3, spansGroups: options.spansGroups,
+                spansRegions: options.regionNames.count > 1)
         case .changes: ChangesWorkload()
         case .etcd: EtcdWorkload(options)
         case .cached: CacheWorkload(keys: 3)

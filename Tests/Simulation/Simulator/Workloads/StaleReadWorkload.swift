@@ -12,9 +12,13 @@ public final class StaleReadWorkload: Workload {
     private var broken: [Violation] = []
 
     private let spansGroups: Bool
+    private let boundChoices: [Int64?]
 
-    /// - Parameter spansGroups: whether some increments are the second key's part of a cross-group transaction.
-    public init(keys: Int, spansGroups: Bool) {
+    /// - Parameters:
+    ///   - spansGroups: whether some increments are the second key's part of a cross-group transaction.
+    ///   - spansRegions: chooses bounds that a distant replica can meet.
+    public init(keys: Int, spansGroups: Bool, spansRegions: Bool = false) {
+        boundChoices = spansRegions ? [nil, 10, 100, 250, 500, 1000] : [nil, 1, 10, 100, 1000]
         objects = RotatingObjects(active: keys, usesMax: 120)
         self.spansGroups = spansGroups
     }
@@ -35,7 +39,7 @@ public final class StaleReadWorkload: Workload {
                 ? ["EVAL", Self.incrementBoth, "2", "stale-home:\(object)"] : ["INCR"]
             return Call(ClientCommand(words + [key(object)]), token: token)
         }
-        bounds[token] = random.pick([nil, 1, 10, 100, 1000])
+        bounds[token] = random.pick(boundChoices)
         let level = bounds[token].map { ["BOUNDED", "\($0)"] } ?? ["EVENTUAL"]
         return Call(
             ClientCommand("GET", key(object)), token: token,
