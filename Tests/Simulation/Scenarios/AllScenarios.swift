@@ -4,7 +4,7 @@ extension Scenario {
     /// All scenarios, in the order in which they are listed and run.
     public static let all: [Scenario] =
         readScenarios + leaseScenarios + forwardingScenarios + largeReplyScenarios
-        + clientMemoryScenarios + allocationScenarios + partnerScenarios
+        + clientMemoryScenarios + allocationScenarios + partnerScenarios + regionOutageScenarios
         + durabilityScenarios + snapshotScenarios + membershipScenarios + rolledBackScenarios
         + livenessScenarios + electionScenarios + logScenarios + relaxedScenarios
         + overtakingScenarios + turnScenarios + clockScenarios + dateScenarios + graphScenarios
