@@ -97,6 +97,9 @@ public enum PeerFrameKind: UInt8, Sendable {
     case followerAccesses = 41
     /// A step of a consistent cut; see `CutMessage`.
     case cut = 42
+    /// Stale reads for any replica: `ForwardHeader (term 0) | i64 sender's boot clock | length-prefixed run | ReadDemand ...`.
+    /// A read that the replica declines gets the status `returned`, or `skipped` if the replica has fallen behind.
+    case nearRead = 44
     /// To a leader, whether a learner wants entries or has no memory for the group: `varint group | u8 wants`.
     case readerDemand = 48
 }

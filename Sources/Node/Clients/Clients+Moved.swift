@@ -39,7 +39,7 @@ extension Clients {
             group: group, item: item,
             // A read between writes keeps its position by going through the log.
             queue: queue == .placedReads || isReturned
-                ? .writes : queue == .followerReads ? .reads : queue,
+                ? .writes : queue == .followerReads || queue == .nearReads ? .reads : queue,
             isReturned: isReturned, wasLogged: queue == .writes,
             bytes: bytes, client: client, large: large)
         if queue == .reads, isReturned, moved.withCommand({ $0.flags.contains(.scripted) }) {

@@ -69,7 +69,7 @@ extension Engine {
         switch queue {
         case .writes: .reply
         case .waiters: .waiterReply
-        case .reads, .followerReads, .placedReads: .readReply
+        case .reads, .followerReads, .nearReads, .placedReads: .readReply
         }
     }
 

@@ -51,6 +51,13 @@ extension LocalReplicas {
         return placement.voters.filter { !map.isWitness($0) }.map { NodeID($0) }
     }
 
+    /// The nodes that can serve the group's reads: its `holders`, and then the read replicas that have caught up.
+    public func servers(of group: GroupID, _ context: borrowing NodeContext) -> [NodeID] {
+        let voters = holders(of: group, context)
+        let readers = context.map?.placement(of: group.raw)?.readyReaders ?? []
+        return voters + readers.map { NodeID($0) }.filter { !voters.contains($0) }
+    }
+
     /// Whether this node holds the group's keys, and its replica is not moving.
     public func keeps(_ group: GroupID) -> Bool {
         contains(group) && !self[group].isWitness && !self[group].isMoving

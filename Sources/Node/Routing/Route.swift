@@ -14,6 +14,7 @@ public struct Route: ~Copyable {
     /// Reads that this node's own replica serves as a follower, or `sharing.partner` if there is one.
     var followerReads = CommandQueue(2)
     var sharing = ReadSharing()
+    var near = NearReads()
     /// The last read that came to `reads` from another queue. It may be older than a fence whose marks it is behind.
     private var lastRequeuedRead: UInt64 = 0
     /// Reads that this node's replica executes between writes (`PlacedReads`), with the numbers it assigned to them.
@@ -46,11 +47,13 @@ public struct Route: ~Copyable {
     /// Bytes of partially received long replies.
     var partialReplyBytes: Int {
         partialWriteReply.byteCount + partialReadReply.byteCount + partialWaiterReply.byteCount
-            + partialPartnerReply.byteCount
+            + partialPartnerReply.byteCount + near.partialReply.byteCount
     }
 
     /// Bytes of all queued commands.
-    public var byteCount: Int { writes.byteCount + reads.byteCount + followerReads.byteCount }
+    public var byteCount: Int {
+        writes.byteCount + reads.byteCount + followerReads.byteCount + near.queue.byteCount
+    }
 
     /// How long a command that is queued now would wait: see `CommandQueue.expectedWait`.
     public func expectedWait(_ queue: OriginQueue, without own: Int, now: Instant) -> Interval? {
@@ -58,6 +61,7 @@ public struct Route: ~Copyable {
         case .writes, .placedReads: writes.expectedWait(without: own, now: now)
         case .reads: reads.expectedWait(without: own, now: now)
         case .followerReads: followerReads.expectedWait(without: own, now: now)
+        case .nearReads: near.queue.expectedWait(without: own, now: now)
         case .waiters: nil
         }
     }
@@ -75,7 +79,7 @@ public struct Route: ~Copyable {
     /// Whether there is nothing to send or retransmit.
     var isIdle: Bool {
         writes.isEmpty && reads.isEmpty && followerReads.isEmpty && largeCommands.isEmpty
-            && !blocked.hasNews
+            && !blocked.hasNews && near.queue.isEmpty
     }
 
     /// Whether nothing is in flight and no timer is running.
@@ -90,6 +94,7 @@ public struct Route: ~Copyable {
         if let item = writes.oldestAwaited { oldest = item.queuedAt }
         if let since = reads.awaitedInVainSince { oldest = min(oldest ?? since, since) }
         if let since = followerReads.awaitedInVainSince { oldest = min(oldest ?? since, since) }
+        if let since = near.queue.awaitedInVainSince { oldest = min(oldest ?? since, since) }
         if let since = largeCommands.oldestProgress { oldest = min(oldest ?? since, since) }
         return oldest
     }
@@ -139,6 +144,10 @@ public struct Route: ~Copyable {
             return followerReads.append(
                 request, kind, flags: flags, database: database, session: session, ticket: ticket,
                 after: previous, command: command, now: now)
+        case .nearReads:
+            return near.queue.append(
+                request, kind, flags: flags, database: database, session: session, ticket: ticket,
+                after: previous, command: command, now: now)
         case .placedReads, .waiters: invariantFailed("the replica queues placed reads, and waiters")
         }
     }
@@ -172,6 +181,9 @@ public struct Route: ~Copyable {
         if let since = followerReads.awaitedInVainSince, since <= limit {
             return followerReads.giveUp().item
         }
+        if let since = near.queue.awaitedInVainSince, since <= limit {
+            return near.queue.giveUp().item
+        }
         return nil
     }
 
@@ -186,6 +198,7 @@ public struct Route: ~Copyable {
         case .reads: return reads.takeRun(origin: origin, limit: limit, into: &output)
         case .followerReads:
             return followerReads.takeRun(origin: origin, limit: limit, into: &output)
+        case .nearReads: return near.queue.takeRun(origin: origin, limit: limit, into: &output)
         case .placedReads, .waiters: invariantFailed("placed reads are not sent, nor waiters")
         }
     }
@@ -256,7 +269,8 @@ public struct Route: ~Copyable {
 
     /// The queue of the reads that a `readReply` frame with this stream replies to.
     public func queue(ofReadStream stream: UInt64) -> OriginQueue {
-        followerReads.owns(stream: stream) ? .followerReads : .reads
+        if near.queue.owns(stream: stream) { return .nearReads }
+        return followerReads.owns(stream: stream) ? .followerReads : .reads
     }
 
     /// Whether a peer's reply to a command is wanted: see `CommandQueue.wants`.
@@ -265,6 +279,9 @@ public struct Route: ~Copyable {
     ) throws(DecodeError) -> Bool {
         switch queue {
         case .writes: return try writes.wantsReply(to: sequence, stream: nil)
+        case .nearReads:
+            guard stream == near.queue.stream else { return false }
+            return try near.queue.wantsReply(to: sequence, stream: stream)
         case .waiters:
             guard blocked.isKnown(sequence) else { throw .invalid("waiter of a reply") }
             return blocked.awaits(sequence)
@@ -286,6 +303,9 @@ public struct Route: ~Copyable {
         case .followerReads:
             guard partialPartnerReply.add(piece, from: link) else { return false }
             followerReads.replyProgressed(now: now)
+        case .nearReads:
+            guard near.partialReply.add(piece, from: link) else { return false }
+            near.queue.replyProgressed(now: now)
         default:
             guard partialReadReply.add(piece, from: link) else { return false }
             reads.replyProgressed(now: now)
@@ -299,6 +319,7 @@ public struct Route: ~Copyable {
         case .writes: partialWriteReply.take()
         case .waiters: partialWaiterReply.take()
         case .followerReads: partialPartnerReply.take()
+        case .nearReads: near.partialReply.take()
         default: partialReadReply.take()
         }
     }
@@ -315,6 +336,7 @@ public struct Route: ~Copyable {
             return item
         case .reads: return reads.respond(sequence, waitLimit: waitLimit, now: now)
         case .followerReads: return followerReads.respond(sequence, waitLimit: waitLimit, now: now)
+        case .nearReads: return near.queue.respond(sequence, waitLimit: waitLimit, now: now)
         case .placedReads: return takePlacedRead(sequence)
         case .waiters:
             guard let client = blocked.respond(sequence) else { return nil }
@@ -329,7 +351,7 @@ public struct Route: ~Copyable {
 
     /// The position of each of a route's queues at one point in time.
     struct Marks: Equatable {
-        fileprivate var writes, reads, followerReads, placedReads: UInt64
+        fileprivate var writes, reads, followerReads, nearReads, placedReads: UInt64
     }
 
     public struct Fence: Equatable {
@@ -340,13 +362,14 @@ public struct Route: ~Copyable {
     var marks: Marks {
         Marks(
             writes: writes.next, reads: reads.next, followerReads: followerReads.next,
-            placedReads: placedReads.last?.number ?? 0)
+            nearReads: near.queue.next, placedReads: placedReads.last?.number ?? 0)
     }
 
     /// Whether every command before `marks` has its reply.
     func isPast(_ marks: Marks) -> Bool {
         writes.floor >= marks.writes && reads.floor >= marks.reads
             && followerReads.floor >= marks.followerReads && reads.floor > lastRequeuedRead
+            && near.queue.floor >= marks.nearReads
             && placedReads.first.map { $0.number > marks.placedReads } ?? true
     }
 
@@ -362,9 +385,10 @@ public struct Route: ~Copyable {
         writes.isEmpty ? nil : (writes.floor, writes.floor < writes.head + UInt64(writes.everSent))
     }
 
-    /// The oldest read of either queue that has no reply.
+    /// The oldest read of any queue that has no reply.
     public var oldestRead: (sequence: UInt64, queue: OriginQueue)? {
         if !reads.isEmpty { return (reads.floor, .reads) }
+        if !near.queue.isEmpty { return (near.queue.floor, .nearReads) }
         return followerReads.isEmpty ? nil : (followerReads.floor, .followerReads)
     }
 
@@ -377,6 +401,7 @@ public struct Route: ~Copyable {
         case .writes: writes.copy(sequence)
         case .reads: reads.copy(sequence)
         case .followerReads: followerReads.copy(sequence)
+        case .nearReads: near.queue.copy(sequence)
         case .waiters: blocked[sequence].map { ($0.session, $0.bytes) }
         case .placedReads: nil
         }
@@ -391,6 +416,7 @@ public struct Route: ~Copyable {
         case .writes: writes.lend(sequence, if: isWanted, body)
         case .reads: reads.lend(sequence, if: isWanted, body)
         case .followerReads: followerReads.lend(sequence, if: isWanted, body)
+        case .nearReads: near.queue.lend(sequence, if: isWanted, body)
         case .waiters, .placedReads: break
         }
     }
@@ -443,6 +469,7 @@ public struct Route: ~Copyable {
         writes.countAwaited(&counts)
         reads.countAwaited(&counts)
         followerReads.countAwaited(&counts)
+        near.queue.countAwaited(&counts)
         blocked.countAwaited(&counts)
         for read in placedReads { counts[read.item.session, default: 0] += 1 }
         for position in largeCommands.indices {
@@ -461,6 +488,7 @@ public struct Route: ~Copyable {
         writes.checkInvariants()
         reads.checkInvariants()
         followerReads.checkInvariants()
+        near.checkInvariants()
         partialWriteReply.checkInvariants()
         partialReadReply.checkInvariants()
         partialPartnerReply.checkInvariants()

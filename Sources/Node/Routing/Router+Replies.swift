@@ -28,11 +28,16 @@ extension Router {
         guard try routes[group].wantsReply(to: record.sequence, in: queue, stream: stream) else {
             return .nothing
         }
+        if queue == .nearReads, record.status != .complete, record.status != .piece {
+            nearReadDeclined(
+                record.sequence, of: group, isLagging: record.status == .skipped, context)
+            return .nothing
+        }
         guard record.status == .piece || record.offset > 0 else { return .whole }
         // A former leader may still be sending replies, whose pieces must not mix with the current leader's.
         let sender =
             queue == .followerReads ? routes[group].sharing.partner : routes[group].target?.node
-        guard sender == peer,
+        guard sender == peer || queue == .nearReads,
             routes[group].add(record, to: queue, from: link, now: context.now.boot),
             record.status != .piece
         else { return .nothing }
@@ -50,6 +55,10 @@ extension Router {
         _ context: borrowing NodeContext
     ) throws(DecodeError) {
         let refused = try ForwardRefusedFrame(from: &reader)
+        if refused.stream == routes[group].near.queue.stream {
+            routes[group].near.hasFailed = true
+            return
+        }
         if routes[group].sharing.partner != nil,
             refused.stream == routes[group].followerReads.stream
         {

@@ -18,6 +18,9 @@ extension Router {
         if !routes[group].fences.isEmpty { endFences(of: group) }
         guard context.cluster.isStarted, context.cluster.muteReason == nil else { return }
         reviewSharing(group, intake.replicas, &context)
+        if !routes[group].near.queue.isEmpty || routes[group].near.hasFailed {
+            routeNearReads(group, intake.replicas, &peers, &context)
+        }
         guard routes[group].maySend(now: context.now.boot) else { return }
         finishLargeCommands(group, context)
         let isHere = intake.replicas.contains(group)
@@ -288,7 +291,9 @@ extension Router {
         _ peers: borrowing Peers, _ context: borrowing NodeContext
     ) -> Bool {
         guard context.cluster.isStarted, context.cluster.muteReason == nil else { return false }
-        for group in routes.active where routes[group].retryAt == nil {
+        for group in routes.active {
+            if nearReplicaWithCapacity(group, peers) != nil { return true }
+            guard routes[group].retryAt == nil else { continue }
             if replicas.contains(group), !readsToRelease(group, atMost: 1, replicas).isEmpty {
                 return true
             }

@@ -93,6 +93,9 @@ public struct Router: ~Copyable {
     /// The link to a peer came up or went down: retransmits all commands that are pending at that peer.
     public mutating func linkChanged(_ peer: NodeID, _ context: borrowing NodeContext) {
         busyNotices.forget(peer)
+        for group in routes.ids where routes[group].near.replica.chosen?.node == peer {
+            routes[group].near.hasFailed = true
+        }
         for group in routes.ids where routes[group].sharing.partner == peer {
             routes[group].sharing.pause(context)
         }

@@ -5,6 +5,8 @@ public import Raft
 /// How far a leader has received the streams of commands that other nodes forward to it.
 public struct InboundStreams {
     private var origins: [(node: NodeID, writes: InboundStream, reads: InboundStream)] = []
+    /// The streams of stale reads, which followers receive, too.
+    public var nearReads: [NodeID: NearReadSource] = [:]
 
     private mutating func position(of node: NodeID) -> Int {
         if let at = origins.firstIndex(where: { $0.node == node }) { return at }
@@ -36,7 +38,10 @@ public struct InboundStreams {
         for at in origins.indices { origins[at].writes.spoil() }
     }
 
-    mutating func forget(_ node: NodeID) { origins.removeAll { $0.node == node } }
+    mutating func forget(_ node: NodeID) {
+        origins.removeAll { $0.node == node }
+        nearReads[node] = nil
+    }
 
     /// The stream that is being received from a peer.
     public func current(of node: NodeID, isRead: Bool) -> UInt64 {

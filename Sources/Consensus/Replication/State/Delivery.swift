@@ -74,6 +74,8 @@ public enum OriginQueue {
     case writes, reads
     /// Follower reads, which the origin's own replica serves, or its partner if it has none.
     case followerReads
+    /// Stale reads for the nearest replica on another node.
+    case nearReads
     /// Reads between writes (`PlacedReads`). Their replies come in the order in which they were placed.
     case placedReads
     /// Blocking commands whose clients wait.

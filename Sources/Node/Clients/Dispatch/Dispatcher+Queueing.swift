@@ -3,6 +3,7 @@ internal import Bytes
 internal import Commands
 internal import Configuration
 internal import NodeCore
+internal import PeerProtocol
 internal import RESP
 internal import Raft
 internal import Replication
@@ -62,7 +63,7 @@ extension Dispatcher {
         // A stale value could be older than an invalidation that the client has already got, or than its WATCH.
         if session.consistency.level != .linearizable, session.tracking == nil,
             session.watched.isEmpty,
-            let step = readStale(&session, request, spec, group: group, &reads, &context)
+            let step = readStale(&session, request, spec, group: group, &router, &reads, &context)
         {
             return step
         }
@@ -89,14 +90,37 @@ extension Dispatcher {
         return queueRead(&session, request, spec, group: group, &router, reads.replicas, &context)
     }
 
-    /// Serves a read from this node's replica if that is as fresh as the session demands. Otherwise this returns nil, and
-    /// the read becomes a linearizable one, which also renews the replica's proof.
+    /// Serves a read from this node's replica, or queues it for the nearest other one. Otherwise this returns nil, and the read
+    /// becomes a linearizable one.
     private mutating func readStale(
         _ session: inout Session, _ request: Request, _ spec: CommandSpec, group: GroupID,
-        _ reads: inout ReadAccess, _ context: inout NodeContext
+        _ router: inout Router, _ reads: inout ReadAccess, _ context: inout NodeContext
     ) -> Step? {
-        guard session.isSettled, reads.replicas.keeps(group),
-            session.login.mayReadStale(context),
+        guard session.hasOnlyReadsInFlight, session.login.mayReadStale(context) else { return nil }
+        if let step = readOwnReplica(
+            &session, request, spec, group: group, router, &reads, &context)
+        {
+            return step
+        }
+        // etcd's clients expect that a member's revision never falls, which a change of the replica could cause.
+        guard !spec.isEtcd, encodedArgumentsCount(of: request) <= context.limits.inlineCommandBytes,
+            router.hasNearReplica(of: group, reads.replicas, context)
+        else { return nil }
+        if let step = append(&session, request, spec, to: .nearReads, group, &router, &context) {
+            return step
+        }
+        let demand = session.consistency.remoteDemand(now: context.now.boot)
+        router.noteNearRead(of: group, demand, &context)
+        return .done
+    }
+
+    /// Serves a read from this node's replica if that is as fresh as the session demands. Otherwise this returns nil, and the
+    /// replica renews its proof.
+    private mutating func readOwnReplica(
+        _ session: inout Session, _ request: Request, _ spec: CommandSpec, group: GroupID,
+        _ router: borrowing Router, _ reads: inout ReadAccess, _ context: inout NodeContext
+    ) -> Step? {
+        guard reads.replicas.keeps(group),
             let time = reads.replicas[group].logTime(at: context.moment)?.time
         else { return nil }
         if let (must, should) = session.consistency.demand(now: context.now.boot),
@@ -111,6 +135,12 @@ extension Dispatcher {
         {
             return nil
         }
+        // Behind reads of the same group it waits, or a pipeline that never drains would never return to this replica.
+        guard
+            session.isSettled
+                || session.pipeline.inProgress.count(of: group) == 0
+                    && maySend(session, .nearReads, group, router, context)
+        else { return .wait }
         // It cannot wait in the backlog like other reads, because it must not need a leader.
         let waited = context.now.boot - (session.pipeline.blockedSince ?? context.now.boot)
         if waited < EngineLimits.staleLoadTime,
@@ -118,6 +148,7 @@ extension Dispatcher {
             reads.replicas[group].state.context.requestValues(
                 of: request, spec, in: session.database) > 0
         {
+            guard session.isSettled else { return .wait }
             waiting.awaitValues(session.id)
             return blocked(&session, context)
         }
@@ -144,6 +175,7 @@ extension Dispatcher {
             session.output.readable.extracting(start..<session.output.count),
             isProvisional: isProvisional)
         context.diagnostics.commands.servedInPlace(spec.id, kind, isProvisional: isProvisional)
+        if session.pipeline.inFlight > 0 { return session.deferReply(from: start) }
         if !session.repliesAreVisible { session.output.truncate(to: start) }
         session.commandFinished()
     }
@@ -159,6 +191,20 @@ extension Dispatcher {
         let queue =
             isHere || isFree && router.sharesReads(of: group, replicas, context)
             ? OriginQueue.followerReads : .reads
+        if let step = append(&session, request, spec, to: queue, group, &router, &context) {
+            return step
+        }
+        if isHere { context.diagnostics.count(.followerReads) }
+        if isFree { router.noteRead(of: session.id, in: queue, group, &context) }
+        return .done
+    }
+
+    /// Appends a read to a queue and returns nil, unless it must wait or is refused.
+    @inline(__always)
+    private mutating func append(
+        _ session: inout Session, _ request: Request, _ spec: CommandSpec, to queue: OriginQueue,
+        _ group: GroupID, _ router: inout Router, _ context: inout NodeContext
+    ) -> Step? {
         guard maySend(session, queue, group, router, context) else { return .wait }
         if session.pipeline.refusedBehind > 0
             || isOverloaded(group, queue, session, router, context)
@@ -168,17 +214,15 @@ extension Dispatcher {
         guard router.routes[group].byteCount < context.limits.queueBytes else {
             return blocked(&session, context)
         }
-        if isHere { context.diagnostics.count(.followerReads) }
         let read = router.routes[group].append(
             request, to: queue, flags: flags(of: session, for: spec), database: session.database,
             session: session.id, ticket: session.pipeline.nextTicket,
             after: session.pipeline.inProgress.last(in: queue, of: group), command: UInt16(spec.id),
             now: context.now.boot)
-        if isFree { router.noteRead(of: session.id, in: queue, group, &context) }
         context.diagnostics.commands.step(spec.id)
         session.pipeline.begin(queue, group)
         session.pipeline.inProgress.queued(read, for: group)
-        return .done
+        return nil
     }
 
     /// Executes a read under the leader's lease and appends its reply to the session's output. The

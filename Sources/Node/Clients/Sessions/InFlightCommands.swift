@@ -33,6 +33,16 @@ struct InFlightCommands {
         parts.count == 1 && parts[0].group == group && parts[0].queue == queue
     }
 
+    /// Whether all commands are certain not to write.
+    ///
+    /// - Parameter mayHaveScripts: a script that was sent as a read may yet go through the log.
+    func areReads(mayHaveScripts: Bool) -> Bool {
+        parts.allSatisfy {
+            $0.queue == .nearReads || $0.queue == .followerReads
+                || $0.queue == .reads && !mayHaveScripts
+        }
+    }
+
     /// Whether a command may follow those in progress in its group.
     func accepts(_ queue: OriginQueue, _ group: GroupID) -> Bool {
         position(of: group).map { parts[$0].queue == queue } ?? true

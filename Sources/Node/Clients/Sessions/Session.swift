@@ -111,6 +111,13 @@ public struct Session: ~Copyable {
     /// Whether all earlier commands have their final replies, so that the next one may be replied to at once.
     var isSettled: Bool { pipeline.wait == .nothing && leaseMark == nil }
 
+    /// Whether it is settled, or waits only for reads.
+    var hasOnlyReadsInFlight: Bool {
+        isSettled
+            || pipeline.wait == .replies && pipeline.job == nil
+                && pipeline.inProgress.areReads(mayHaveScripts: readsByScripts)
+    }
+
     /// Whether every complete command has its reply and all output is written.
     var isDone: Bool {
         isSettled && pipeline.blockedSince == nil
@@ -203,6 +210,16 @@ public struct Session: ~Copyable {
         }
         swap(&output, &reply)
         finishOne()
+    }
+
+    /// Moves the reply at the end of the output behind those of the commands in flight.
+    mutating func deferReply(from start: Int) {
+        let ticket = pipeline.nextTicket
+        var bytes = output.take()
+        pipeline.order.keep(bytes.readable.extracting(start..<bytes.count), for: ticket)
+        pipeline.inFlight += 1
+        bytes.truncate(to: start)
+        swap(&bytes, &output)
     }
 
     /// Takes an error from the engine itself in place of a reply.

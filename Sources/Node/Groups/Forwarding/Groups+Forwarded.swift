@@ -25,7 +25,10 @@ extension Groups {
             if kind == .raft || kind == .snapshotPiece {
                 declineIfSuspended(group, to: peer, &peers)
             }
-            guard kind == .forward || kind == .forwardRead || kind == .partnerRead else { return }
+            guard
+                kind == .forward || kind == .forwardRead || kind == .partnerRead
+                    || kind == .nearRead
+            else { return }
             let header = try ForwardHeader(from: &whole)
             return refuse(header, of: peer, &peers, context)
         }
@@ -38,6 +41,7 @@ extension Groups {
         case .fragment: try receiveFragment(&reader, group: group, from: peer, peers, context)
         case .waiterNews: try receiveNews(&reader, group: group, from: peer, peers, context)
         case .partnerRead: try receivePartnerReads(body, from: peer, &peers, context)
+        case .nearRead: try receiveNearReads(body, from: peer, &peers, &context)
         case .followerAccesses: try receiveFollowerAccesses(&reader, group: group)
         case .snapshotPiece: try receiveSnapshotPiece(&whole, from: peer, &peers, &context)
         case .snapshotProgress: try receiveSnapshotProgress(&whole, from: peer, &peers, &context)

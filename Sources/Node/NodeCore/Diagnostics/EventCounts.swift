@@ -30,6 +30,8 @@ public struct EventCounts {
         case followerReads, staleReads
         /// Reads that it sent to a partner, and those that it took back from a follower for the leader.
         case partnerReads, recalledReads
+        /// Stale reads that it sent to another node's replica.
+        case nearReads
         /// Batches written to the WAL, and their bytes.
         case logBatches, logBytes
         case elections

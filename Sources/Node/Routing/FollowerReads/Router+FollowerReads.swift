@@ -65,6 +65,14 @@ extension Router {
     /// before they continue.
     public mutating func recallReads(_ group: GroupID, _ context: inout NodeContext) {
         let reads = routes[group].followerReads.withdraw(now: context.now.boot, where: \.isShared)
+        requeue(recalled: reads, of: group, &context)
+    }
+
+    /// Appends reads that were withdrawn from another queue to the leader's.
+    mutating func requeue(
+        recalled reads: [(item: CommandQueue.Item, bytes: [UInt8])], of group: GroupID,
+        _ context: inout NodeContext
+    ) {
         var last: [SessionID: UInt64] = [:]
         for (item, bytes) in reads {
             var reader = ByteReader(bytes.span)
@@ -140,12 +148,28 @@ extension Router {
         return isFit ? partner : nil
     }
 
-    /// The nodes that have a group's keys: the leader, and then the others by id. Empty without a leader.
+    /// The nodes that have a group's keys and are no detour: the leader, and then the others. Empty without a leader.
     private func ranking(
         of group: GroupID, _ replicas: borrowing LocalReplicas, _ context: borrowing NodeContext
     ) -> [NodeID] {
         guard let leader = replicas.leader(of: group, context) else { return [] }
-        return [leader] + replicas.holders(of: group, context).filter { $0 != leader }
+        var ranking = [leader]
+        for node in replicas.servers(of: group, context)
+        where node != leader && !isDetour(node, to: leader, context) { ranking.append(node) }
+        return ranking
+    }
+
+    /// Whether a read takes much longer at a follower, which must ask the leader, than at the leader.
+    private func isDetour(_ node: NodeID, to leader: NodeID, _ context: borrowing NodeContext)
+        -> Bool
+    {
+        guard context.shareRegion(node, context.id) || context.shareRegion(node, leader) else {
+            return true
+        }
+        guard let toNode = context.liveness.roundTrip(to: node),
+            let toLeader = context.liveness.roundTrip(to: leader)
+        else { return false }
+        return Proximity.isClearlyFarther(toNode, than: toLeader)
     }
 
     mutating func forwardReads(

@@ -5,7 +5,7 @@ internal import RESP
 internal import Replication
 
 /// The pending commands of this node (the origin) for one group, in program order. A route has one queue each for
-/// logged commands, reads and follower reads. Replies may arrive in any order.
+/// logged commands, reads, follower reads and near reads. Replies may arrive in any order.
 ///
 /// A command stays, with its bytes, until its reply arrives, so that all pending commands can be retransmitted in order
 /// when the leader changes. Sequence numbers are consecutive within the queue.
@@ -65,7 +65,7 @@ public struct CommandQueue: ~Copyable {
     /// The reply rate while the queue is long.
     private var rate = ReplyRate()
 
-    private static let streamStep: UInt64 = 3
+    private static let streamStep: UInt64 = 4
 
     /// - Parameter place: this queue's index among the queues of its route, below `streamStep`.
     init(_ place: UInt64 = 0) {
@@ -429,6 +429,12 @@ public struct CommandQueue: ~Copyable {
         for read in taken { _ = respond(read.number, now: now) }
         (progressAt, repliedAt, rate) = before
         return taken.filter { $0.item.session != .none }.map { ($0.item, $0.bytes) }
+    }
+
+    /// The session that waits for a pending command.
+    func session(of sequence: UInt64) -> SessionID? {
+        guard awaits(sequence) else { return nil }
+        return sequence < head ? held.copy(sequence)?.session : items[Int(sequence - head)].session
     }
 
     /// A copy of a pending command, encoded as in a run, and the session that waits for it.

@@ -286,6 +286,7 @@ enum InfoReport {
             "partner_reads:\(counts[.partnerReads])",
             "recalled_reads:\(counts[.recalledReads])",
             "stale_reads:\(counts[.staleReads])",
+            "near_reads:\(counts[.nearReads])",
             "peer_input_bytes:\(counts[.peerBytesReceived])",
             "peer_output_bytes:\(counts[.peerBytesSent])",
         ]
