@@ -55,7 +55,7 @@ extension ClusterTopology {
                 reply.integer(Int64(range.first.raw))
                 reply.integer(Int64(range.last.raw))
             }
-            let replicas = nodes.indices.filter {
+            let replicas = nearestFirst.filter {
                 nodes[$0].master == master && nodes[$0].address.port != 0
             }
             reply.bulk("nodes")

@@ -1,3 +1,4 @@
+internal import Bytes
 public import Cluster
 internal import Configuration
 public import NodeCore
@@ -33,6 +34,8 @@ public struct ClusterTopology {
 
     public private(set) var nodes: [Node] = []
     private(set) var rows: [Row] = []
+    /// The indices of `nodes` in the order in which they are listed.
+    public private(set) var nearestFirst = [0]
     /// This node's index in `nodes`.
     public let own: Int
     /// The number of slots whose group has a leader.
@@ -71,7 +74,9 @@ public struct ClusterTopology {
         let groups = context.map!.groups.map {
             (id: GroupID($0.id), slots: $0.slots, parent: $0.parent.map { GroupID($0) })
         }
-        let holders = groups.map { replicas.holders(of: $0.id, context) }
+        let holders = groups.map { replicas.servers(of: $0.id, context) }
+        let distances = nodes.map { context.listingDistance(to: $0.number) }
+        nearestFirst = nodes.indices.sorted { (distances[$0], $0) < (distances[$1], $1) }
         for group in groups {
             // A new group without a leader will shortly be served by its parent's nodes.
             let leader =
@@ -113,7 +118,7 @@ public struct ClusterTopology {
     /// Redis leaves out replicas that are down, and so does this.
     private mutating func addRow(_ group: GroupID, _ slots: SlotRange, _ holders: [NodeID]) {
         guard let master = nodes.firstIndex(where: { $0.groups.contains(group) }) else { return }
-        let replicas = nodes.indices.filter {
+        let replicas = nearestFirst.filter {
             nodes[$0].master == master && nodes[$0].isLinked && nodes[$0].address.port != 0
                 && holders.contains(nodes[$0].number)
         }

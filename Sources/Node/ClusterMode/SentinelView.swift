@@ -1,3 +1,4 @@
+internal import Bytes
 internal import Cluster
 internal import Configuration
 public import NodeCore
@@ -13,6 +14,8 @@ public struct SentinelView {
         var host: String
         var port: Int
         var isUp: Bool
+        /// See `NodeContext.listingDistance`.
+        var distance: Interval
     }
 
     let name: String
@@ -34,7 +37,8 @@ public struct SentinelView {
         places = map.members.map {
             Place(
                 id: PublicID.id(of: $0, map), host: $0.host,
-                port: context.clientPort(of: $0, secure: secure), isUp: context.isLinked(to: $0))
+                port: context.clientPort(of: $0, secure: secure), isUp: context.isLinked(to: $0),
+                distance: context.listingDistance(to: NodeID($0.id)))
         }
         ownAt = own
         let leader = map.groups.first.flatMap { group in
@@ -52,8 +56,10 @@ public struct SentinelView {
     var usable: Int { places.count { $0.isUp } }
     var majority: Int { places.count / 2 + 1 }
 
+    /// Nearest first.
     private func others(than position: Int) -> [Place] {
-        places.indices.filter { $0 != position }.map { places[$0] }
+        places.indices.filter { $0 != position }
+            .sorted { (places[$0].distance, $0) < (places[$1].distance, $1) }.map { places[$0] }
     }
 
     /// The fields that Sentinel reports for every kind of server.
@@ -85,7 +91,8 @@ public struct SentinelView {
             ("info-refresh", "0"), ("role-reported", "slave"), ("role-reported-time", "0"),
             ("master-link-down-time", "0"), ("master-link-status", place.isUp ? "ok" : "err"),
             ("master-host", master.host), ("master-port", "\(master.port)"),
-            ("slave-priority", "100"), ("slave-repl-offset", "0"), ("replica-announced", "1"),
+            ("slave-priority", place.distance == .seconds(0) ? "100" : "200"),
+            ("slave-repl-offset", "0"), ("replica-announced", "1"),
         ]
     }
 

@@ -43,7 +43,7 @@ extension Engine {
             return reply(index) { $0.verbatim(text.span) }
         case .nodes:
             var text = ""
-            for at in view.nodes.indices { text += view.line(at, context) + "\n" }
+            for at in view.nearestFirst { text += view.line(at, context) + "\n" }
             let bytes = Array(text.utf8)
             return reply(index) { $0.verbatim(bytes.span) }
         case .slots: return reply(index) { view.writeSlots(to: &$0) }
@@ -63,7 +63,7 @@ extension Engine {
                 return reply(index, "ERR The specified node is not a master")
             }
             var lines: [String] = []
-            for at in view.nodes.indices where view.nodes[at].master == master {
+            for at in view.nearestFirst where view.nodes[at].master == master {
                 lines.append(view.line(at, context))
             }
             return reply(index) {
