@@ -77,6 +77,7 @@ struct Attempts {
         }
         let delivery = await connection.send(
             Request(bytes: bytes, replyCount: count, trace: report))
+        pool.noteReplies(over: connection)
         var replies = delivery.replies[...]
         for at in open {
             jobs[at].take(replies.prefix(jobs[at].replyCount), failure: delivery.failure)

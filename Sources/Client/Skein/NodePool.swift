@@ -7,7 +7,7 @@ internal import NIOSSL
 /// The nodes that the client knows, which of them lead, and the connections to them.
 ///
 /// Any node executes any command, so one reachable node is enough. Leaders are preferred, because other nodes forward
-/// to them.
+/// to them, and then near nodes. Distances are measured only in a cluster of several regions.
 final class NodePool: Sendable {
     private struct Node {
         let address: NodeAddress
@@ -19,6 +19,9 @@ final class NodePool: Sendable {
         /// After a failure the node is not tried until then, if others are.
         var restsUntil = NIODeadline.now()
         var failures = 0
+        var probedAt: NIODeadline?
+        /// Spreads clients over the nodes that are equally good and near.
+        let lot = Int.random(in: 1...Int.max)
     }
 
     private enum Slot {
@@ -35,9 +38,32 @@ final class NodePool: Sendable {
         /// With stale reads, the one connection in use, and whether there was one before.
         var pinned: Connection?
         var hasConnected = false
+        /// How often replies came over a connection that was no longer pinned, and how many of those times the pinned one has
+        /// caught up with.
+        var lateReplies = 0, caughtUp = 0
+        var spansRegions = false
+        var distances = NodeDistances()
         /// The connections that one task has to itself, and those that wait for the next such task.
         var exclusive: [ObjectIdentifier: Connection] = [:]
         var spare: [Connection] = []
+
+        /// Whether it is time to ask who leads.
+        mutating func beginsAsking(_ now: NIODeadline) -> Bool {
+            guard askedAt.map({ $0 + NodePool.askingPause < now }) ?? true else { return false }
+            askedAt = now
+            return true
+        }
+
+        /// Higher is better. A near node that leads nothing saves no time over a far leader, and may be cut off from it.
+        func rank(_ node: Node) -> (Int, Int, Int, Int) {
+            let isNear = distances.isNear(node.address)
+            return (min(node.leads, 1), isNear ? 1 : 0, node.leads, isNear ? node.lot : 0)
+        }
+
+        mutating func rest(_ at: Int) {
+            NodePool.rest(&nodes[at])
+            distances.set(nil, to: nodes[at].address)
+        }
     }
 
     private let state: NIOLockedValueBox<State>
@@ -68,9 +94,17 @@ final class NodePool: Sendable {
     /// A connection to the best node that can be reached. Throws when none can.
     func connection() async throws(SkeinError) -> Connection {
         guard configuration.consistency != .linearizable else { return try await bestConnection() }
-        if let pinned = state.withLockedValue({ $0.pinned }), pinned.isOpen { return pinned }
+        let (pinned, late, isCaughtUp, mustAsk) = state.withLockedValue { state in
+            let pinned = state.pinned?.isOpen == true ? state.pinned : nil
+            let mustAsk = state.spansRegions && state.beginsAsking(.now())
+            return (pinned, state.lateReplies, state.caughtUp == state.lateReplies, mustAsk)
+        }
+        if let pinned, isCaughtUp {
+            if mustAsk { Task { await self.askForLeaders(over: pinned) } }
+            return pinned
+        }
         // A node knows only of the writes of one connection, so the next one must catch up with them first.
-        let next = try await bestConnection()
+        let next = if let pinned { pinned } else { try await bestConnection() }
         let catchUp = state.withLockedValue { $0.hasConnected } ? ["CATCHUP"] : []
         let reply: Reply
         do {
@@ -82,11 +116,21 @@ final class NodePool: Sendable {
         if case .error(let error) = reply { throw .refused(error) }
         Task { await self.askForLeaders(over: next) }
         return state.withLockedValue { state in
-            if let pinned = state.pinned, pinned.isOpen { return pinned }
+            if let pinned = state.pinned, pinned.isOpen {
+                if pinned === next { state.caughtUp = max(state.caughtUp, late) }
+                return state.caughtUp >= late ? pinned : next
+            }
             state.pinned = next
+            state.caughtUp = late
             state.hasConnected = true
             return next
         }
+    }
+
+    /// Call before a caller sees replies. If the client has changed its node meanwhile, that one must catch up with them.
+    func noteReplies(over connection: Connection) {
+        guard configuration.consistency != .linearizable else { return }
+        state.withLockedValue { if $0.pinned !== connection { $0.lateReplies += 1 } }
     }
 
     private func bestConnection() async throws(SkeinError) -> Connection {
@@ -119,14 +163,12 @@ final class NodePool: Sendable {
         state.withLockedValue { state in
             if state.isClosed { return .closed }
             let now = NIODeadline.now()
-            guard let at = Self.best(state.nodes, now) else { return .closed }
+            guard let at = Self.best(state, now) else { return .closed }
             let slot = state.nodes[at].next % state.nodes[at].connections.count
             state.nodes[at].next &+= 1
             switch state.nodes[at].connections[slot] {
             case .open(let connection) where connection.isOpen:
-                let mustAsk = state.askedAt.map { $0 + Self.askingPause < now } ?? true
-                if mustAsk { state.askedAt = now }
-                return .ready(connection, mustAsk: mustAsk)
+                return .ready(connection, mustAsk: state.beginsAsking(now))
             case .opening(let task):
                 return Self.meanwhile(state.nodes, now) ?? .wait(task, state.nodes[at].address)
             case .open, .empty:
@@ -151,7 +193,7 @@ final class NodePool: Sendable {
     /// The node replies, but executes nothing: others may.
     func avoid(_ address: NodeAddress) {
         update(address) { state, at in
-            Self.rest(&state.nodes[at])
+            state.rest(at)
             state.askedAt = nil
             if state.pinned?.node == address { state.pinned = nil }
         }
@@ -160,8 +202,9 @@ final class NodePool: Sendable {
     /// Who leads is asked again after this time, while the client is in use.
     private static let askingPause = TimeAmount.seconds(2)
 
-    /// The leader of most groups among the nodes that do not rest; if all do, the one that wakes first.
-    private static func best(_ nodes: [Node], _ now: NIODeadline) -> Int? {
+    /// The highest in rank among the nodes that do not rest; if all do, the one that wakes first.
+    private static func best(_ state: State, _ now: NIODeadline) -> Int? {
+        let nodes = state.nodes
         var best: Int?
         for at in nodes.indices {
             guard let other = best else {
@@ -173,7 +216,7 @@ final class NodePool: Sendable {
             let isBetter =
                 rests != otherRests
                 ? otherRests
-                : rests ? one.restsUntil < two.restsUntil : one.leads > two.leads
+                : rests ? one.restsUntil < two.restsUntil : state.rank(one) > state.rank(two)
             if isBetter { best = at }
         }
         return best
@@ -188,7 +231,7 @@ final class NodePool: Sendable {
         var reason = "there is no node"
         for _ in 0..<state.withLockedValue({ $0.nodes.count }) {
             let (address, spare): (NodeAddress?, Connection?) = state.withLockedValue { state in
-                guard !state.isClosed, let at = Self.best(state.nodes, .now()) else {
+                guard !state.isClosed, let at = Self.best(state, .now()) else {
                     return (nil, nil)
                 }
                 state.spare.removeAll { !$0.isOpen }
@@ -249,7 +292,7 @@ final class NodePool: Sendable {
             logger.debug("cannot connect", metadata: ["node": "\(address)", "error": "\(error)"])
             update(address) { state, at in
                 state.nodes[at].connections[slot] = .empty
-                Self.rest(&state.nodes[at])
+                state.rest(at)
             }
             throw error
         }
@@ -282,7 +325,7 @@ final class NodePool: Sendable {
                 current === connection
             else { return }
             state.nodes[at].connections[slot] = .empty
-            if !state.isClosed { Self.rest(&state.nodes[at]) }
+            if !state.isClosed { state.rest(at) }
             // Another node may lead now.
             state.askedAt = nil
         }
@@ -383,10 +426,65 @@ final class NodePool: Sendable {
                                 repeating: .empty, count: configuration.connectionsPerNode)))
                 }
             }
+            state.spansRegions = Set(nodes.compactMap { $0["region"]?.string }).count > 1
         }
+        for address in takeDueProbes() { Task { await self.probe(address) } }
+        Task { await self.leaveFarNode() }
     }
 
     private static let nodesMax = 100
+
+    // MARK: Distances
+
+    /// How often a node is measured while the client is in use, and how often one that has failed.
+    private static let probeInterval = TimeAmount.seconds(60)
+    private static let probeRetryInterval = TimeAmount.seconds(10)
+
+    private func takeDueProbes() -> [NodeAddress] {
+        state.withLockedValue { state in
+            guard state.spansRegions, !state.isClosed else { return [] }
+            var due: [NodeAddress] = []
+            for (at, node) in state.nodes.enumerated() {
+                let interval =
+                    state.distances.isMeasured(node.address)
+                    ? Self.probeInterval : Self.probeRetryInterval
+                if let last = node.probedAt, last + interval > .now() { continue }
+                state.nodes[at].probedAt = .now()
+                due.append(node.address)
+            }
+            return due
+        }
+    }
+
+    /// Measures a node that is ready, on a connection where no other command is in the way.
+    private func probe(_ address: NodeAddress) async {
+        guard let connection = try? await connect(address) else { return }
+        var samples: [Duration] = []
+        for _ in 0..<3 {
+            let start = ContinuousClock.now
+            guard let reply = try? await connection.ask(["SKEIN.READY"]) else { break }
+            if case .error(let error) = reply, !error.isAboutCredentials { break }
+            samples.append(ContinuousClock.now - start)
+        }
+        await connection.close()
+        guard let roundTrip = samples.min() else { return }
+        state.withLockedValue { $0.distances.set(roundTrip, to: address) }
+        await leaveFarNode()
+    }
+
+    /// With stale reads, gives up a far node once a connection to a near one is open. If none is, this opens one for the next call.
+    private func leaveFarNode() async {
+        let isFar = state.withLockedValue { state in
+            state.pinned.map { state.distances.isFar($0.node) } ?? false
+        }
+        guard isFar, let next = try? await bestConnection() else { return }
+        state.withLockedValue { state in
+            guard let pinned = state.pinned, state.distances.isFar(pinned.node),
+                state.distances.isNear(next.node)
+            else { return }
+            state.pinned = nil
+        }
+    }
 
     func close() async {
         let connections = state.withLockedValue { state in

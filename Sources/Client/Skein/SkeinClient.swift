@@ -35,7 +35,8 @@ public final class SkeinClient: Service, Sendable {
         /// `SkeinError.unknownOutcome`; that saves the server some memory and time.
         public var writesOnce = true
         /// Whether reads may miss recent writes of other clients. If they may, the client stays with the first of its nodes
-        /// that it reaches instead of seeking the leader, and uses one connection to it.
+        /// that it reaches instead of seeking the leader, and uses one connection to it. In a cluster of several regions it
+        /// moves to a near node.
         public var consistency = Consistency.linearizable
         /// From 0 to 15.
         public var database = 0
@@ -58,7 +59,7 @@ public final class SkeinClient: Service, Sendable {
     public enum Consistency: Sendable, Equatable {
         /// A read sees every acknowledged write.
         case linearizable
-        /// A node's own replica serves a read if it has every write that was acknowledged this long ago: 1 ms to one day.
+        /// The nearest replica serves a read if it has every write that was acknowledged this long ago: 1 ms to one day.
         case bounded(staleness: Duration)
         /// It does so however far it lags, even without a majority.
         case eventual
