@@ -24,6 +24,12 @@ public enum Limits {
     /// leader waits for acknowledgements.
     public static let inflightMessagesMax = 256
 
+    /// A distant follower gets `inflightMessagesMax` more appends for each such part of its round
+    /// trip, so that a write need not wait for the acknowledgements of earlier ones.
+    static let windowStepMilliseconds: Int64 = 5
+    /// The greatest multiple of `inflightMessagesMax`, reached at a round trip of 315 ms.
+    static let windowScaleMax = 64
+
     /// No cluster ever reaches this term, so a message with a higher one is damaged. Keeps
     /// arithmetic on terms from overflowing.
     public static let termMax: Term = 1 << 62

@@ -31,6 +31,8 @@ struct Progress: Sendable {
     /// each.
     private(set) var inflight = Deque<Sent>()
     private(set) var inflightBytes = 0
+    /// The window holds this many times `Limits.inflightMessagesMax` appends.
+    var windowScale = 1
     /// In `probe`: a probe is in flight.
     var probeSent = false
     /// In `probe`: the next probe carries no entries, because they may have arrived already.
@@ -78,6 +80,8 @@ struct Progress: Sendable {
     struct Sent: Sendable {
         var last: LogIndex
         var bytes: Int
+        /// When it was sent; the distant past for what a search found at the follower.
+        var at = Instant(nanoseconds: .min)
     }
 
     /// A follower that can no longer vouch for what it acknowledged.
@@ -113,13 +117,13 @@ struct Progress: Sendable {
 
     /// Whether the window has space for another append.
     func hasCapacity(bytesMax: Int) -> Bool {
-        inflightBytes < bytesMax && inflight.count < Limits.inflightMessagesMax
+        inflightBytes < bytesMax && inflight.count < Limits.inflightMessagesMax * windowScale
     }
 
     /// Records that entries up to `last` were sent.
-    mutating func sent(last: LogIndex, bytes: Int) {
+    mutating func sent(last: LogIndex, bytes: Int, now: Instant) {
         invariant(last >= next, "sent backwards")
-        inflight.append(Sent(last: last, bytes: bytes))
+        inflight.append(Sent(last: last, bytes: bytes, at: now))
         inflightBytes += bytes
         next = last + 1
     }
@@ -219,7 +223,9 @@ struct Progress: Sendable {
         }
         invariant(last < next, "the window holds what was not sent")
         invariant(bytes == inflightBytes, "bytes in flight are miscounted")
-        invariant(inflight.count <= Limits.inflightMessagesMax, "too many appends in flight")
+        invariant(
+            inflight.count <= Limits.inflightMessagesMax * Limits.windowScaleMax,
+            "too many appends in flight")
         invariant(
             state != .snapshot || inflight.isEmpty && !probeSent,
             "entries are on their way to a follower that needs a snapshot")

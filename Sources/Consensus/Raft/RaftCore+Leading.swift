@@ -289,7 +289,7 @@ extension RaftCore {
             to: position, previous: next - 1, entries: next...run.last, staged: staged,
             wantsReply: true, now: now, effects: &effects)
         if progress[position].state == .replicate {
-            progress[position].sent(last: run.last, bytes: run.bytes)
+            progress[position].sent(last: run.last, bytes: run.bytes, now: now)
             if progress[position].allowance != nil {
                 progress[position].allowance? -= run.bytes
                 progress[position].throttledBytes += run.bytes

@@ -86,6 +86,7 @@ extension RaftCore {
                 updateConfirmedRound(effects: &effects)
             }
             for position in progress.indices {
+                scaleWindow(of: position, liveness: liveness)
                 replicate(to: position, now: now, effects: &effects)
             }
             advanceTransfer(now: now, effects: &effects)

@@ -197,6 +197,15 @@ public struct Groups: ~Copyable {
 
     // MARK: Peers
 
+    /// How far a follower's log reaches, counting the entries that are merely on their way to it.
+    func expectedMatch(
+        of follower: FollowerStatus, in group: GroupID, _ context: borrowing NodeContext
+    ) -> LogIndex {
+        follower.match
+            + replicas[group].core.entriesInTransit(
+                to: follower.id, now: context.now.boot, liveness: context.liveness)
+    }
+
     /// Handles a new link to a peer. Anything in flight on a previous link is lost.
     public mutating func linkUp(
         _ peer: NodeID, _ peers: inout Peers, _ context: borrowing NodeContext

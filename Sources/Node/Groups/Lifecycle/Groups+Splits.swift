@@ -198,7 +198,8 @@ extension Groups {
         let isMerging = map.isMerging(group.raw)
         return replicas[group].core.followers.allSatisfy {
             $0.isReader || !peers.isLinked($0.id) || isMerging && !context.reaches($0.id)
-                || $0.state == .replicate && $0.match + Self.lagMax >= commit
+                || $0.state == .replicate
+                    && expectedMatch(of: $0, in: group, context) + Self.lagMax >= commit
         }
     }
 
