@@ -187,7 +187,7 @@ let targets: [Target] = [
             "Replication", "PeerProtocol", "Access", "Scripting", "WAL", "Snapshot", "Raft",
             "Tiering", "Configuration", deque,
         ]),
-    pure("Sources/Node/Peers", belowNode),
+    pure("Sources/Node/Peers", belowNode + ["Snapshot"]),
     pure(
         "Sources/Node/Groups", belowNode + ["Peers", "WAL", "Snapshot", "Tiering", "Cryptography"]),
     pure("Sources/Node/Membership", belowNode + ["Peers"]),

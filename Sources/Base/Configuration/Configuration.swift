@@ -34,6 +34,8 @@ public struct Configuration: Sendable, Equatable {
     public var nodeReplaceAfterSeconds = 900
     /// `replica-move-rate`: bytes per second that a node sends for replica moves; 0 for no limit.
     public var replicaMoveRate = 64 << 20
+    /// `region-compression`: whether frames to nodes in other regions are compressed.
+    public var regionCompression = true
     /// `auto-split`: groups split by themselves, by the four settings below.
     public var autoSplit = true
     /// `split-size`: a group with more bytes is split; 0 for never.

@@ -71,6 +71,7 @@ extension Directive {
         .flag("witness", \.witness, .atStart),
         .integer("node-replace-after", \.nodeReplaceAfterSeconds, 0...Int(Int32.max), .clusterWide),
         .bytes("replica-move-rate", \.replicaMoveRate, 0...1 << 40, .clusterWide),
+        .flag("region-compression", \.regionCompression, .clusterWide),
         .flag("auto-split", \.autoSplit, .clusterWide),
         .bytes("split-size", \.splitSize, 0...1 << 50, .clusterWide),
         .bytes("split-share-size", \.splitShareSize, 0...1 << 50, .clusterWide),

@@ -102,6 +102,19 @@ public enum PeerFrameKind: UInt8, Sendable {
     case nearRead = 44
     /// To a leader, whether a learner wants entries or has no memory for the group: `varint group | u8 wants`.
     case readerDemand = 48
+    /// Other frames, between regions: `varint their length | LZ4 block`; see `FrameCompressor`.
+    case compressed = 50
+}
+
+extension PeerFrameKind {
+    /// Whether such a frame may travel inside a `compressed` one. The handshake must be readable
+    /// before admission, and snapshots are compressed already.
+    public var isCompressible: Bool {
+        switch self {
+        case .hello, .refused, .welcome, .removalNotice, .compressed, .snapshotPiece: false
+        default: true
+        }
+    }
 }
 
 /// Sizes of the peer protocol.

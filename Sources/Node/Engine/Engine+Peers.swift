@@ -82,6 +82,19 @@ extension Engine {
         return offset
     }
 
+    /// Dispatches the contents of a `compressed` frame, which must be whole frames.
+    private mutating func dispatch(expanded run: Span<UInt8>, over index: Int) throws(DecodeError) {
+        var offset = 0
+        while offset < run.count, !peers.links[index].isClosing {
+            let rest = run.extracting(offset..<run.count)
+            guard let frame = try? PeerFrame(in: rest), frame.kind.isCompressible else {
+                throw .invalid("compressed frame")
+            }
+            offset += frame.length
+            try dispatch(frame, over: index)
+        }
+    }
+
     private mutating func dispatch(_ frame: PeerFrame, over index: Int) throws(DecodeError) {
         switch frame.kind {
         case .hello:
@@ -93,6 +106,11 @@ extension Engine {
         case .refused:
             peers.refused(by: index, reason: frame.body.text, &context)
             peers.links.closeAfterFlush(index)
+        case .compressed:
+            guard try peers.sender(over: index, &context) != nil else { return }
+            var run = try peers.beginExpanding(frame, over: index)
+            try dispatch(expanded: run.readable, over: index)
+            return peers.endExpanding(run.take())
         case .published, .listening:
             guard let peer = try peers.sender(over: index, &context) else { return }
             try clients.receive(frame.kind, frame.body, from: peer, &peers, context)

@@ -24,6 +24,8 @@ public struct PeerLink: ~Copyable {
     public let openedAt: Instant
     /// The peer, once its hello was admitted.
     public private(set) var peer: NodeID?
+    /// The admitted peer's region; empty if it has none.
+    private(set) var region = ""
     /// The hello of a node that is not a peer yet, but may become one: it wants to join, it is a member of the cluster
     /// that this node waits to join, or this node's start is not durable yet.
     public private(set) var applicant: Hello?
@@ -33,6 +35,8 @@ public struct PeerLink: ~Copyable {
     public private(set) var submittedAt = Instant(nanoseconds: .min)
     var input = ByteBuffer()
     var output = FrameWriter()
+    /// Bytes at the start of `output` that must stay as they are: compressed, or partly written.
+    var sealedBytes = 0
     var client = FrameWriter()
     /// Fragments of large commands.
     var pieces = FrameWriter()
@@ -63,10 +67,11 @@ public struct PeerLink: ~Copyable {
         applicant = hello
     }
 
-    mutating func admit(_ node: NodeID) {
+    mutating func admit(_ node: NodeID, in region: String) {
         invariant(peer == nil, "a link is admitted twice")
         invariant(!isClosing, "a link is admitted that is closing")
         peer = node
+        self.region = region
         applicant = nil
     }
 
@@ -182,6 +187,13 @@ public struct PeerLink: ~Copyable {
             "frames wait although the window has space")
     }
 
+    /// Compresses the output that is not sealed yet. Returns the bytes saved.
+    mutating func compress(with compressor: inout FrameCompressor) -> Int {
+        let saved = compressor.compress(&output.bytes, from: sealedBytes)
+        sealedBytes = output.bytes.count
+        return saved
+    }
+
     /// Drops the replies of one kind and group that are not yet sent completely.
     mutating func dropBulk(_ kind: PeerFrameKind, group: GroupID) { bulk.drop(kind, group) }
 
@@ -248,6 +260,7 @@ public struct PeerLink: ~Copyable {
     func checkInvariants() {
         invariant(peer == nil || applicant == nil, "a link's other end is a peer and applies")
         bulk.checkInvariants()
+        invariant(sealedBytes <= output.bytes.count, "more output is sealed than there is")
         invariant(
             (openReply != nil) == (client.openBytes > 0),
             "the open frame is not that of the replies")

@@ -107,6 +107,7 @@ extension Peers {
         let written = body(links[index].output.bytes.readable)
         sent(written, over: index, &context)
         links[index].output.bytes.consume(written)
+        links[index].sealedBytes = links[index].output.bytes.count
         // Frames that were waiting for the window can go out now, and no other event would trigger the flush.
         if links[index].hasWaiting {
             links.markFlushing(index)
@@ -118,6 +119,7 @@ extension Peers {
     public mutating func takeOutput(of link: LinkID, _ context: inout NodeContext) -> ByteBuffer {
         guard let index = links.index(of: link) else { return ByteBuffer() }
         sent(links[index].output.bytes.count, over: index, &context)
+        links[index].sealedBytes = 0
         return links[index].output.bytes.take()
     }
 
@@ -149,6 +151,7 @@ extension Peers {
         if !context.isShuttingDown { dial(into: &outbox, now: context.now.boot) }
         if takeNews() { outbox.arePeersNew = true }
         links.flush(into: &outbox)
+        compressOutput(of: outbox.linksToFlush, context)
     }
 }
 

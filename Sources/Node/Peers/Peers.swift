@@ -11,6 +11,10 @@ public import Raft
 public struct Peers: ~Copyable {
     public private(set) var all: [PeerState] = []
     public var links = LinkTable()
+    public internal(set) var traffic = RegionTraffic()
+    var compressor = FrameCompressor()
+    /// Reused for the contents of `compressed` frames.
+    var expanded = ByteBuffer()
     /// When to check the peers' clocks and their fitness to lead next.
     public private(set) var watchAt = Instant(nanoseconds: .min)
     /// When to log again which peers this node waits for; nil if it waits for nobody.
@@ -86,6 +90,10 @@ public struct Peers: ~Copyable {
         guard let at = links[link].peer.flatMap({ index(of: $0) }) else { return }
         all[at].bytesSent += sent
         all[at].bytesReceived += received
+        traffic.update(links[link].region) {
+            $0.sentBytes += sent
+            $0.receivedBytes += received
+        }
     }
 
     // MARK: Dialing
@@ -151,7 +159,7 @@ public struct Peers: ~Copyable {
         if let old = links.index(to: peer), old != index { links.closeAfterFlush(old) }
         all[at].hello = hello
         all[at].link = links[index].id
-        links[index].admit(peer)
+        links[index].admit(peer, in: hello.region)
         isSummaryStale = true
     }
 

@@ -60,7 +60,7 @@ extension Groups {
         case .heldEntries:
             receive(try HeldEntriesFrame(from: &reader), of: group, from: peer, &context)
         case .hello, .refused, .welcome, .removalNotice, .published, .listening, .leader, .loads,
-            .request, .reply, .readReply, .readIndex, .readIndexReply,
+            .compressed, .request, .reply, .readReply, .readIndex, .readIndexReply,
             .waiterReply, .fragmentApplied, .forwardRefused, .busy, .inquiry, .inquiryReply, .cut:
             invariantFailed("\(kind) is no frame for a replica")
         }
