@@ -103,7 +103,7 @@ public enum EngineLimits {
     /// The most bytes of an image in one turn: less than a millisecond, next to commands of as many
     /// bytes.
     public static let snapshotBytesPerTurnMax = 512 * 1024
-    /// Bytes of a snapshot in flight to one follower.
+    /// Bytes of a snapshot in flight to one near follower. For distant ones, see `TransferWindow`.
     public static let snapshotWindowBytes = 1 << 20
     /// How long to wait for a link to a node: before this node dials a lower id itself, and before it changes a group's
     /// members without a node that was just added.

@@ -43,7 +43,7 @@ import Testing
                 sending.acknowledged < sending.asked
             {
                 board.heard(group, 0, now: now)
-                board.acknowledged(group, 0, upTo: sending.asked, isRewind: false, limits)
+                board.acknowledged(group, 0, upTo: sending.asked, isRewind: false, limits, now: now)
             }
             board.checkInvariants()
         }

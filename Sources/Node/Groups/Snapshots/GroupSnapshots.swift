@@ -80,6 +80,10 @@ public struct GroupSnapshots {
         /// File offsets: how far the host was asked to read, and how far the follower has the file.
         var asked = 0
         var acknowledged = 0
+        /// How far the pieces were read and handed to the link.
+        var sent = 0
+        /// Nil for a near follower, which gets a fixed window.
+        var window: TransferWindow?
         /// The follower has said where to begin. Until then only the first piece is read.
         var hasReplied = false
         /// When the follower last sent progress.
@@ -117,7 +121,8 @@ public struct GroupSnapshots {
                 sending.count { $0.peer == transfer.peer } == 1,
                 "\(transfer.peer) is sent two snapshots of \(group)")
             invariant(
-                0 <= transfer.acknowledged && transfer.acknowledged <= transfer.asked
+                0 <= transfer.acknowledged && transfer.acknowledged <= transfer.sent
+                    && transfer.sent <= transfer.asked
                     && transfer.asked <= transfer.fileBytes,
                 "\(transfer.peer) has more of snapshot \(transfer.id) than was read")
         }

@@ -31,6 +31,9 @@ extension Groups {
     /// A transfer is abandoned when the follower has been silent for this long.
     private static let silenceTime = Interval.seconds(30)
 
+    /// From this round trip on the fixed window would allow less than 100 MB a second.
+    private static let distantRoundTrip = Interval.milliseconds(10)
+
     // MARK: At the leader
 
     /// Starts to send the newest snapshot to a follower.
@@ -61,10 +64,21 @@ extension Groups {
         if awaitsSnapshot(of: group, for: peer, lacking: 1, peers, context) {
             return replicas[group].core.snapshotFailed(at: peer)
         }
+        sendFile(stored, to: peer, peers, &context)
+    }
+
+    /// Starts to send one of this node's files.
+    mutating func sendFile(
+        _ stored: StoredSnapshot, to peer: NodeID, _ peers: borrowing Peers,
+        _ context: inout NodeContext
+    ) {
+        let trip = context.liveness.roundTrip(to: peer) ?? Interval(nanoseconds: 0)
+        let isDistant = trip >= Self.distantRoundTrip || remoteRegion(of: peer, context) != nil
         context.log(.notice, "snapshot-send id=\(stored.id) peer=\(context.name(of: peer))")
         snapshots.send(
-            stored, to: peer, leaderTerm: replicas[group].core.term,
-            pieceBytes: context.limits.snapshotPieceBytes, now: context.now.boot)
+            stored, to: peer, leaderTerm: replicas[stored.id.group].core.term,
+            pieceBytes: context.limits.snapshotPieceBytes, isDistant: isDistant,
+            now: context.now.boot)
         throttleTransfers(peers, context)
     }
 
@@ -140,16 +154,17 @@ extension Groups {
         }
         // Longer pieces are read for clients (`SnapshotExports`) and do not fit in a frame.
         guard bytes.count <= context.limits.snapshotPieceBytes else { return }
-        for sending in snapshots.groups[group].sending where sending.id == id {
-            guard offset < sending.asked,
-                offset >= sending.acknowledged, !sending.isOutline
+        for (at, sending) in snapshots.groups[group].sending.enumerated() where sending.id == id {
+            guard let unsent = snapshots.takeUnsent(group, at, of: offset..<offset + bytes.count)
             else { continue }
+            let part = (unsent.lowerBound - offset)..<(unsent.upperBound - offset)
             let header = SnapshotFrameHeader(
                 group: group.raw, leaderTerm: sending.leaderTerm, index: id.index,
                 term: id.term)
             peers.send(.snapshotPiece, to: sending.peer, in: .bulk) {
                 SnapshotPieceFrame.encode(
-                    header, fileBytes: sending.fileBytes, offset: offset, piece: bytes.span,
+                    header, fileBytes: sending.fileBytes, offset: unsent.lowerBound,
+                    piece: bytes.span.extracting(part),
                     into: &$0)
             }
         }
@@ -175,7 +190,8 @@ extension Groups {
                 offset <= snapshots.groups[group].sending[at].fileBytes
             else { throw .invalid("snapshot offset") }
             snapshots.acknowledged(
-                group, at, upTo: offset, isRewind: progress.status == .rewinds, context.limits)
+                group, at, upTo: offset, isRewind: progress.status == .rewinds, context.limits,
+                now: context.now.boot)
         case .installed:
             let id = snapshots.groups[group].sending[at].id
             snapshots.sent(group, to: peer)
@@ -244,14 +260,16 @@ extension Groups {
             id, fileBytes: piece.fileBytes, from: peer, leaderTerm: piece.header.leaderTerm)
         if isNew { context.log(.notice, "snapshot-receive id=\(id) bytes=\(piece.fileBytes)") }
         let have = snapshots.groups[group].receiving?.have ?? 0
-        guard piece.offset == have else {
+        // After a restart of the transfer, the pieces may have other boundaries.
+        let (known, count) = (have - piece.offset, piece.bytes.count)
+        guard known == 0 || (0..<count).contains(known) else {
             // Offset 0 means that the leader has restarted the transfer: tell it where to continue. Other pieces were
             // sent before the restart, or after a piece that the host dropped.
             guard piece.offset == 0 else { return }
             tell(.wants, id, leaderTerm: piece.header.leaderTerm, to: peer, offset: have, &peers)
             return
         }
-        snapshots.take(piece.bytes, of: id, at: piece.offset)
+        snapshots.take(piece.bytes.extracting(known..<count), of: id, at: have)
     }
 
     /// Reports to the leader how much the host has written.
@@ -325,6 +343,13 @@ extension Groups {
     }
 
     // MARK: Helpers
+
+    /// A peer's region; nil if it has none, or that of this node.
+    func remoteRegion(of peer: NodeID, _ context: borrowing NodeContext) -> String? {
+        let region = context.cluster.hello(of: peer)?.region ?? ""
+        if region == context.configuration.region { return nil }
+        return region.isEmpty ? nil : region
+    }
 
     private func group(of id: SnapshotID) -> GroupID? {
         replicas.contains(id.group) ? id.group : nil

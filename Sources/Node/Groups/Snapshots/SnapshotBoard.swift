@@ -438,14 +438,34 @@ public struct SnapshotBoard: ~Copyable {
 
     /// Begins to send a snapshot. Only the first piece is read until the follower has replied.
     mutating func send(
-        _ stored: StoredSnapshot, to peer: NodeID, leaderTerm: Term, pieceBytes: Int, now: Instant
+        _ stored: StoredSnapshot, to peer: NodeID, leaderTerm: Term, pieceBytes: Int,
+        isDistant: Bool = false, now: Instant
     ) {
         var sending = GroupSnapshots.Sending(
             peer: peer, leaderTerm: leaderTerm, id: stored.id, fileBytes: stored.fileBytes,
             heardAt: now)
-        sending.asked = min(pieceBytes, stored.fileBytes)
+        if isDistant { sending.window = TransferWindow(baseline: baseline(to: peer)) }
+        sending.asked = min(pieceBytes, sending.window?.pieceBytes ?? .max, stored.fileBytes)
+        let first = 0..<sending.asked
+        sending.window?.sent(first, now: now)
         ask(.read(stored.id, offset: 0, count: sending.asked))
         groups[stored.id.group].sending.append(sending)
+    }
+
+    /// The shortest round trip that the current transfers to a peer have measured.
+    private func baseline(to peer: NodeID) -> TransferWindow.Baseline? {
+        groups.active.flatMap { groups[$0].sending }.filter { $0.peer == peer }
+            .compactMap { $0.window?.baseline }.min { $0.roundTrip < $1.roundTrip }
+    }
+
+    /// The part of a piece that transfer `at` is to send now, as offsets of the file; nil if none. The
+    /// piece may have been read for another transfer.
+    mutating func takeUnsent(_ group: GroupID, _ at: Int, of piece: Range<Int>) -> Range<Int>? {
+        let sending = groups[group].sending[at]
+        guard piece.contains(sending.sent), sending.sent < sending.asked else { return nil }
+        let end = min(piece.upperBound, sending.asked)
+        groups[group].sending[at].sent = end
+        return sending.sent..<end
     }
 
     /// Records that the follower of transfer `at` has responded.
@@ -456,15 +476,23 @@ public struct SnapshotBoard: ~Copyable {
     /// A follower has the file up to an offset: asks the host for the next pieces, up to the end of
     /// the window.
     mutating func acknowledged(
-        _ group: GroupID, _ at: Int, upTo offset: Int, isRewind: Bool, _ limits: NodeLimits
+        _ group: GroupID, _ at: Int, upTo offset: Int, isRewind: Bool, _ limits: NodeLimits,
+        now: Instant
     ) {
         var sending = groups[group].sending[at]
         invariant(0...sending.fileBytes ~= offset, "a follower has more than the whole snapshot")
-        if !sending.hasReplied || isRewind || offset > sending.asked { sending.asked = offset }
+        if !isRewind, offset <= sending.sent {
+            sending.window?.acknowledged(upTo: offset, now: now)
+        }
+        if !sending.hasReplied || isRewind || offset > sending.asked {
+            (sending.asked, sending.sent) = (offset, offset)
+            sending.window?.forgetInFlight()
+        }
+        sending.sent = max(sending.sent, offset)
         sending.hasReplied = true
         sending.acknowledged = offset
         groups[group].sending[at] = sending
-        readAhead(group, at, limits)
+        readAhead(group, at, limits, now: now)
     }
 
     /// Sets whether transfer `at` is throttled, and continues it if it has waited for the budget.
@@ -476,19 +504,27 @@ public struct SnapshotBoard: ~Copyable {
         guard sending.hasReplied, sending.asked < sending.fileBytes else { return }
         // With no piece in flight, the follower has reason to be silent.
         if sending.asked == sending.acknowledged { heard(group, at, now: now) }
-        readAhead(group, at, limits)
+        readAhead(group, at, limits, now: now)
     }
 
     /// Asks the host for as many pieces as the window and the budget allow.
-    private mutating func readAhead(_ group: GroupID, _ at: Int, _ limits: NodeLimits) {
+    private mutating func readAhead(_ group: GroupID, _ at: Int, _ limits: NodeLimits, now: Instant)
+    {
         var sending = groups[group].sending[at]
-        let end = min(sending.fileBytes, sending.acknowledged + limits.snapshotWindowBytes)
+        let windowBytes = sending.window?.bytes ?? limits.snapshotWindowBytes
+        let pieceBytes = min(limits.snapshotPieceBytes, sending.window?.pieceBytes ?? .max)
+        // Many small pieces must not overflow the host's queue.
+        let bytesMax = sending.window == nil ? .max : pieceBytes * SnapshotLimits.queuedReadsMax / 3
+        let end = min(sending.fileBytes, sending.acknowledged + min(windowBytes, bytesMax))
+        let before = sending.asked
         while sending.asked < end {
-            let count = min(limits.snapshotPieceBytes, sending.fileBytes - sending.asked)
+            let count = min(pieceBytes, sending.fileBytes - sending.asked)
             guard !sending.isThrottled || moveBudget.spend(count) else { break }
             ask(.read(sending.id, offset: sending.asked, count: count))
             sending.asked += count
         }
+        let inFlight = sending.acknowledged..<sending.asked
+        if sending.asked > before { sending.window?.sent(inFlight, now: now) }
         groups[group].sending[at] = sending
     }
 
