@@ -104,6 +104,10 @@ public enum PeerFrameKind: UInt8, Sendable {
     case readerDemand = 48
     /// Other frames, between regions: `varint their length | LZ4 block`; see `FrameCompressor`.
     case compressed = 50
+    /// Between a leader and a replica that sends a snapshot in its place; see `DelegationFrame`.
+    case snapshotDelegation = 51
+    /// Like `snapshotPiece`, from such a replica.
+    case delegatedPiece = 52
 }
 
 extension PeerFrameKind {
@@ -111,7 +115,9 @@ extension PeerFrameKind {
     /// before admission, and snapshots are compressed already.
     public var isCompressible: Bool {
         switch self {
-        case .hello, .refused, .welcome, .removalNotice, .compressed, .snapshotPiece: false
+        case .hello, .refused, .welcome, .removalNotice, .compressed, .snapshotPiece,
+            .delegatedPiece:
+            false
         default: true
         }
     }

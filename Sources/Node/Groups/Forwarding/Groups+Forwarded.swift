@@ -43,7 +43,11 @@ extension Groups {
         case .partnerRead: try receivePartnerReads(body, from: peer, &peers, context)
         case .nearRead: try receiveNearReads(body, from: peer, &peers, &context)
         case .followerAccesses: try receiveFollowerAccesses(&reader, group: group)
-        case .snapshotPiece: try receiveSnapshotPiece(&whole, from: peer, &peers, &context)
+        case .snapshotPiece, .delegatedPiece:
+            try receiveSnapshotPiece(
+                &whole, from: peer, isDelegated: kind == .delegatedPiece, &peers, &context)
+        case .snapshotDelegation:
+            receive(try DelegationFrame(from: &reader), of: group, from: peer, &peers, &context)
         case .snapshotProgress: try receiveSnapshotProgress(&whole, from: peer, &peers, &context)
         case .snapshotPermit:
             try receiveSnapshotPermit(&reader, group: group, from: peer, &peers, context)

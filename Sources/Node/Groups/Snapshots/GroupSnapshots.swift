@@ -47,7 +47,7 @@ public struct GroupSnapshots {
     var holder: (node: NodeID, since: Instant)?
     /// On a follower: the snapshot being received.
     var receiving: Receiving?
-    /// On the leader: the transfers to followers.
+    /// On the leader and its delegates: the transfers to followers.
     var sending: [Sending] = []
     /// The snapshot that is becoming the replica's state.
     var loading: SnapshotLoad?
@@ -70,6 +70,8 @@ public struct GroupSnapshots {
         var have = 0
         /// The number of pieces that the host has not reported on yet.
         var inProgress = 0
+        /// The sender is not the leader, but its delegate.
+        var isDelegated = false
     }
 
     struct Sending {
@@ -92,6 +94,10 @@ public struct GroupSnapshots {
         var isOutline = false
         /// The pieces after the first are charged to the node's `MoveBudget`.
         var isThrottled = false
+        /// On the leader: another replica sends its own file, and this one is not read.
+        var delegation: Delegation?
+        /// On a delegate: for whom it sends, and until when unless the request is renewed.
+        var lease: (leader: NodeID, until: Instant)?
     }
 
     public func holds(_ id: SnapshotID) -> Bool { durable.contains { $0.id == id } }

@@ -38,7 +38,8 @@ extension Groups {
 
     /// Starts to send the newest snapshot to a follower.
     mutating func beginSending(
-        _ group: GroupID, to peer: NodeID, _ peers: inout Peers, _ context: inout NodeContext
+        _ group: GroupID, to peer: NodeID, mayDelegate: Bool = true, _ peers: inout Peers,
+        _ context: inout NodeContext
     ) {
         snapshots.stopSending(group, to: peer)
         if let at = peers.index(of: peer), peers[at].snapshotRetryAt > context.now.boot {
@@ -64,6 +65,7 @@ extension Groups {
         if awaitsSnapshot(of: group, for: peer, lacking: 1, peers, context) {
             return replicas[group].core.snapshotFailed(at: peer)
         }
+        if mayDelegate, delegate(stored, for: peer, &context) { return }
         sendFile(stored, to: peer, peers, &context)
     }
 
@@ -161,7 +163,8 @@ extension Groups {
             let header = SnapshotFrameHeader(
                 group: group.raw, leaderTerm: sending.leaderTerm, index: id.index,
                 term: id.term)
-            peers.send(.snapshotPiece, to: sending.peer, in: .bulk) {
+            let kind: PeerFrameKind = sending.lease == nil ? .snapshotPiece : .delegatedPiece
+            peers.send(kind, to: sending.peer, in: .bulk) {
                 SnapshotPieceFrame.encode(
                     header, fileBytes: sending.fileBytes, offset: unsent.lowerBound,
                     piece: bytes.span.extracting(part),
@@ -179,6 +182,7 @@ extension Groups {
         guard replicas.contains(group),
             let at = snapshots.groups[group].sending.firstIndex(where: { $0.peer == peer }),
             snapshots.groups[group].sending[at].id == id(of: progress.header),
+            snapshots.groups[group].sending[at].delegation == nil,
             snapshots.groups[group].sending[at].leaderTerm == progress.header.leaderTerm
         else { return }
         snapshots.heard(group, at, now: context.now.boot)
@@ -193,9 +197,12 @@ extension Groups {
                 group, at, upTo: offset, isRewind: progress.status == .rewinds, context.limits,
                 now: context.now.boot)
         case .installed:
-            let id = snapshots.groups[group].sending[at].id
+            let sending = snapshots.groups[group].sending[at]
             snapshots.sent(group, to: peer)
-            context.log(.notice, "snapshot-sent id=\(id) peer=\(context.name(of: peer))")
+            context.log(.notice, "snapshot-sent id=\(sending.id) peer=\(context.name(of: peer))")
+            if let lease = sending.lease {
+                return tell(.installed(progress.offset), of: sending, to: lease.leader, &peers)
+            }
             replicas[group].snapshotInstalled(
                 at: peer, index: progress.offset, now: context.now.boot)
         case .failed:
@@ -207,12 +214,13 @@ extension Groups {
         }
     }
 
-    /// Abandons transfers whose follower is silent, and transfers started in an earlier term of leadership.
+    /// Abandons transfers whose follower is silent, that began in an earlier term, or whose lease has expired.
     mutating func checkTransfers(
         _ group: GroupID, _ peers: borrowing Peers, _ context: borrowing NodeContext
     ) {
         let term = replicas[group].core.term
         let leads = replicas[group].core.isLeader
+        let now = context.now.boot
         if !leads { snapshots.endGrant(group) }
         if let holder = snapshots.groups[group].holder, holder.node != context.id,
             !peers.isLinked(holder.node)
@@ -220,9 +228,10 @@ extension Groups {
             snapshots.endGrant(group)
         }
         for sending in snapshots.groups[group].sending {
-            let isMine = leads && sending.leaderTerm == term
+            let isEntitled = sending.lease.map { now < $0.until } ?? leads
+            let isMine = isEntitled && sending.leaderTerm == term
             let timeout = sending.isOutline ? Self.outlineSilenceTime : Self.silenceTime
-            guard !isMine || sending.heardAt + timeout <= context.now.boot else { continue }
+            guard !isMine || sending.heardAt + timeout <= now else { continue }
             snapshots.stopSending(group, to: sending.peer)
             if isMine { replicas[group].core.snapshotFailed(at: sending.peer) }
         }
@@ -236,7 +245,7 @@ extension Groups {
     // MARK: At the follower
 
     mutating func receiveSnapshotPiece(
-        _ reader: inout ByteReader, from peer: NodeID, _ peers: inout Peers,
+        _ reader: inout ByteReader, from peer: NodeID, isDelegated: Bool, _ peers: inout Peers,
         _ context: inout NodeContext
     ) throws(DecodeError) {
         let piece = try SnapshotPieceFrame(from: &reader)
@@ -244,7 +253,7 @@ extension Groups {
         // While the replica asks for votes it knows no leader. The term is enough: only its leader sends snapshots, and
         // the leader would mistake a dropped piece for a slow one.
         let id = id(of: piece.header)
-        guard replicas.contains(group), replicas[group].core.leader ?? peer == peer,
+        guard replicas.contains(group), isDelegated || replicas[group].core.leader ?? peer == peer,
             replicas[group].core.term == piece.header.leaderTerm
         else { return }
         guard !splits.needLog(of: group) || replicas[group].lacksState else {
@@ -256,8 +265,12 @@ extension Groups {
         }
         // The snapshot is already durable here and being loaded.
         if snapshots.groups[group].holds(id) { return }
+        if isDelegated, !admitsDelegate(peer, of: group, isFirstPiece: piece.offset == 0) {
+            return tell(.failed, id, leaderTerm: piece.header.leaderTerm, to: peer, &peers)
+        }
         let isNew = snapshots.receive(
-            id, fileBytes: piece.fileBytes, from: peer, leaderTerm: piece.header.leaderTerm)
+            id, fileBytes: piece.fileBytes, from: peer, leaderTerm: piece.header.leaderTerm,
+            isDelegated: isDelegated)
         if isNew { context.log(.notice, "snapshot-receive id=\(id) bytes=\(piece.fileBytes)") }
         let have = snapshots.groups[group].receiving?.have ?? 0
         // After a restart of the transfer, the pieces may have other boundaries.
@@ -277,6 +290,8 @@ extension Groups {
         guard let group = group(of: id), let receiving = snapshots.groups[group].receiving,
             receiving.id == id
         else { return }
+        // The report may be about another sender's file of the same name, which was abandoned.
+        guard offset <= receiving.have else { return }
         let isBehind = snapshots.received(id, upTo: offset)
         tell(
             isBehind ? .rewinds : .wants, id, leaderTerm: receiving.leaderTerm, to: receiving.from,

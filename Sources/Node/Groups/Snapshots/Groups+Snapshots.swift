@@ -77,6 +77,7 @@ extension Groups {
                 considerCompaction(group, peers, &context)
                 if replicas[group].isWitness { askToCut(group, &peers, context) }
                 checkTransfers(group, peers, context)
+                checkDelegations(group, &peers, &context)
             }
             throttleTransfers(peers, context)
             snapshots.endExports(
@@ -375,7 +376,7 @@ extension Groups {
                     // would need another snapshot after this one, and so on. The larger the file,
                     // the longer it takes to send, and the longer the log may become meanwhile.
                     if wal.heldBytes < 2 * context.walBytesMax + sending.fileBytes {
-                        target = min(target, sending.id.index)
+                        target = min(target, sending.delegation?.floor ?? sending.id.index)
                     }
                 } else if !isLong, !isTight, follower.state == .replicate {
                     target = min(target, follower.match)

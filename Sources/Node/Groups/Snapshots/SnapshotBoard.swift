@@ -27,6 +27,8 @@ public struct SnapshotBoard: ~Copyable {
     public private(set) var writtenCount = 0
     public private(set) var receivedCount = 0
     public private(set) var sentCount = 0
+    /// The number of snapshots that delegates have sent for this node since the start.
+    public private(set) var delegatedCount = 0
 
     /// How often the groups are checked.
     private static let checkInterval = Interval.milliseconds(100)
@@ -373,11 +375,13 @@ public struct SnapshotBoard: ~Copyable {
 
     /// Starts or resumes receiving a snapshot from a leader. Returns whether the transfer is new.
     mutating func receive(
-        _ id: SnapshotID, fileBytes: Int, from peer: NodeID, leaderTerm: Term
+        _ id: SnapshotID, fileBytes: Int, from peer: NodeID, leaderTerm: Term,
+        isDelegated: Bool = false
     ) -> Bool {
         let group = id.group
         if let known = groups[group].receiving {
-            if known.id == id, known.fileBytes == fileBytes {
+            let mayResume = known.isDelegated == isDelegated && (!isDelegated || known.from == peer)
+            if known.id == id, known.fileBytes == fileBytes, mayResume {
                 // A new leader may have the same file.
                 groups[group].receiving?.from = peer
                 groups[group].receiving?.leaderTerm = leaderTerm
@@ -386,7 +390,8 @@ public struct SnapshotBoard: ~Copyable {
             ask(.abandon(known.id))
         }
         groups[group].receiving = GroupSnapshots.Receiving(
-            id: id, from: peer, leaderTerm: leaderTerm, fileBytes: fileBytes)
+            id: id, from: peer, leaderTerm: leaderTerm, fileBytes: fileBytes,
+            isDelegated: isDelegated)
         return true
     }
 
@@ -541,6 +546,37 @@ public struct SnapshotBoard: ~Copyable {
     /// Ends the transfers of a snapshot that cannot be read.
     mutating func stopSending(_ id: SnapshotID) {
         groups[id.group].sending.removeAll { $0.id == id }
+    }
+
+    // MARK: Delegates
+
+    /// Records that another replica is to send a snapshot instead of `stored`.
+    mutating func delegate(
+        _ stored: StoredSnapshot, for peer: NodeID, _ delegation: Delegation, leaderTerm: Term,
+        now: Instant
+    ) {
+        groups[stored.id.group].sending.append(
+            GroupSnapshots.Sending(
+                peer: peer, leaderTerm: leaderTerm, id: stored.id, fileBytes: stored.fileBytes,
+                heardAt: now, delegation: delegation))
+        checkSoon()
+    }
+
+    /// Changes a transfer in progress.
+    mutating func update(
+        _ sending: GroupSnapshots.Sending, _ change: (inout GroupSnapshots.Sending) -> Void
+    ) {
+        let group = sending.id.group
+        guard let at = groups[group].sending.firstIndex(where: { $0.peer == sending.peer }) else {
+            invariantFailed("no snapshot of \(group) is sent to \(sending.peer)")
+        }
+        change(&groups[group].sending[at])
+    }
+
+    /// A follower has installed a delegate's snapshot.
+    mutating func sentByDelegate(_ group: GroupID, to peer: NodeID) {
+        stopSending(group, to: peer)
+        delegatedCount += 1
     }
 
     // MARK: Witnesses

@@ -206,6 +206,7 @@ enum InfoReport {
             "snapshots_written:\(written)",
             "snapshots_received:\(engine.groups.snapshots.receivedCount)",
             "snapshots_sent:\(engine.groups.snapshots.sentCount)",
+            "snapshots_delegated:\(engine.groups.snapshots.delegatedCount)",
             "aof_enabled:1", "aof_rewrite_in_progress:0",
             "aof_last_write_status:\(engine.context.capacity.onDisk == .full ? "err" : "ok")",
             "disk_space:\(engine.context.capacity.onDisk)", "disk_free_bytes:\(host.diskFreeBytes)",
