@@ -5,6 +5,7 @@ extension Scenario {
     public static let all: [Scenario] =
         readScenarios + leaseScenarios + forwardingScenarios + largeReplyScenarios
         + clientMemoryScenarios + allocationScenarios + partnerScenarios + regionOutageScenarios
+        + nearReadScenarios
         + durabilityScenarios + snapshotScenarios + membershipScenarios + rolledBackScenarios
         + livenessScenarios + electionScenarios + logScenarios + relaxedScenarios
         + overtakingScenarios + turnScenarios + clockScenarios + dateScenarios + graphScenarios
