@@ -50,6 +50,7 @@ IMPORT_EXCEPTIONS = {
     "ByteBuffer.swift": {"Glibc", "Darwin"},  # memcpy and memmove
     "AddressOnly.swift": {"Synchronization"},  # for its smallest type that lives in memory; nothing is shared
     "PairLiveness.swift": {"Synchronization"},  # shared by the engine's loop and the liveness thread
+    "PairLiveness+Timeouts.swift": {"Synchronization"},
 }
 
 problems = []

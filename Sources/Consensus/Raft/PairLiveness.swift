@@ -20,13 +20,14 @@ internal import Synchronization
 // THE PROMISE. When P replies to a ping that it received at t (its own clock, read after the ping's
 // bytes), it promises until t + promise: in no group where P follows N will P vote for another
 // candidate or campaign itself, unless N asks for it (TimeoutNow, or a vote request marked
-// `transfer`).
+// `transfer`). P chooses the length of each promise and states it in the pong: the election timeout
+// for a near peer, and more for a distant one (`RoundTripEstimate`). Any length is safe.
 //
 // THE LEASE. For each P, N takes the send time s (its own clock, read before the bytes were handed
 // to the socket) of the newest ping that P replied to with epoch e. This counts only if P has
 // acknowledged an append of G in T quoting the same e. P is then bound until s + promise - drift,
-// where promise is what P's pong says, but never more than N's own. N itself is bound without end.
-// N's lease for G in T ends at the quorum-th greatest of these times.
+// where promise is what P's pong says, and drift is in proportion to it. N itself is bound without
+// end. N's lease for G in T ends at the quorum-th greatest of these times.
 //
 // Numbered invariants, each with the code that keeps it.
 //
@@ -46,6 +47,9 @@ internal import Synchronization
 //      empty has made none that count: an append reply of a term is sent only when that term is on
 //      disk (RaftCore.sendReply), so nobody counts a node that could forget the term.
 //  L6  Elapsed time: while promise - drift passes on N's clock, at most promise passes on P's.
+//  L7  The silence of L5 is as long as the longest promise that may be in force. A length is on disk
+//      before it is promised, and stays there until all such promises have ended (`PromiseLimit`).
+//  L8  A shorter promise does not end an earlier, longer one: `promisedUntil` never decreases.
 //
 // ARGUMENT. Suppose N holds the lease for G in T at real time x through the members Q (a quorum
 // that includes N). Suppose also that M was elected before x in a term T' > T by the voters Q', and
@@ -73,7 +77,7 @@ internal import Synchronization
 //   is dead proves nothing if N was elected in T before it pinged P. But then e is older than N's
 //   first ping to P, which raised the epoch, unless P quoted e after that ping, which L1 excludes.
 // - P restarted between the reply and v. The epoch under the new boot is another one, so the old
-//   process replied to N's ping of s. P was silent for one promise after its start (L5), so at v more
+//   process replied to N's ping of s. P was silent for one promise after its start (L5, L7), so at v more
 //   than `promise` had passed since P replied. As in the first case, the lease had ended.
 //
 // So no other leader exists before the lease ends. Everything committed anywhere is in N's log, and
@@ -125,7 +129,7 @@ public final class PairLiveness: Sendable {
     public var node: NodeID { state.withLock { $0.node } }
     /// This process's boot number; higher with every start of the node.
     public let boot: UInt64
-    /// How long a pong binds. The same on all nodes, and equal to the election timeout.
+    /// How long a pong to a near peer binds: the election timeout.
     public let promise: Interval
     /// Subtracted from the promise to get the lease: the most that two clocks may drift apart in
     /// that time. drift / promise is the tolerated difference in rate.
@@ -137,12 +141,16 @@ public final class PairLiveness: Sendable {
 
     private let ownPriority = Atomic(LivenessPing.usualPriority)
     private let ownLoading = Atomic(false)
+    let slackNanoseconds = Atomic<Int64>(0)
+    let distanceNanoseconds = Atomic<Int64>(0)
     let state: Mutex<State>
 
     struct State: Sendable {
         var node: NodeID
         var peers: [Peer]
         var loopStamp: Instant
+        /// The longest promise that the silence after a restart would cover (L7).
+        var promiseMax: Interval
         var syncStarted: Instant?
         var takesPart = true
         /// Distance from the boot clock to this node's cluster clock, in milliseconds.
@@ -202,7 +210,7 @@ public final class PairLiveness: Sendable {
         state = Mutex(
             State(
                 node: node, peers: others.map { Peer(id: $0, followEpoch: firstEpoch) },
-                loopStamp: now))
+                loopStamp: now, promiseMax: promise))
     }
 
     // MARK: Vouching for this node
@@ -271,7 +279,10 @@ public final class PairLiveness: Sendable {
             guard mayVouch(state, now: now), let at = state.position(of: peer),
                 !state.peers[at].isRetired
             else { return nil }
-            if let since = state.peers[at].linkDownSince, now - since > promise { return nil }
+            if let since = state.peers[at].linkDownSince, now - since > timeout(of: state.peers[at])
+            {
+                return nil
+            }
             state.peers[at].sequence += 1
             return LivenessPing(
                 sender: state.node, boot: boot, sendTime: now, sequence: state.peers[at].sequence)
@@ -279,7 +290,7 @@ public final class PairLiveness: Sendable {
     }
 
     /// The peer link to `peer`, which carries everything but liveness, is down. If it stays down
-    /// for longer than a promise, the peer gets no more pings: this node could not lead it, so it
+    /// for longer than its timeout, the peer gets no more pings: this node could not lead it, so it
     /// must not bind it.
     public func linkDown(to peer: NodeID, now: Instant) {
         state.withLock { state in
@@ -317,7 +328,7 @@ public final class PairLiveness: Sendable {
 
     /// Sets the peers: all members of all groups that this node belongs to. Other nodes get no more
     /// pings or promises. What is known about them and was promised to them is kept, so that an
-    /// epoch never repeats. Each record takes less than 200 bytes, and node ids are never reused.
+    /// epoch never repeats. Each record takes about 500 bytes, and node ids are never reused.
     public func setPeers(_ nodes: [NodeID]) {
         state.withLock { state in
             for at in state.peers.indices {
@@ -327,6 +338,7 @@ public final class PairLiveness: Sendable {
             for peer in nodes where peer != state.node && state.position(of: peer) == nil {
                 state.peers.append(Peer(id: peer, followEpoch: boot << 32 | 1))
             }
+            summarizeTimeouts(state)
         }
     }
 
@@ -372,11 +384,24 @@ public final class PairLiveness: Sendable {
                 state.peers[at].boot = ping.boot
             }
             state.peers[at].lastHeard = max(state.peers[at].lastHeard ?? now, now)
-            state.peers[at].promisedUntil = max(state.peers[at].promisedUntil, now + promise)
+            let length = min(timeout(of: state.peers[at]), state.promiseMax)
+            state.peers[at].promisedUntil = max(state.peers[at].promisedUntil, now + length)
             return LivenessPong(
                 sender: state.node, boot: boot, pingBoot: ping.boot, pingTime: ping.sendTime,
                 pingSequence: ping.sequence, followEpoch: state.peers[at].followEpoch,
-                promisedAt: now, promise: promise)
+                promisedAt: now, promise: length)
+        }
+    }
+
+    /// Limits the length of all later promises, and returns when those made so far have all ended.
+    ///
+    /// - Parameter length: at least `promise`. This node must be silent for so long after a restart (L7).
+    @discardableResult
+    public func limitPromises(to length: Interval) -> Instant {
+        invariant(length >= promise, "promises are limited to less than the election timeout")
+        return state.withLock { state in
+            state.promiseMax = length
+            return state.peers.reduce(Instant(nanoseconds: .min)) { max($0, $1.promisedUntil) }
         }
     }
 
@@ -434,12 +459,13 @@ public final class PairLiveness: Sendable {
             if pong.pingTime > state.peers[at].acknowledgedSend ?? Instant(nanoseconds: .min) {
                 state.peers[at].roundTrips.record(now - pong.pingTime)
                 state.peers[at].estimate.record(sent: pong.pingTime, received: now)
+                summarizeTimeouts(state)
             }
             state.peers[at].acknowledgedSend = max(
                 state.peers[at].acknowledgedSend ?? pong.pingTime, pong.pingTime)
             // A promise under an older epoch than the newest known one covers nothing that counts
             // here.
-            let end = pong.pingTime + min(pong.promise, promise) - drift
+            let end = pong.pingTime + lease(from: pong.promise)
             if pong.followEpoch > state.peers[at].leaseEpoch {
                 state.peers[at].leaseEpoch = pong.followEpoch
                 state.peers[at].leaseEnd = end
@@ -455,6 +481,13 @@ public final class PairLiveness: Sendable {
         }
     }
 
+    /// How long a peer's promise of the `stated` length certainly lasts on this node's clock (L6).
+    private func lease(from stated: Interval) -> Interval {
+        let length = min(max(stated, .seconds(0)), max(promise, Self.timeoutMax))
+        let factor = max(1, Double(length.nanoseconds) / Double(promise.nanoseconds))
+        return length - Interval(nanoseconds: Int64(Double(drift.nanoseconds) * factor))
+    }
+
     /// When the newest ping from `peer` arrived; nil before the first.
     public func lastHeard(from peer: NodeID) -> Instant? {
         state.withLock { state in
@@ -462,10 +495,10 @@ public final class PairLiveness: Sendable {
         }
     }
 
-    /// Whether `peer` vouched for itself within the last promise.
+    /// Whether `peer` vouched for itself within its timeout.
     public func isUp(_ peer: NodeID, now: Instant) -> Bool {
         guard let heard = lastHeard(from: peer) else { return false }
-        return now < heard + promise
+        return now < heard + timeout(for: peer)
     }
 
     /// The boot number in the newest ping from `peer`; nil before the first.
@@ -509,11 +542,11 @@ public final class PairLiveness: Sendable {
         set { state.withLock { $0.clusterClock = newValue } }
     }
 
-    /// The clocks of `peer` according to its newest pong; nil if that is older than a promise.
+    /// The clocks of `peer` according to its newest pong; nil if that is older than its timeout.
     public func dates(of peer: NodeID, now: Instant) -> PeerDates? {
         state.withLock { state in
             guard let at = state.position(of: peer), let dates = state.peers[at].dates,
-                now - dates.asked <= promise
+                now - dates.asked <= timeout(of: state.peers[at])
             else { return nil }
             return dates
         }

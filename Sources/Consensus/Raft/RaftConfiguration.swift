@@ -7,7 +7,7 @@ public struct RaftConfiguration: Sendable {
     /// The group's initial voters, in force until a log entry or a snapshot replaces them. The same
     /// on all members, whether this node is among them or not; empty if they are not known here.
     public var members: [NodeID]
-    /// How long a leader's node may be silent before its followers look for another leader. Must
+    /// How long a near leader may be silent before its followers look for another leader. Must
     /// equal the promise of `PairLiveness` on all members (S4 d).
     public var electionTimeout: Interval = .milliseconds(300)
     /// After a start a replica neither votes nor campaigns for this long: at least the longest

@@ -163,7 +163,8 @@ extension RaftCore {
             let match = progress[position].match
             var isQuick = match == log.lastIndex
             if let round = progress[position].catchUp {
-                let isTimely = now <= round.began + configuration.electionTimeout
+                let isTimely =
+                    now <= round.began + configuration.electionTimeout + slack.replication
                 guard match >= round.upTo else {
                     if !isTimely { progress[position].catchUp?.isQuick = false }
                     continue

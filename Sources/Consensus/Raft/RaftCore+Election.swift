@@ -63,7 +63,7 @@ extension RaftCore {
         vote = configuration.id
         setRole(.candidate, effects: &effects)
         granted.removeAll(keepingCapacity: true)
-        electionDeadline = now + configuration.electionTimeout + randomUpTo(2)
+        electionDeadline = now + electionDuration + randomUpTo(2)
         electionEnd = electionDeadline
         // Held until the vote and the whole log are durable. Otherwise a crash could leave a
         // candidate of the same term with a shorter log than the one that it was elected for.
@@ -136,7 +136,7 @@ extension RaftCore {
         guard role == .follower, leader != nil, !leaderRestarted(liveness: liveness),
             let contact = leaderContact(liveness: liveness)
         else { return false }
-        return now < contact + configuration.electionTimeout
+        return now < contact + leaderTimeout(liveness: liveness)
     }
 
     /// Whether an election is in progress in which this replica voted for somebody else. Votes count
@@ -204,7 +204,7 @@ extension RaftCore {
         if isGranted, role == .preCandidate, isBetter(sender, lastIndex, lastTerm) {
             // Two survivors that campaign at once would split the votes, so one of them yields.
             setRole(.follower, effects: &effects)
-            electionDeadline = now + configuration.electionTimeout + randomUpTo(2)
+            electionDeadline = now + electionDuration + randomUpTo(2)
         }
         // A removed node that does not know of its removal is no reason to check on the leader.
         guard stands, let position else { return }
@@ -276,7 +276,7 @@ extension RaftCore {
         }
         vote = sender
         setRole(.follower, effects: &effects)
-        electionDeadline = now + configuration.electionTimeout + randomUpTo(2)
+        electionDeadline = now + electionDuration + randomUpTo(2)
         electionEnd = electionDeadline
         pendingReason = .retry
         sendWhenDurable(.voteReply(granted: true), to: sender)

@@ -21,7 +21,7 @@ extension RaftCore {
                 && liveness.isUp(leader, now: now) && !leaderRestarted(liveness: liveness)
         }
         // Until then its election counts as contact with a quorum, whatever the peers' health.
-        guard now >= electedAt + configuration.electionTimeout, transfer == nil, change == nil,
+        guard now >= electedAt + liveness.longestTimeout, transfer == nil, change == nil,
             staging.isEmpty, quorumIsActive(now: now, liveness: liveness)
         else { return false }
         for position in progress.indices where progress[position].linkUp {

@@ -46,15 +46,15 @@ extension RaftCore {
         agreed(own: 1, least: 0) { granted.contains(peers[$0]) ? 1 : 0 } == 1
     }
 
-    /// The newest moment at which a quorum was known to be healthy. Do not use it in a group of
-    /// one.
-    func quorumContact(liveness: PairLiveness) -> Instant {
+    /// When the last contact with a quorum times out. Do not use it in a group of one.
+    func quorumDeadline(liveness: PairLiveness) -> Instant {
         agreed(own: .distantFuture, least: electedAt) {
             max(liveness.acknowledgedSend(by: peers[$0]) ?? electedAt, electedAt)
+                + liveness.timeout(for: peers[$0])
         }
     }
 
     func quorumIsActive(now: Instant, liveness: PairLiveness) -> Bool {
-        isAlone || now < quorumContact(liveness: liveness) + configuration.electionTimeout
+        isAlone || now < quorumDeadline(liveness: liveness)
     }
 }

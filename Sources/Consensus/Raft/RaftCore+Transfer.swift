@@ -5,7 +5,7 @@ public import Bytes
 extension RaftCore {
     /// Begins to transfer leadership to `target`, or to the healthy follower that is most caught
     /// up. Until the transfer ends, proposals are refused and no lease holds. It ends with a new
-    /// leader, or fails after one election timeout (`RaftEffects.transferFailed`). Returns whether
+    /// leader, or fails after the pair's timeout (`RaftEffects.transferFailed`). Returns whether
     /// it began.
     @discardableResult
     public mutating func transferLeadership(
@@ -15,7 +15,7 @@ extension RaftCore {
         // A node whose own log does not list it as a member could not campaign (S11 f).
         guard let successor = successor(target, now: now, liveness: liveness) else { return false }
         forgetLease()
-        transfer = Transfer(target: successor, deadline: now + configuration.electionTimeout)
+        transfer = Transfer(target: successor, deadline: now + liveness.timeout(for: successor))
         return true
     }
 

@@ -42,6 +42,8 @@ extension RaftCore {
                 from: sender, term: message.term, requested: requested,
                 isGranted: isGranted, now: now, liveness: liveness, effects: &effects)
         case .vote(let lastIndex, let lastTerm, let transfer):
+            // A replica that was quiescent has not ticked for a long time.
+            measureDistances(liveness: liveness)
             tellIfRemoved(sender, effects: &effects)
             receiveVote(
                 from: sender, term: message.term, lastIndex: lastIndex, lastTerm: lastTerm,
@@ -51,6 +53,7 @@ extension RaftCore {
                 from: sender, term: message.term, isGranted: isGranted, now: now,
                 liveness: liveness, effects: &effects)
         case .timeoutNow:
+            measureDistances(liveness: liveness)
             receiveTimeoutNow(
                 from: sender, term: message.term, now: now, liveness: liveness, effects: &effects)
         case .steppedDown(let led):
@@ -111,7 +114,7 @@ extension RaftCore {
             var deadline = quorumCheckAt
             for position in progress.indices where progress[position].linkUp {
                 if let since = progress[position].waitingSince {
-                    deadline = min(deadline, since + configuration.retransmitTimeout)
+                    deadline = min(deadline, since + retransmitTimeout)
                 }
                 if let notBefore = progress[position].fetchNotBefore {
                     deadline = min(deadline, notBefore)
@@ -136,6 +139,7 @@ extension RaftCore {
             liveness.promise <= configuration.restartSilence ?? configuration.electionTimeout,
             "promises outlive the silence after a restart")
         guard !isMuted else { return }
+        measureDistances(liveness: liveness)
         switch role {
         case .follower: tickFollower(now: now, liveness: liveness, effects: &effects)
         case .preCandidate: tickPreCandidate(now: now, liveness: liveness, effects: &effects)
@@ -184,7 +188,7 @@ extension RaftCore {
             return
         }
         // The deadline moves only when it is reached, so it costs one tick per election timeout.
-        electionDeadline = contact + configuration.electionTimeout + jitter
+        electionDeadline = contact + leaderTimeout(liveness: liveness) + jitter
         if now >= electionDeadline {
             becomePreCandidate(.leaderSilent, now: now, liveness: liveness, effects: &effects)
         }
@@ -236,10 +240,7 @@ extension RaftCore {
                 stepDown(now: now, effects: &effects)
                 return
             }
-            quorumCheckAt =
-                isAlone
-                ? .distantFuture
-                : quorumContact(liveness: liveness) + configuration.electionTimeout
+            quorumCheckAt = isAlone ? .distantFuture : quorumDeadline(liveness: liveness)
             refreshEpochs(now: now, liveness: liveness)
         }
         for position in progress.indices where progress[position].linkUp {
@@ -250,7 +251,7 @@ extension RaftCore {
                 progress[position].snapshotNotBefore = nil
             }
             guard let since = progress[position].waitingSince,
-                now >= since + configuration.retransmitTimeout
+                now >= since + retransmitTimeout
             else { continue }
             progress[position].waitingSince = nil
             guard progress[position].isWaiting(commit: commit) else { continue }

@@ -143,6 +143,7 @@ public struct RaftCore: ~Copyable {
     var electionEnd: Instant?
     /// Random part of the election timeout while following.
     var jitter = Interval(nanoseconds: 0)
+    var slack = Slack()
     /// The peers that granted this candidate a vote or pre-vote.
     var granted: [NodeID] = []
     /// The reason for the next campaign.

@@ -17,8 +17,8 @@ struct RoundTripEstimate: Sendable {
     private static let decayDivisor: Int64 = 20
     private static let samplesMax = 8
 
-    /// The peer is in another region.
-    var isRemote = false
+    /// The peer's region, if it is not this node's.
+    var remoteRegion: String?
     /// The median of the recent samples; nil before the first.
     private(set) var smoothed: Interval?
     /// Oldest first.
@@ -27,8 +27,13 @@ struct RoundTripEstimate: Sendable {
     private var isSlow = false
     private var distantTimeout = RoundTripEstimate.lossAllowance
 
+    private var isDistant: Bool { remoteRegion != nil || isSlow }
+
+    /// The smoothed round trip, at most `timeoutMax`; nil for a near peer.
+    var distance: Interval? { isDistant ? smoothed.map { min($0, Self.timeoutMax) } : nil }
+
     /// Nil for a near peer, for which the configured timeout applies.
-    var timeout: Interval? { isRemote || isSlow ? distantTimeout : nil }
+    var timeout: Interval? { isDistant ? distantTimeout : nil }
 
     /// Adds one exchange of ping and pong.
     mutating func record(sent: Instant, received: Instant) {

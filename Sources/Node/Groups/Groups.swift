@@ -59,9 +59,7 @@ public struct Groups: ~Copyable {
     /// The slow scripts that have been reported to peers and logged locally.
     var busyNotices = BusyNotices()
     var provisional = ProvisionalReplies()
-    /// How long this node neither votes nor campaigns after startup: a previous process may have promised a leader not
-    /// to.
-    var restartSilence: Interval
+    var promiseLimit: PromiseLimit
     /// The remaining budget for applying entries in this turn.
     public var applyAllowance: ApplyAllowance
     public internal(set) var events: [Event] = []
@@ -80,8 +78,7 @@ public struct Groups: ~Copyable {
         wal = NodeLog(log.takeWriter())
         snapshots = SnapshotBoard(listed: listed.sorted { $0.id > $1.id }, now: context.now)
         groupsUnderRepair = history.distrusted.map { GroupID($0) }
-        let promise = context.configuration.electionTimeout
-        restartSilence = max(history.promised ?? promise, promise)
+        promiseLimit = PromiseLimit(history, context)
         applyAllowance = ApplyAllowance(bytesPerTurn: context.limits.applyBytesPerTurn)
     }
 
@@ -89,26 +86,16 @@ public struct Groups: ~Copyable {
     ///
     /// - Parameter wasCut: the WAL was truncated at damage.
     public mutating func start(_ history: NodeHistory, wasCut: Bool, _ context: inout NodeContext) {
-        if restartSilence != history.promised { wal.write(promiseRecord(restartSilence)) }
+        promiseLimit.start(history, wasCut: wasCut, now: context.now.boot, &wal)
         if wasCut {
             distrust(
                 [GroupID.system] + (context.map?.allGroups ?? []).map { GroupID($0.id) }, &context)
         }
     }
 
-    /// The WAL record that stores the maximum duration of this node's promises to leaders.
-    private func promiseRecord(_ promise: Interval) -> NodeRecord {
-        .promised(UInt32(clamping: promise.milliseconds))
-    }
-
-    /// Lowers the recorded promise duration to the current election timeout, once the longer promises of previous
-    /// processes have expired.
+    /// Adapts the length of this node's promises to the distance of its peers. Call it about once a second.
     public mutating func considerPromises(now: Instant, _ context: borrowing NodeContext) {
-        guard restartSilence > context.configuration.electionTimeout, context.cluster.isStarted,
-            now - context.diagnostics.startedAt > restartSilence
-        else { return }
-        restartSilence = context.configuration.electionTimeout
-        wal.write(promiseRecord(restartSilence))
+        if context.cluster.isStarted { promiseLimit.adjust(context.liveness, now: now, &wal) }
     }
 
     public mutating func takeEvents() -> [Event] { exchange(&events, with: []) }
@@ -127,6 +114,7 @@ public struct Groups: ~Copyable {
     public mutating func logDurable(
         written: UInt64, synced: UInt64, _ context: borrowing NodeContext
     ) {
+        promiseLimit.synced(upTo: synced, context.liveness)
         let moment = context.moment
         for (group, ticket) in wal.written(upTo: written, synced: synced)
         where replicas.contains(group) {

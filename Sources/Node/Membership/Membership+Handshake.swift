@@ -341,6 +341,7 @@ extension Membership {
             context.log(.notice, "peer-connected peer=\(hello.name) membership=\(hello.membership)")
         }
         if status.membership == .empty { considerBootstrap(peers, &context) }
+        context.liveness.setRegion(hello.region, of: peer, own: context.configuration.region)
         context.liveness.linkUp(to: peer)
         tellMap(index, &peers)
         orders.append(.linkUp(peer))

@@ -140,7 +140,7 @@ extension Groups {
         raft.retransmitTimeout = context.configuration.electionTimeout
         raft.readLease = context.configuration.readLease
         context.limits.apply(to: &raft)
-        raft.restartSilence = restartSilence
+        raft.restartSilence = promiseLimit.recorded
         // The system group's entries are always synced (`NodeLog.write`).
         raft.mayLoseEntries = context.configuration.syncMode != 0 && group != .system
         return RaftCore(

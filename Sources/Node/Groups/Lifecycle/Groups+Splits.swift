@@ -55,7 +55,7 @@ extension Groups {
     func drainTimeout(_ context: borrowing NodeContext) -> Interval {
         max(
             Interval(nanoseconds: context.configuration.requestTimeout.nanoseconds / 4),
-            context.configuration.electionTimeout)
+            context.liveness.longestTimeout)
     }
 
     /// Whether the entries that the group's leader has just applied call for `considerSplits`.
@@ -261,7 +261,7 @@ extension Groups {
             wal.begin(child, after: index, term: term)
             // An earlier process may have promised something before its record was durable.
             restored.directoryWasEmpty =
-                context.now.boot - context.diagnostics.startedAt > restartSilence
+                context.now.boot - context.diagnostics.startedAt > promiseLimit.recorded
             // The truncated WAL may have held this group.
             if !groupsUnderRepair.isEmpty {
                 if !groupsUnderRepair.contains(child) { groupsUnderRepair.append(child) }

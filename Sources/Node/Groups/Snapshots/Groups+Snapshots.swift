@@ -519,7 +519,7 @@ extension Groups {
     ) {
         // A new leader has not heard yet how far its followers have replicated.
         guard replicas[group].isLeader, let since = replicas[group].core.leadsSince,
-            context.now.boot - since > context.configuration.electionTimeout
+            context.now.boot - since > context.liveness.longestTimeout
         else { return }
         let held = replicas[group].heldEntries
         peers.send(.heldEntries, of: group, to: peer) { held.encode(into: &$0) }

@@ -121,7 +121,7 @@ extension Router {
             routes[group].sharing.partner != nil || context.configuration.followerReads != .yes
         else { return false }
         let timeout = min(
-            context.configuration.electionTimeout,
+            context.liveness.longestTimeout,
             .milliseconds(Int64(context.limits.recallMilliseconds)),
             Interval(nanoseconds: context.configuration.requestTimeout.nanoseconds / 4))
         return since + timeout <= context.now.boot
