@@ -290,6 +290,7 @@ extension Engine {
             if groups.mayQuiesce { quiesceIfIdle(group) }
         }
         groups.endTurn(keyBytes: keyBytes, &peers, &context)
+        peers.closeSilentLinks(&context)
         if peers.watch(&context) {
             groups.replicas.withControl { membership.peersWatched(&$0, &peers, &context) }
             groups.considerPromises(now: context.now.boot, context)

@@ -22,6 +22,8 @@ public struct PeerLink: ~Copyable {
     /// The peer that this node dialed; nil when the peer dialed.
     public let dialed: NodeID?
     public let openedAt: Instant
+    /// When bytes last arrived.
+    var receivedAt = Instant(nanoseconds: .min)
     /// The peer, once its hello was admitted.
     public private(set) var peer: NodeID?
     /// The admitted peer's region; empty if it has none.

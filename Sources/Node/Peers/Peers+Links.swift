@@ -63,6 +63,7 @@ extension Peers {
     ) -> ByteBuffer {
         context.diagnostics.count(.peerReads)
         context.diagnostics.count(.peerBytesReceived, bytes.count)
+        links[index].receivedAt = context.now.boot
         count(received: bytes.count, over: index)
         var input = links[index].input.take()
         input.append(bytes)
@@ -138,11 +139,11 @@ extension Peers {
 
     // MARK: Turns
 
-    /// When to dial the next peer, or to close a pending connection.
+    /// When to dial the next peer, or to close a pending or silent connection.
     public func nextDeadline(_ context: borrowing NodeContext) -> Instant {
         let dialAt = context.isShuttingDown ? .distantFuture : nextDialAt
         return min(
-            dialAt,
+            dialAt, silenceCheckAt ?? .distantFuture,
             links.oldestPendingConnection.map { $0 + EngineLimits.helloTime } ?? .distantFuture)
     }
 

@@ -23,6 +23,8 @@ public struct Peers: ~Copyable {
     private var areNew = false
     /// A peer's summary has changed since the last `takeSummaries`.
     public private(set) var isSummaryStale = true
+    /// When `closeSilentLinks` is next due; nil while all peers are near.
+    var silenceCheckAt: Instant?
 
     public init() {}
 

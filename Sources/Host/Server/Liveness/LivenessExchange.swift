@@ -94,11 +94,14 @@ final class LivenessExchange {
 
     private func beat() {
         let now = bootInstant()
-        for connection in pendingConnections where now - connection.heardAt > settings.silence {
+        for connection in pendingConnections
+        where now - connection.heardAt > liveness.scaled(settings.silence) {
             lost(connection, reason: "silent")
         }
         for at in peers.indices {
-            if let connection = peers[at].connection, now - connection.heardAt > settings.silence {
+            if let connection = peers[at].connection,
+                now - connection.heardAt > silence(of: peers[at].settings.node)
+            {
                 lost(connection, reason: "silent")
             }
             dialIfNeeded(at, now: now)
@@ -108,6 +111,10 @@ final class LivenessExchange {
                 connection.send(.ping(ping))
             }
         }
+    }
+
+    private func silence(of peer: NodeID) -> Interval {
+        max(settings.silence, liveness.timeout(for: peer))
     }
 
     private func dialIfNeeded(_ at: Int, now: Instant) {
@@ -130,7 +137,7 @@ final class LivenessExchange {
             : peers[at].relayChoice.next(to: peer.node, among: settings.peers, liveness, now: now)
         peers[at].dial = RelayedDial(
             loop, to: peer.node, host: peer.host, port: peer.port, for: .liveness, through: relay,
-            from: settings.bind, settings.security, within: settings.silence
+            from: settings.bind, settings.security, within: silence(of: peer.node)
         ) { [unowned self] result in
             // The peer list may have changed during the attempt.
             if let at = peers.firstIndex(where: { $0.settings.node == peer.node }) {
@@ -170,6 +177,7 @@ final class LivenessExchange {
         pendingConnections.removeAll { $0 === connection }
         peers[at].connection?.stream.close()
         peers[at].connection = connection
+        peers[at].relayChoice.succeeded()
         log.info("liveness-connected peer=\(peers[at].settings.name)")
         return true
     }

@@ -51,12 +51,14 @@ final class PeerLinks {
         dials[peer.raw] = RelayedDial(
             host.loop, to: peer, host: dial.host, port: port, for: .peerLink, through: relay,
             from: bind, host.credentials.peers,
-            within: relay == nil ? ServerLimits.connectTime : ServerLimits.connectTimeWithRelay
+            within: (relay == nil ? ServerLimits.connectTime : ServerLimits.connectTimeWithRelay)
+                + (host.liveness.distance(to: peer) ?? .seconds(0))
         ) { [unowned self] result in
             dials[peer.raw] = nil
             switch result {
             case .success(let connection):
                 toldFailures[peer.raw] = nil
+                relayChoices[peer.raw]?.succeeded()
                 if let relay = connection.relay, let target {
                     host.say(.warning, "peer-relayed peer=\(target.name) through=\(relay.name)")
                 }
@@ -104,7 +106,7 @@ final class PeerLinks {
         let link = newLink()
         stream.setNoDelay()
         stream.readBytesPerTurn = ServerLimits.readBytesPerTurn
-        stream.setUnacknowledgedTimeout(ServerLimits.unacknowledgedTime)
+        stream.setUnacknowledgedTimeout(host.liveness.scaled(ServerLimits.unacknowledgedTime))
         let connection = PeerConnection(host, link, dialed: dialed, stream)
         connection.isRelayed = isRelayed
         connections[link.raw] = connection

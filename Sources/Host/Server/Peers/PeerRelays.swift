@@ -40,7 +40,8 @@ final class PeerRelays {
             splices[key] = (caller, callee)
             for (stream, other) in [(caller, callee), (callee, caller)] {
                 stream.setNoDelay()
-                stream.setUnacknowledgedTimeout(ServerLimits.unacknowledgedTime)
+                stream.setUnacknowledgedTimeout(
+                    host.liveness.scaled(ServerLimits.unacknowledgedTime))
                 stream.setKeepAlive(after: ServerLimits.relayKeepAliveSeconds)
                 stream.readBytesPerTurn = ServerLimits.readBytesPerTurn
                 stream.owner = RelayEnd(self, key, other: other)

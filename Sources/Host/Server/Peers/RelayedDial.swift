@@ -22,19 +22,46 @@ struct PeerEndpoint: Sendable {
 
 /// Chooses the members through which to reach one peer: those that are up, in turn.
 struct RelayChoice {
+    struct Relay {
+        let member: PeerEndpoint
+        /// How long the direct attempt before it may take; nil for the usual time.
+        var directLimit: Interval?
+    }
+
+    private static let thirdRegionAttempts = 3
+    /// After so long without an attempt, the peer must have dialed this node.
+    private static let resetAfter = Interval.seconds(15)
+
     private var attempts = 0
+    /// Attempts since the peer was last reached.
+    private var failures = 0
     private var nextAt = Instant(nanoseconds: .min)
 
     /// Nil if there is none, or if the last attempt was too recent: most unreachable peers are simply down.
     mutating func next(
         to target: NodeID, among peers: [PeerEndpoint], _ liveness: PairLiveness, now: Instant
-    ) -> PeerEndpoint? {
-        let candidates = peers.filter { $0.node != target && liveness.isUp($0.node, now: now) }
+    ) -> Relay? {
+        var candidates = peers.filter { $0.node != target && liveness.isUp($0.node, now: now) }
         guard now >= nextAt, !candidates.isEmpty else { return nil }
+        if now > nextAt + Self.resetAfter { failures = 0 }
         nextAt = now + ServerLimits.relayAttemptInterval
         attempts += 1
-        return candidates[attempts % candidates.count]
+        defer { failures += 1 }
+        // If the path between two regions has failed, only a third one can help.
+        if failures < Self.thirdRegionAttempts, let region = liveness.remoteRegion(of: target) {
+            let third = candidates.filter { liveness.remoteRegion(of: $0.node) ?? region != region }
+            if !third.isEmpty { candidates = third }
+        }
+        var relay = Relay(member: candidates[attempts % candidates.count])
+        // Clients are waiting. Only the first attempt is short, because the round trip may have grown.
+        if failures == 0, let distance = liveness.distance(to: target) {
+            relay.directLimit = distance + ServerLimits.directConnectMargin
+        }
+        return relay
     }
+
+    /// The peer was reached, directly or not.
+    mutating func succeeded() { failures = 0 }
 }
 
 /// One attempt to reach a peer: directly, and if that fails, through another member (`PeerRelays`). Either way the result is
@@ -67,7 +94,7 @@ final class RelayedDial {
     init(
         _ loop: Loop, to target: NodeID, host: String, port: UInt16,
         for purpose: ConnectionGreeting.Purpose,
-        through relay: PeerEndpoint?, from bind: BindAddresses, _ security: TLSContext?,
+        through relay: RelayChoice.Relay?, from bind: BindAddresses, _ security: TLSContext?,
         within limit: Interval,
         onResult: @escaping (Result<Connection, UVError>) -> Void
     ) {
@@ -78,12 +105,14 @@ final class RelayedDial {
         self.purpose = purpose
         self.security = security
         self.onResult = onResult
-        dial = PeerDial(loop, host: host, port: port, from: bind, within: limit) {
+        dial = PeerDial(
+            loop, host: host, port: port, from: bind, within: relay?.directLimit ?? limit
+        ) {
             [unowned self] result in
             switch result {
             case .success(let stream): greet(stream, through: nil)
             case .failure(let error):
-                if let relay { ask(relay, after: error) } else { finish(.failure(error)) }
+                if let relay { ask(relay.member, after: error) } else { finish(.failure(error)) }
             }
         }
     }
