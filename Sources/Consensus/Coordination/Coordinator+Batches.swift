@@ -18,13 +18,11 @@ extension Coordinator {
     private static let batchJobsMax = 32
     /// How long a job waits for others at most.
     private static let gatheringTime = Interval.milliseconds(3)
-    /// How long a batch, or an attempt with riders, may take to get its locks.
-    static let batchTimeout = Interval.milliseconds(250)
 
     /// Begins a job that is first in its queues, alone or with others.
     func admit(_ job: Job) {
         let now = environment.now
-        guard now >= nextBatch.closedUntil, now < job.startedAt + Self.batchTimeout,
+        guard now >= nextBatch.closedUntil, now < job.startedAt + environment.batchTimeout,
             !job.isTransaction, job.once == nil, job.importID == 0, job.queue.followers.isEmpty,
             !isContended(job),
             [.assign(onlyIfAbsent: false), .collect, .count].contains(
@@ -67,7 +65,7 @@ extension Coordinator {
     /// Lets the jobs of a batch go on alone. Its attempt must be aborted.
     func dissolve(_ batch: Job) {
         // Batches that fail cost a tenth of the time at most.
-        let wasted = min(environment.now - batch.startedAt, Self.batchTimeout)
+        let wasted = min(environment.now - batch.startedAt, environment.batchTimeout)
         nextBatch.closedUntil = environment.now + Interval(nanoseconds: 10 * wasted.nanoseconds)
         jobs[batch.number] = nil
         batch.phase = .replied

@@ -81,7 +81,7 @@ extension Coordinator {
             next += 1
         }
         guard !job.riders.isEmpty else { return }
-        attempt.givesWayAt = environment.now + Self.batchTimeout
+        attempt.givesWayAt = environment.now + environment.batchTimeout
         watchDeadline(of: job)
     }
 
@@ -108,7 +108,8 @@ extension Coordinator {
     func noteConflict(of job: Job) {
         if contendedUntil.count > Self.contendedKeysMax { contendedUntil = [:] }
         for key in job.queue.keys.prefix(Self.contendedKeysMax) {
-            contendedUntil[key] = environment.now + Self.contentionTime
+            contendedUntil[key] =
+                environment.now + environment.extend(Self.contentionTime, roundTrips: 5)
         }
     }
 

@@ -35,6 +35,7 @@ public final class Coordinator {
         /// The cluster's time of day, in milliseconds.
         let date: Int64
         let timeout: Interval
+        let distance: Interval
         /// Groups without a majority, as far as this node knows.
         let unavailableGroups: [GroupID]
         /// The bytes of replies that the node has memory for in one transaction.
@@ -43,9 +44,11 @@ public final class Coordinator {
         /// - Parameters:
         ///   - slotsEnds: each group's last slot plus one.
         ///   - timeout: `request-timeout`.
+        ///   - distance: the round trip to the most distant peer; zero if all are near.
         public init(
             origin: Origin, map: ClusterMap, slotsEnds: [GroupID: UInt16], now: Instant,
-            date: Int64, timeout: Interval, unavailableGroups: [GroupID], replyBytesMax: Int
+            date: Int64, timeout: Interval, distance: Interval, unavailableGroups: [GroupID],
+            replyBytesMax: Int
         ) {
             self.unavailableGroups = unavailableGroups
             self.replyBytesMax = replyBytesMax
@@ -55,7 +58,16 @@ public final class Coordinator {
             self.now = now
             self.date = date
             self.timeout = timeout
+            self.distance = distance
         }
+
+        /// Extends a time limit that suits near peers by a number of round trips to the most distant one.
+        func extend(_ limit: Interval, roundTrips: Int64) -> Interval {
+            limit + Interval(nanoseconds: roundTrips * distance.nanoseconds)
+        }
+
+        /// How long a batch, or an attempt with riders, may take to get its locks.
+        var batchTimeout: Interval { extend(.milliseconds(250), roundTrips: 5) }
 
         func group(of key: Word) -> GroupID { GroupID(map.group(for: HashSlot.of(key: key.span))) }
 

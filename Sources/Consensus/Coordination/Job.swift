@@ -163,7 +163,8 @@ final class Job {
         case .waiting: waitsUntil ?? .distantFuture
         case .pausing(let until): min(until, startedAt + timeout)
         case .gathering(let until): until
-        case .preparing where isBatch: startedAt + min(timeout, Coordinator.batchTimeout)
+        case .preparing(let attempt) where isBatch:
+            startedAt + min(timeout, attempt.environment.batchTimeout)
         case .preparing(let attempt): min(attempt.givesWayAt, startedAt + timeout)
         case .queued, .deciding, .committing: startedAt + timeout
         }

@@ -33,7 +33,7 @@ extension Clients {
         let client = queue == .waiters ? router.routes[group].blocked[sequence] : nil
         let large = queue == .writes ? router.routes[group].largeCommands.take(sequence) : nil
         let item = router.routes[group].respond(
-            queue, sequence, waitLimit: context.configuration.queueWaitLimit, now: context.now.boot)
+            queue, sequence, waitLimit: context.queueWaitLimit, now: context.now.boot)
         guard let item else { return false }
         let moved = MovedCommands.Command(
             group: group, item: item,

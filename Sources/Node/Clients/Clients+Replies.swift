@@ -82,7 +82,7 @@ extension Clients {
         }
         offerToCommandLog(group, queue, sequence, replyBytes: reply.count - ahead, router, &context)
         let item = router.routes[group].respond(
-            queue, sequence, waitLimit: context.configuration.queueWaitLimit, now: context.now.boot)
+            queue, sequence, waitLimit: context.queueWaitLimit, now: context.now.boot)
         guard let item else {
             // A duplicate: both the leader and this node's own log deliver the reply.
             context.diagnostics.commands.stepForOthers()

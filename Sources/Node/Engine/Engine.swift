@@ -234,7 +234,7 @@ public struct Engine: ~Copyable {
         context.now = now
         context.isShuttingDown = true
         context.hasMoreWork = true
-        self.shutdown.begin(now: now.boot)
+        self.shutdown.begin(now: now.boot, slack: context.liveness.slack)
         context.log(.notice, "shutdown")
         for group in groups.replicas.ids where groups.replicas[group].isLeader {
             groups.replicas[group].transferLeadership(context.moment)

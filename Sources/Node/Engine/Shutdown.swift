@@ -15,9 +15,10 @@ struct Shutdown {
     var hasBegun: Bool { deadline != nil }
     var isRecorded: Bool { stopBatch != nil }
 
-    mutating func begin(now: Instant) {
+    /// - Parameter slack: what distant peers add to a time limit. It is capped to stay below the host's own limit.
+    mutating func begin(now: Instant, slack: Interval) {
         invariant(!hasBegun, "a node stops twice")
-        deadline = now + Self.timeMax
+        deadline = now + Self.timeMax + min(slack, Self.timeMax)
     }
 
     func isLate(now: Instant) -> Bool { deadline.map { $0 <= now } ?? false }

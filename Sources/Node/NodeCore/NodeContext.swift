@@ -162,6 +162,13 @@ public struct NodeContext: ~Copyable {
             encodings: encodings)
     }
 
+    /// `queue-wait-limit`, extended so that the two round trips of a forwarded write are not taken for queueing; 0 for no
+    /// limit.
+    public var queueWaitLimit: Interval {
+        let (limit, slack) = (configuration.queueWaitLimit, liveness.slack)
+        return limit > .seconds(0) ? limit + slack + slack : limit
+    }
+
     /// With tiering, the bytes of keys that may stay in memory; otherwise nil.
     ///
     /// It is well below the process's capacity, because commands need free memory to grow into before anything is spilled.

@@ -66,7 +66,8 @@ extension MessageBus {
         let mustWait = context.cluster.peers.contains {
             !hasInformed($0) && context.liveness.isUp($0.id, now: context.now.boot)
         }
-        if mustWait, context.now.boot - since < EngineLimits.publishedTimeout,
+        if mustWait,
+            context.now.boot - since < context.liveness.scaled(EngineLimits.publishedTimeout),
             heldMessages.list.count < EngineLimits.publishedBacklogBytes
         {
             return

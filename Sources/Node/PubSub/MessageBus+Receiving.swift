@@ -50,7 +50,8 @@ extension MessageBus {
                 return
             }
             if !stream.isInformed,
-                stream.heardAt + EngineLimits.askAgainInterval <= context.now.boot
+                stream.heardAt + context.liveness.scaled(EngineLimits.askAgainInterval)
+                    <= context.now.boot
             {
                 listen(to: stream, &peers, context)
             }

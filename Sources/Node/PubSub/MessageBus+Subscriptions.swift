@@ -58,7 +58,8 @@ extension MessageBus {
         guard !pubsub.unconfirmed.isEmpty else { return nil }
         let seen = markSeenByAll(context)
         return pubsub.takeConfirmed(
-            upTo: seen, since: context.now.boot - EngineLimits.publishedTimeout)
+            upTo: seen,
+            since: context.now.boot - context.liveness.scaled(EngineLimits.publishedTimeout))
     }
 
     private func hasLivePeers(_ context: borrowing NodeContext) -> Bool {

@@ -31,7 +31,9 @@ public struct MessageBus: ~Copyable {
     ) -> Bool {
         // Held messages go first. They are bounded by the same timeout.
         if !inTransaction, !heldMessages.list.isEmpty { return true }
-        guard let waited, waited < EngineLimits.publishedTimeout else { return false }
+        guard let waited, waited < context.liveness.scaled(EngineLimits.publishedTimeout) else {
+            return false
+        }
         return streams.contains {
             (!inTransaction && !$0.isInformed || $0.backlog > EngineLimits.publishedBacklogBytes)
                 && context.liveness.isUp($0.peer, now: context.now.boot)
@@ -124,7 +126,9 @@ public struct MessageBus: ~Copyable {
                 deadline = min(deadline, context.now.boot + EngineLimits.pubSubInterval)
             }
             if !streams[at].isInformed {
-                deadline = min(deadline, streams[at].heardAt + EngineLimits.askAgainInterval)
+                deadline = min(
+                    deadline,
+                    streams[at].heardAt + context.liveness.scaled(EngineLimits.askAgainInterval))
             }
         }
         return deadline

@@ -138,9 +138,10 @@ public struct Router: ~Copyable {
         if routes[group].writes.isInFlight(sequence) { retry(group, replicas, context) }
     }
 
-    /// The retransmission timeout: three election timeouts.
+    /// The retransmission timeout: three election timeouts, and more with distant peers.
     public func replyTimeout(_ context: borrowing NodeContext) -> Interval {
-        Interval(nanoseconds: context.configuration.electionTimeout.nanoseconds * 3)
+        context.liveness.scaled(
+            Interval(nanoseconds: context.configuration.electionTimeout.nanoseconds * 3))
     }
 
     /// Times out the group's oldest write or placed read, if it was queued at `limit` or earlier.

@@ -43,7 +43,9 @@ extension Coordinator {
             }
             let since = prediction.lockedSince ?? environment.now
             prediction.lockedSince = since
-            guard verdict == .locked, environment.now < since + Self.lockWait else {
+            guard verdict == .locked,
+                environment.now < since + environment.extend(Self.lockWait, roundTrips: 2)
+            else {
                 return verify(prediction, before: plan, job, attempt)
             }
             poll { [unowned self] in

@@ -13,16 +13,18 @@ struct Freshness {
         var index: LogIndex?
     }
 
-    /// After this time without a reply, a request counts as lost.
-    static let requestTimeout = Interval.milliseconds(300)
-
     /// A replica that has not applied a read index this long after it asked for it is lagging.
     private static let lagMax = Interval.milliseconds(100)
 
+    /// What distant peers add to the time limits.
+    var slack = Interval.seconds(0)
     private var proven: Proof?
     private var pending: (number: UInt64, proof: Proof)?
     /// A read index should be requested, although no read waits for one.
     private(set) var isWanted = false
+
+    /// After this time without a reply, a request counts as lost.
+    var requestTimeout: Interval { .milliseconds(300) + slack }
 
     /// The moment as of which the state has every acknowledged write; nil if none is known.
     mutating func moment(applied: LogIndex) -> Instant? {
@@ -38,7 +40,7 @@ struct Freshness {
     /// Whether a read would have to wait long for entries to arrive or to be applied.
     func isLagging(applied: LogIndex, now: Instant) -> Bool {
         guard let proof = pending?.proof, let index = proof.index else { return false }
-        return index > applied && proof.at + Self.lagMax < now
+        return index > applied && proof.at + Self.lagMax + slack < now
     }
 
     mutating func prove(at now: Instant, index: LogIndex) { proven = Proof(at: now, index: index) }
@@ -58,6 +60,6 @@ struct Freshness {
     }
 
     private func mayAsk(now: Instant) -> Bool {
-        pending.map { $0.proof.at + Self.requestTimeout < now } ?? true
+        pending.map { $0.proof.at + requestTimeout < now } ?? true
     }
 }

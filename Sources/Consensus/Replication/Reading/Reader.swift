@@ -57,7 +57,8 @@ public struct Reader: ~Copyable {
     /// newer proof.
     public func needsReadIndex(now: Instant) -> Bool {
         if backlog.waiting > 0 || readIndex.freshness.isWanted { return true }
-        return readIndex.askedAt + Freshness.requestTimeout < now && backlog.first?.index == .max
+        return readIndex.askedAt + readIndex.freshness.requestTimeout < now
+            && backlog.first?.index == .max
     }
 
     /// Makes one request for all reads that have none, as follower.

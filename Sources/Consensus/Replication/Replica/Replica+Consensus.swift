@@ -140,6 +140,7 @@ extension Replica {
     public mutating func endTurn(_ moment: Moment) {
         proposer.endTurn()
         scripts.endTurn()
+        reader.readIndex.freshness.slack = moment.liveness.slack
         core.endTurn(now: moment.now, liveness: moment.liveness, effects: &effects)
     }
 

@@ -47,7 +47,7 @@ extension Replica {
         var ready = linked.filter { $0.match == last }
         // This log does not reach back far enough for any of them. That of another witness may.
         if !linked.contains(where: { $0.state == .replicate }),
-            moment.now - since > ReplicationLimits.witnessTimeout
+            moment.now - since > moment.liveness.scaled(ReplicationLimits.witnessTimeout)
         {
             ready = core.followers.filter { $0.isLinked && $0.isVoter && $0.match == last }
         }

@@ -130,7 +130,7 @@ extension Waiters {
     /// whose disk stalls sends no heartbeats, but its clients must still be able to time out.
     private mutating func updateSilentNodes(here: Origin, lastIndex: LogIndex, _ moment: Moment) {
         updateSilentNodes(lastIndex: lastIndex) { node, heardAt in
-            node == here.node || moment.now < heardAt + moment.liveness.promise
+            node == here.node || moment.now < heardAt + moment.liveness.timeout(for: NodeID(node))
                 || moment.liveness.isUp(NodeID(node), now: moment.now)
         }
     }

@@ -81,6 +81,8 @@ public final class Export {
     private static let retryInterval = Interval.milliseconds(100)
 
     public let session: SessionID
+    /// What distant leaders add to `viewAgeMax`.
+    private var slack = Interval.seconds(0)
     /// The connection must be closed once its output is written.
     public private(set) var isEnded = false
     /// The memory of the changed keys that wait to be sent.
@@ -146,7 +148,7 @@ public final class Export {
     }
 
     private func isFresh(now: Instant) -> Bool {
-        freshAt.map { now - $0 <= Self.viewAgeMax } ?? false
+        freshAt.map { now - $0 <= Self.viewAgeMax + slack } ?? false
     }
 
     /// For INFO. If the state is `online` and nothing is pending, the replica has every write that was acknowledged
@@ -188,6 +190,7 @@ public final class Export {
     ) {
         let now = context.now.boot
         deadline = now + Self.retryInterval
+        slack = context.liveness.slack
         let isFresh = self.isFresh(now: now)
         if phase == .starting {
             guard isFresh || !followsChanges else {

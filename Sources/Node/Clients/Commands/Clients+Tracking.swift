@@ -6,6 +6,7 @@ internal import Commands
 internal import NodeCore
 internal import PubSub
 internal import RESP
+internal import Raft
 internal import Routing
 
 /// CLIENT TRACKING, and the tracker's view of transactions.
@@ -32,7 +33,8 @@ extension Clients {
         case "on":
             // The beginning of the changes counts as a gap. It is worth a short wait to spare the client that.
             if !dispatcher.consumers.prepare(now: context.now.boot),
-                sessions[index].pipeline.waited(now: context.now.boot) < .milliseconds(200),
+                sessions[index].pipeline.waited(now: context.now.boot)
+                    < context.liveness.scaled(.milliseconds(200)),
                 takeRefusal(index) == nil
             {
                 return retryLater(index, context)

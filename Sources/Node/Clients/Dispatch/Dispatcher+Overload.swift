@@ -28,7 +28,7 @@ extension Dispatcher {
         _ group: GroupID, _ queue: OriginQueue, _ session: borrowing Session,
         _ router: borrowing Router, _ context: borrowing NodeContext
     ) -> Bool {
-        guard context.configuration.queueWaitLimit > .seconds(0) else { return false }
+        guard context.queueWaitLimit > .seconds(0) else { return false }
         let own = session.pipeline.inProgress.count(queue, group)
         guard own >= EngineLimits.shallowPipeline else { return false }
         guard
@@ -36,7 +36,7 @@ extension Dispatcher {
         else {
             return false
         }
-        return wait > context.configuration.queueWaitLimit
+        return wait > context.queueWaitLimit
     }
 
     /// Refuses the session's next command, because it would have to wait too long.

@@ -55,7 +55,7 @@ struct Inquiries {
         lastNumber += 1
         var inquiry = Inquiry(
             number: lastNumber, arguments: request.arguments,
-            deadline: context.now.boot + Self.timeout, replies: [])
+            deadline: context.now.boot + context.liveness.scaled(Self.timeout), replies: [])
         for node in nodes {
             guard node != context.id, context.reaches(node) else {
                 inquiry.replies.append((node, node == context.id ? own : Self.silence, true))

@@ -60,7 +60,8 @@ struct CutAttempt {
 
     /// How long both rounds may take together. The second one waits for the disks.
     static func timeout(pause: Interval, _ context: borrowing NodeContext) -> Interval {
-        pause + Interval(nanoseconds: 4 * context.configuration.electionTimeout.nanoseconds)
+        context.liveness.scaled(pause)
+            + Interval(nanoseconds: 4 * context.configuration.electionTimeout.nanoseconds)
     }
 
     /// Takes a participant's reply. Those to other attempts and rounds are ignored.

@@ -48,9 +48,11 @@ struct Cuts {
         return max(now, deadline)
     }
 
-    /// The longest pause of a leader's commits: five round trips with the recommended `election-timeout`.
+    /// The longest pause of a leader's commits: half of `election-timeout`, and two round trips to distant peers.
     static func pause(_ context: borrowing NodeContext) -> Interval {
-        Interval(nanoseconds: context.configuration.electionTimeout.nanoseconds / 2)
+        let distance = context.liveness.longestDistance
+        return Interval(nanoseconds: context.configuration.electionTimeout.nanoseconds / 2)
+            + distance + distance
     }
 
     /// Ascending; nil while a split or a merge has made a group that may not have its keys yet.

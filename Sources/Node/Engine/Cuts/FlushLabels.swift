@@ -23,8 +23,12 @@ struct FlushLabels {
     mutating func add(_ text: String, of session: SessionID, _ context: inout NodeContext) {
         let label = Cut.Label(id: context.random.next(), time: context.now.wall, text: text)
         let half = Interval(nanoseconds: context.configuration.requestTimeout.nanoseconds / 2)
+        // A cut takes about seven round trips. The command must not time out meanwhile.
+        let wait = min(
+            context.liveness.scaled(min(Self.waitMax, half)),
+            Interval(nanoseconds: half.nanoseconds * 3 / 2))
         waits.removeAll { $0.session == session }
-        waits.append((session, label, context.now.boot + min(Self.waitMax, half)))
+        waits.append((session, label, context.now.boot + wait))
         sendAt = context.now.boot
     }
 

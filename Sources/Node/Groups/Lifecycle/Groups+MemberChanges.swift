@@ -78,7 +78,8 @@ extension Groups {
             return true
         }
         if group != .system, wanted != members.voters,
-            context.now.boot < memberChanges[group].wantedSince + Self.notice
+            context.now.boot < memberChanges[group].wantedSince
+                + context.liveness.scaled(Self.notice)
         {
             return true
         }

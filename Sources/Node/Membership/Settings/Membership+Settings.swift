@@ -112,7 +112,9 @@ extension Membership {
         if agreeing > 0, settings.comparedAt == nil { settings.comparedAt = context.now.boot }
         // A majority has confirmed every acknowledged change. A group may be available with fewer nodes, so one will do in the end.
         if 2 * (agreeing + 1) > context.cluster.peers.count + 1
-            || settings.comparedAt.map({ $0 + EngineLimits.settingsTime <= context.now.boot })
+            || settings.comparedAt.map({
+                $0 + context.liveness.scaled(EngineLimits.settingsTime) <= context.now.boot
+            })
                 == true
         {
             settings.hasBeenCurrent = true
@@ -228,7 +230,7 @@ extension Membership {
             let lagging = context.cluster.peers.filter {
                 !$0.isReplaced && $0.hello?.settingsVersion ?? 0 <= change.base
             }.map(\.id)
-            if now < since + EngineLimits.settingsTime,
+            if now < since + context.liveness.scaled(EngineLimits.settingsTime),
                 lagging.contains(where: { context.reaches($0) })
             {
                 return .pending

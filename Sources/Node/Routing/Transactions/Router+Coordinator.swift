@@ -24,6 +24,7 @@ extension Router {
             now: context.now.boot,
             date: context.clusterTime.map { $0 - context.cluster.ahead } ?? context.now.wall,
             timeout: context.configuration.requestTimeout,
+            distance: context.liveness.longestDistance,
             unavailableGroups: coordinated.unavailableGroups,
             replyBytesMax: context.capacity.memory.largeCommandBytes)
         let coordinator =
