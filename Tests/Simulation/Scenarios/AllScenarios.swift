@@ -12,7 +12,8 @@ extension Scenario {
         + blockingScenarios + messageScenarios + splitScenarios + balanceScenarios
         + moveScenarios + placementScenarios + automaticSplitScenarios + witnessScenarios
         + transactionScenarios + quiescenceScenarios + splitOutageScenarios + affinityScenarios
-        + importScenarios + applyScenarios + mergeScenarios + mergeStorageScenarios
+        + importScenarios + applyScenarios + readerScenarios + mergeScenarios
+        + mergeStorageScenarios
         + mergeStepScenarios + mergeClientScenarios + mergeLateClientScenarios
         + mergeCapacityScenarios + mergeProgressScenarios
         + unloggedReadScenarios + trackingScenarios + changeScenarios + evictionScenarios

@@ -401,6 +401,8 @@ final class SimulatedProcess {
     var unfinishedWork: [String] { engine.unfinishedWork }
     var keyBytes: Int { engine.keyBytes }
     var keyBytesMax: Int { engine.keyBytesMax }
+    var hasCriticalWitnessLag: Bool { engine.hasCriticalWitnessLag(in: GroupID(1)) }
+    func readerStatus(of group: UInt32) -> String? { engine.readerStatus(of: GroupID(group)) }
     var newestCut: Cut? { engine.newestCut }
     var mapEpochs: (nodes: UInt64, rest: UInt64) { engine.mapEpochs }
     var activeGroups: Int { engine.activeGroups }
