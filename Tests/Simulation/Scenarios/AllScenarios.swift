@@ -15,7 +15,7 @@ extension Scenario {
         + importScenarios + applyScenarios + readerScenarios + mergeScenarios
         + mergeStorageScenarios
         + mergeStepScenarios + mergeClientScenarios + mergeLateClientScenarios
-        + mergeCapacityScenarios + mergeProgressScenarios
+        + mergeCapacityScenarios + mergeProgressScenarios + policyScenarios
         + unloggedReadScenarios + trackingScenarios + changeScenarios + evictionScenarios
         + tieringScenarios + pairScenarios + etcdScenarios + copysetScenarios + cutScenarios
         + archiveFeedScenarios

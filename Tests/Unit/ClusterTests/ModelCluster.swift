@@ -110,6 +110,12 @@ struct ModelCluster {
             return group.slots.first < partner.slots.first
                 ? .merge(lower: id, upper: partner.id) : nil
         }
+        if let node = group.placement.arrivingReaders.first {
+            return .readerReady(group: id, node: node)
+        }
+        if let slot = map.policyBoundary(in: id), map.refusal(ofSplitting: id, at: slot) == nil {
+            return .split(group: id, at: slot, isAutomatic: true)
+        }
         guard
             let split = ranges.split(
                 of: id, group.slots, blocks: Array(blocks[group.slots.blocks]),

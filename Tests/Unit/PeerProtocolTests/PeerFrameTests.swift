@@ -49,6 +49,7 @@ import Testing
             earlierProcesses: [80, .max],
             redirects: RedirectAddress(port: 7101, ip: "10.0.0.1", hostname: "n1.x", busPort: 9))
         hello.maxMemory = 1000
+        hello.region = "paris"
         hello.skipList = [CommandPosition(group: 1, index: 2, ordinal: 3)]
         var bytes = ByteBuffer()
         hello.encode(into: &bytes)

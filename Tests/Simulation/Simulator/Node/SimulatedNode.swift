@@ -16,6 +16,8 @@ final class SimulatedNode {
     var isToBeUpgraded = false
     /// The node waits for SKEIN.MEET instead of founding the cluster.
     var joins = false
+    /// What its next process has in its file, besides or instead of `SwarmOptions.directives`.
+    var directives: [String: String] = [:]
     /// Its node id in the cluster; 0 if it never had one.
     var raftID: Int
     /// Nil while the node is down.

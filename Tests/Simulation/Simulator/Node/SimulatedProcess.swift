@@ -119,7 +119,7 @@ final class SimulatedProcess {
             damage: recovered.damage.map { "\($0)" }, cutsLog: recovered.repair != nil,
             damagedSnapshots: listing.damaged.count)
         var configuration = try Configuration.simulated(
-            node: node.number, joins: node.joins, options: options)
+            node: node.number, joins: node.joins, options: options, directives: node.directives)
         let store = SimulatedStore()
         var tier: ColdTier?
         if options.tiering.chance > 0, node.mayTier, !configuration.witness,
@@ -481,7 +481,7 @@ final class SimulatedProcess {
 extension Configuration {
     /// The configuration of a simulated node; settings not named here keep their defaults.
     static func simulated(
-        node: Int, joins: Bool, options: SwarmOptions
+        node: Int, joins: Bool, options: SwarmOptions, directives: [String: String] = [:]
     ) throws -> Configuration {
         let members = (1...options.nodes).map { "n\($0)=10.0.0.\($0):17000" }
         var overrides: [(String, String)] = [
@@ -507,6 +507,7 @@ extension Configuration {
         let region = options.region(of: node)
         if !region.isEmpty { overrides.append(("region", region)) }
         for (name, value) in options.directives.sorted(by: <) { overrides.append((name, value)) }
+        for (name, value) in directives.sorted(by: <) { overrides.append((name, value)) }
         var configuration = try Configuration.parse(
             file: "", name: "simulated", overrides: overrides)
         if let interval = options.cutInterval {
