@@ -330,7 +330,7 @@ let targets: [Target] = [
 
     pure(
         "Tests/Simulation/Simulator",
-        engine + ["PeerProtocol", "Store", "Cluster", "Cryptography", "RESP", deque, heap]),
+        engine + ["PeerProtocol", "Peers", "Store", "Cluster", "Cryptography", "RESP", deque, heap]),
     pure(
         "Tests/Simulation/Scenarios",
         engine + ["Simulator", "PeerProtocol", "Cluster", "RESP", deque], settings: unoptimized),

@@ -1,7 +1,9 @@
 import Bytes
 import Cluster
+import PeerProtocol
 import Testing
 
+@testable import Peers
 @testable import Simulator
 
 @Suite struct `Simulated regions` {
@@ -50,6 +52,29 @@ import Testing
         let late = delays.filter { !(40...60).contains($0) }
         #expect(late.count == probe.counts[.retransmitted])
         #expect(late.min() ?? 0 >= 140)
+    }
+
+    @Test func `a frame is stashed out of a compressed run`() {
+        func frame(_ kind: PeerFrameKind) -> [UInt8] {
+            var writer = FrameWriter()
+            writer.open(kind)
+            for _ in 0..<200 { writer.bytes.append(UInt8(7)) }
+            writer.close()
+            return writer.bytes.copyBytes()
+        }
+        let plain = frame(.raft) + frame(.forward)
+        var output = ByteBuffer()
+        output.append(plain.span)
+        var compressor = FrameCompressor()
+        let saved = compressor.compress(&output, from: 0)
+        #expect(saved > 0)
+        var interposer = FrameInterposer()
+        interposer.stashed = .kinds([.raft])
+        var (random, counts) = (SeededGenerator(seed: 1), FaultCounts())
+        let passed = interposer.pass(
+            output.copyBytes(), faults: FrameFaults(), random: &random, counts: &counts)
+        #expect(passed == [frame(.forward)])
+        #expect(interposer.stash == [frame(.raft)])
     }
 
     @Test func `the policy checker finds each misplaced replica`() {

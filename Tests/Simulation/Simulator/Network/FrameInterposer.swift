@@ -1,5 +1,6 @@
 internal import Bytes
 internal import PeerProtocol
+internal import Peers
 internal import Raft
 
 /// Chances of faults on single frames of a peer link. With all of them zero, bytes pass unchanged.
@@ -70,6 +71,10 @@ struct FrameInterposer {
         var position = 0
         while let next = nextFrame(from: position) {
             let frame = Array(partial[position..<position + next.length])
+            if let run = expansion(of: frame) {
+                partial.replaceSubrange(position..<position + next.length, with: run)
+                continue
+            }
             position += next.length
             if next.isStashed {
                 stash.append(frame)
@@ -90,6 +95,21 @@ struct FrameInterposer {
             return (frame.length, stashed.contain(frame))
         } catch {
             invariantFailed("a node sent a broken frame: \(error)")
+        }
+    }
+
+    /// The frames within a compressed frame, while a scenario stashes frames; otherwise nil.
+    private func expansion(of bytes: [UInt8]) -> [UInt8]? {
+        if case .none = stashed { return nil }
+        do {
+            let span = bytes.span
+            guard let frame = try PeerFrame(in: span) else { return nil }
+            guard frame.kind == .compressed else { return nil }
+            var run = ByteBuffer()
+            try FrameCompressor.expand(frame.body, into: &run)
+            return run.copyBytes()
+        } catch {
+            invariantFailed("a node sent a broken compressed frame: \(error)")
         }
     }
 
