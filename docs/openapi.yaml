@@ -1087,7 +1087,7 @@ components:
       required: [status]
       properties:
         status: { enum: [ok, degraded, success] }
-        reason: { type: string, description: 'If degraded, with commas: groups-degraded, or why writes are refused' }
+        reason: { type: string, description: 'If degraded, with commas: the reasons of SKEIN.HEALTH, such as groups-degraded' }
     Error:
       type: object
       required: [error]
@@ -1215,13 +1215,13 @@ components:
     ClusterStatus:
       type: object
       required: [verdict, summary, safe_to_stop_a_node, advice, nodes, group_count, groups_needing_attention, groups, copysets,
-        nodes_until_copyset, growth]
+        nodes_until_copyset, growth, policy, regions]
       properties:
         verdict: { enum: [healthy, degraded, unavailable] }
         summary: { type: string }
         safe_to_stop_a_node: { type: boolean }
         advice: { type: string }
-        writes_refused: { type: array, items: { enum: [import-mode, memory-full, disk-full, busy-script, client-pause] } }
+        writes_refused: { type: array, items: { enum: [import-mode, memory-full, disk-full, busy-script, client-pause, no-clock] } }
         remedies: { type: array, items: { type: string } }
         nodes: { type: array, items: { $ref: '#/components/schemas/NodeStatus' } }
         group_count: { type: integer }
@@ -1233,6 +1233,34 @@ components:
         tenants: { type: array, items: { $ref: '#/components/schemas/Tenant' }, description: Only if there are etcd tenants }
         archive: { $ref: '#/components/schemas/Archive' }
         standby: { $ref: '#/components/schemas/Standby' }
+        policy: { $ref: '#/components/schemas/Policy' }
+        regions: { type: array, items: { $ref: '#/components/schemas/Region' } }
+    Policy:
+      type: [object, 'null']
+      description: The placement policy. Null if no node has a region and no policy is set.
+      required: [survive, leader_regions, read_regions, read_replicas, overrides, unmet]
+      properties:
+        survive: { enum: [zone, region] }
+        leader_regions: { type: array, items: { type: string } }
+        read_regions: { type: array, items: { type: string } }
+        read_replicas: { type: integer, description: 'Of each group, in each read region if there are any' }
+        overrides: { type: string, description: The value of placement-overrides }
+        unmet: { type: [string, 'null'], description: Why the replicas are not where the policy wants them }
+    Region:
+      type: object
+      description: The counts leave out the system group.
+      required: [name, nodes, nodes_up, voters, read_replicas, leads, survivable, reason, at_risk, round_trips_usec]
+      properties:
+        name: { type: string }
+        nodes: { type: array, items: { type: string } }
+        nodes_up: { type: integer }
+        voters: { type: integer }
+        read_replicas: { type: integer }
+        leads: { type: integer }
+        survivable: { type: boolean, description: Whether all groups would survive its loss now }
+        reason: { type: [string, 'null'], description: Why not }
+        at_risk: { type: boolean, description: Whether its loss would stop a group under survive region }
+        round_trips_usec: { type: object, additionalProperties: { type: integer }, description: To each other region that it reaches }
     Standby:
       type: [object, 'null']
       description: Null without standby-of.
@@ -1276,7 +1304,7 @@ components:
     NodeStatus:
       type: object
       required: [name, number, address, state, host_label, zone, flags, relayed_to, old_settings, file_differs, replicas,
-        leads, http_port, copyset, storage]
+        leads, http_port, copyset, storage, region, read_replicas]
       properties:
         name: { type: string }
         number: { type: integer }
@@ -1284,6 +1312,8 @@ components:
         state: { type: string, description: 'up, loading, stopping, disk-low, disk-full, snapshot-overdue, outside, unreachable or down' }
         host_label: { type: string }
         zone: { type: string }
+        region: { type: string, description: Empty if it has none }
+        read_replicas: { type: integer }
         flags: { type: array, items: { type: string } }
         relayed_to: { type: array, items: { type: string } }
         old_settings: { type: boolean }
@@ -1324,7 +1354,7 @@ components:
       required: [node, role, lag, problem]
       properties:
         node: { type: string }
-        role: { enum: [leader, follower, arriving, leaving] }
+        role: { enum: [leader, follower, reader, arriving, leaving] }
         lag: { type: [integer, 'null'], description: 'Log entries' }
         problem: { type: [string, 'null'] }
     Nodes:
@@ -1335,7 +1365,7 @@ components:
         lags_known: { type: boolean }
     Node:
       type: object
-      required: [name, number, id, host, port, cluster_port, state, witness, link, votes, groups, leads, lag, obstacle]
+      required: [name, number, id, host, port, cluster_port, state, witness, link, votes, groups, leads, lag, obstacle, region, read_replicas]
       properties:
         name: { type: string }
         number: { type: integer }
@@ -1346,6 +1376,8 @@ components:
         state: { type: string }
         witness: { type: boolean }
         link: { enum: [myself, up, down] }
+        region: { type: string, description: Empty if it has none }
+        read_replicas: { type: integer }
         votes: { type: integer }
         groups: { type: integer }
         leads: { type: array, items: { type: integer } }
@@ -1365,7 +1397,7 @@ components:
         groups: { type: array, items: { $ref: '#/components/schemas/Group' } }
     Group:
       type: object
-      required: [number, first_slot, last_slot, state, health, leader, nodes, down, bytes, rate]
+      required: [number, first_slot, last_slot, state, health, leader, nodes, down, readers, leader_region, bytes, rate]
       properties:
         number: { type: integer }
         first_slot: { type: integer }
@@ -1375,6 +1407,8 @@ components:
         leader: { type: [string, 'null'] }
         nodes: { type: array, items: { type: string } }
         down: { type: array, items: { type: string } }
+        readers: { type: array, items: { type: string }, description: The nodes with read replicas }
+        leader_region: { type: string }
         bytes: { type: integer }
         rate: { type: integer }
     Split:

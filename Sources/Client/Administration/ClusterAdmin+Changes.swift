@@ -82,6 +82,7 @@ extension ClusterAdmin {
             }
             let votes =
                 "\(address): \(found.state), votes in \(found.voting) of \(found.groups) groups"
+                + (found.reading > 0 ? ", is a read replica of \(found.reading)" : "")
             switch found.state {
             case "refused":
                 throw AdminError(.refused, "\(address) cannot be added: \(found.obstacle)")
@@ -210,8 +211,8 @@ extension ClusterAdmin {
 }
 
 extension NodeStatus {
-    /// The groups with keys that a node votes in.
+    /// The groups with keys that a node has a replica of.
     fileprivate func groupCount(on node: Int) -> Int {
-        groups.count { $0.number > 0 && $0.voters.contains(node) }
+        groups.count { $0.number > 0 && ($0.voters + $0.readers).contains(node) }
     }
 }

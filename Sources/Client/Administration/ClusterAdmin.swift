@@ -115,6 +115,7 @@ public struct ClusterAdmin: Sendable {
                 "votes": .integer(line.voting), "groups": .integer(line.groups),
                 "leads": .array(line.leads.map(JSON.integer)), "lag": JSON(lag),
                 "obstacle": JSON(line.obstacle.isEmpty ? nil : line.obstacle),
+                "region": .string(line.region), "read_replicas": .integer(line.reading),
             ]
         }
         return ["nodes": .array(rows), "lags_known": .bool(lags != nil)]
@@ -139,9 +140,8 @@ public struct ClusterAdmin: Sendable {
     }
 
     /// Returns a function from the numbers of nodes to their names.
-    private func names() async throws -> (Int) -> String {
-        let lines = try await nodeLines()
-        return { number in lines.first { $0.number == number }?.name ?? "\(number)" }
+    private static func names(of lines: [NodeLine]) -> (Int) -> String {
+        { number in lines.first { $0.number == number }?.name ?? "\(number)" }
     }
 
     func groupLines() async throws -> [ReplyFields] {
@@ -150,9 +150,11 @@ public struct ClusterAdmin: Sendable {
 
     /// The groups with keys, as one member sees them.
     public func groups() async throws -> JSON {
-        let name = try await names()
+        let nodes = try await nodeLines()
+        let name = Self.names(of: nodes)
         let rows: [JSON] = try await groupLines().map { group in
-            [
+            let leader = nodes.first { $0.number > 0 && $0.number == group.integer("leader") }
+            return [
                 "number": .integer(group.integer("number")),
                 "first_slot": .integer(group.integer("first-slot")),
                 "last_slot": .integer(group.integer("last-slot")), "state": .string(group["state"]),
@@ -160,6 +162,8 @@ public struct ClusterAdmin: Sendable {
                 "leader": JSON(group.integer("leader") > 0 ? name(group.integer("leader")) : nil),
                 "nodes": JSON(group.integers("nodes").map(name)),
                 "down": JSON(group.integers("down").map(name)),
+                "readers": JSON(group.integers("readers").map(name)),
+                "leader_region": .string(leader?.region ?? ""),
                 "bytes": .integer(group.integer("bytes")), "rate": .integer(group.integer("rate")),
             ]
         }
@@ -168,7 +172,7 @@ public struct ClusterAdmin: Sendable {
 
     /// The moves in progress and those that will follow, with their reasons.
     public func balance() async throws -> JSON {
-        let name = try await names()
+        let name = Self.names(of: try await nodeLines())
         let steps: [JSON] = try await link.call(["SKEIN.BALANCE"]).elements.map(ReplyFields.init)
             .map {
                 [
@@ -206,10 +210,13 @@ public struct NodeLine: Sendable {
     /// Its largest lag, in log entries, in the groups that the queried node leads; nil if that leads none.
     var lag: Int? { Int(fields["lag"]) }
     var clusterPort: Int { fields.integer("cluster-port") }
-    /// The groups that it should hold, those in which it votes, and all groups of the cluster.
+    /// The groups in which it should vote, those in which it does, and all groups of the cluster.
     var groups: Int { fields.integer("groups") }
     var voting: Int { fields.integer("voting") }
     var clusterGroups: Int { fields.integer("cluster-groups") }
+    /// How many read replicas it has.
+    var reading: Int { fields.integer("reading") }
+    var region: String { fields["region"] }
 
     /// - Throws: `AdminError` if it is not a SKEIN.NODES reply.
     public static func all(in reply: NodeReply) throws -> [NodeLine] {

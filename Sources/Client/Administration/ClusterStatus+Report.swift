@@ -23,6 +23,11 @@ extension ClusterStatus {
         }
         parts.append("\(nodes.count { $0.state == "up" }) of \(nodes.count) nodes up")
         if nodes.contains(where: { !$0.relayed.isEmpty }) { parts.append("some links are relayed") }
+        if policy?.unmet != nil { parts.append("the placement policy is not met") }
+        let atRisk = regions.filter(\.isAtRisk).map(\.name)
+        if !atRisk.isEmpty, verdict != .unavailable {
+            parts.append("would not survive the loss of region \(atRisk.joined(separator: " or "))")
+        }
         if standby != nil { parts.append("a read-only standby") }
         if let archive, archive.warning != nil {
             parts.append(archive.isLagging ? "the archive lags" : "the archiver fails")
@@ -49,7 +54,8 @@ extension ClusterStatus {
     /// Sentences on the copysets, and on what the next node would add.
     public var growth: String {
         let count = copysets.count == 1 ? "1 copyset." : "\(copysets.count) copysets."
-        guard let missing = nodesUntilCopyset else { return count }
+        // With several regions, what a node adds depends on where it is.
+        guard let missing = nodesUntilCopyset, regions.count < 2 else { return count }
         guard missing > 1 else {
             return "\(count) The next node completes another one, and adds write throughput."
         }
@@ -76,6 +82,10 @@ extension ClusterStatus {
                 "too few nodes: \(scarceReplicas) for replication-factor \(replicationFactor). Add a node, or lower the factor"
             )
         }
+        if let obstacle = policy?.obstacle {
+            lines.append(
+                "the placement policy cannot be met: \(obstacle). Add nodes, or change the policy")
+        }
         if let warning = archive?.warning { lines.append(warning) }
         if let warning = standby?.warning { lines.append(warning) }
         // A standby's tenants are imports until its promotion.
@@ -92,6 +102,8 @@ extension ClusterStatus {
         case "disk-full": "commands that add data get -MISCONF. Free disk space"
         case "busy-script": "clients get -BUSY. SCRIPT KILL or FUNCTION KILL ends the script"
         case "client-pause": "writes wait until the pause ends, or until CLIENT UNPAUSE"
+        case "no-clock":
+            "commands wait for the cluster clock. Start the missing nodes, and check their clocks"
         default: "see the node's log"
         }
     }
@@ -115,6 +127,7 @@ extension ClusterStatus {
             "groups_needing_attention": .array(groupsNeedingAttention.map(\.json)),
             "groups": .array(groups.map(\.json)), "archive": archive?.json ?? .null,
             "standby": standby?.json ?? .null,
+            "policy": policy?.json ?? .null, "regions": .array(regions.map(\.json)),
         ]
         return tenants.isEmpty
             ? report : .object(report.fields + [("tenants", .array(tenants.map(\.json)))])
@@ -127,6 +140,7 @@ extension ClusterStatus.Node {
             "name": .string(member.name), "number": .integer(member.number),
             "address": .string(member.address), "state": .string(state),
             "host_label": .string(member.machine), "zone": .string(member.zone),
+            "region": .string(member.region), "read_replicas": .integer(readReplicas),
             "flags": JSON(member.flags), "relayed_to": JSON(relayed),
             "old_settings": .bool(hasOldSettings), "file_differs": JSON(fileDiffers),
             "replicas": .integer(replicas), "leads": JSON(state == "unreachable" ? nil : leaders),

@@ -34,10 +34,10 @@ public struct ClusterStatus: Sendable {
         public let httpPort: Int?
         /// Nil if it keeps all data in memory, or does not reply.
         public let storage: NodeStatus.Storage?
-        /// Why it refuses or holds writes: `import-mode`, `memory-full`, `disk-full`, `busy-script` or `client-pause`.
+        /// Why it refuses or holds writes: `import-mode`, `memory-full`, `disk-full`, `busy-script`, `client-pause` or `no-clock`.
         public let refusals: [String]
-        /// How many groups with keys it votes in, and leads.
-        public fileprivate(set) var replicas = 0, leaders = 0
+        /// How many groups with keys it votes in, leads, and has a read replica of.
+        public fileprivate(set) var replicas = 0, leaders = 0, readReplicas = 0
 
         /// A drained node may be stopped for as long as the operator likes.
         public var needsAttention: Bool {
@@ -49,12 +49,18 @@ public struct ClusterStatus: Sendable {
     /// One node's copy of a group.
     public struct Replica: Sendable {
         public let node: String
-        /// `leader`, `follower`, or `arriving` and `leaving` while the group moves.
+        /// `leader`, `follower`, `reader`, or `arriving` and `leaving` while the group moves.
         public let role: String
         /// The committed entries that it has not applied; nil if that is unknown.
         public let lag: Int?
-        /// Why it could not stand in for another voter.
+        /// Why it could not stand in for another voter, or why a read replica is not current.
         public let problem: String?
+    }
+
+    struct Voter: Sendable {
+        let name, region: String
+        /// Nil if it is up and in sync.
+        let problem: String?
     }
 
     public struct Group: Sendable {
@@ -77,15 +83,22 @@ public struct ClusterStatus: Sendable {
         public let isNew: Bool
         /// Bytes of its keys, and accesses per second.
         public let bytes, rate: Int
-        /// Whether it has a leader, and all the replicas that the present nodes allow are in sync.
+        /// Whether it has a leader, and all the voters that the present nodes allow are in sync.
         let isSettled: Bool
         /// Whether a majority of current voters would remain without any one of them.
         let toleratesFailure: Bool
+        /// The sets of voters that each need a majority: two during a membership change.
+        let quorums: [[Voter]]
+        let isMoving, mustSurviveRegion: Bool
     }
 
     public private(set) var nodes: [Node] = []
     /// The system group first, then in the order of their slots.
     public private(set) var groups: [Group] = []
+    /// Sorted by name; empty if no node has a `region`.
+    public private(set) var regions: [RegionSummary] = []
+    /// Nil if no node has a region and no policy is set.
+    public let policy: PolicySummary?
     public let replicationFactor: Int
     /// The number of hosts, if they are too few for `replicationFactor` replicas; otherwise nil.
     public let scarceMachines: Int?
@@ -110,8 +123,11 @@ public struct ClusterStatus: Sendable {
 
     /// Judges the replies of the nodes of one cluster; nil if none of them has a map.
     public init?(_ replies: [NodeStatus]) {
-        guard let map = replies.max(by: { $0.mapVersion < $1.mapVersion }), !map.members.isEmpty
-        else { return nil }
+        let newest = replies.max {
+            ($0.mapVersion, $0.settingsVersion) < ($1.mapVersion, $1.settingsVersion)
+        }
+        guard let map = newest, !map.members.isEmpty else { return nil }
+        policy = PolicySummary(map)
         replicationFactor = map.replicationFactor
         scarceMachines = map.scarceMachines > 0 ? map.scarceMachines : nil
         scarceReplicas = map.replicasPossible < map.replicasWanted ? map.replicasPossible : nil
@@ -138,15 +154,18 @@ public struct ClusterStatus: Sendable {
             judged.notice = replies.lazy.compactMap { $0.notices[group.number] }.first
             groups.append(judged)
         }
+        let labels = Set(map.members.map(\.region)).subtracting([""]).sorted()
+        regions = labels.map { RegionSummary($0, in: self, reports: reports) }
     }
 
     public var verdict: Verdict {
         max(
             groups.map(\.verdict).max() ?? .healthy,
+            policy?.unmet != nil || regions.contains(where: \.isAtRisk) ? .degraded : .healthy,
             nodes.contains { $0.needsAttention || !$0.refusals.isEmpty } ? .degraded : .healthy)
     }
 
-    /// Whether all nodes are up and all replicas are in sync, so that waiting would not add redundancy.
+    /// Whether all nodes are up and all voters are in sync, so that waiting would not add redundancy.
     public var isSettled: Bool {
         groups.allSatisfy(\.isSettled) && !nodes.contains(where: \.needsAttention)
     }
@@ -180,6 +199,14 @@ public struct ClusterStatus: Sendable {
             && (group.number == 0 || voters.count >= map.replicasPossible)
         let wanted = max(voters.count, group.number == 0 ? 0 : map.replicasWanted)
         if voters.count < wanted { problems.insert("too few replicas", at: 0) }
+        let readers = group.readers.filter { !voters.contains($0) }
+        let readCopies = readers.map { readReplica(on: $0, of: group, replicas, leader: leader) }
+        for copy in readCopies {
+            if let problem = copy.problem {
+                problems.append("read replica \(copy.node) \(problem)")
+            }
+        }
+        if let violation = group.violation { problems.append(violation) }
         var verdict: Verdict = problems.isEmpty ? .healthy : .degraded
         if leader == nil {
             let cause: String
@@ -188,6 +215,7 @@ public struct ClusterStatus: Sendable {
         }
         for at in nodes.indices where group.number > 0 {
             if voters.contains(nodes[at].member.number) { nodes[at].replicas += 1 }
+            if readers.contains(nodes[at].member.number) { nodes[at].readReplicas += 1 }
             if leader == nodes[at].member.number { nodes[at].leaders += 1 }
         }
         let copies = Set(voters + group.target).sorted().map { node in
@@ -195,20 +223,49 @@ public struct ClusterStatus: Sendable {
                 if !voters.contains(node) { "arriving" } else if node == leader { "leader" } else {
                     group.target.isEmpty || group.target.contains(node) ? "follower" : "leaving"
                 }
-            let lacking = node == leader ? 0 : leader.flatMap { replicas[$0]?.followers[node] }
             return Replica(
-                node: name(of: node), role: role,
-                lag: lacking.flatMap { lacking in replicas[node].map { lacking + $0.unapplied } },
+                node: name(of: node), role: role, lag: Self.lag(of: node, replicas, leader: leader),
                 problem: problem(of: node, replicas, leader: leader))
         }
         return Group(
             number: group.number, slots: group.slots, verdict: verdict,
             leader: leader.map { name(of: $0) }, inSync: voters.count(where: inSync.contains),
-            wanted: wanted, problems: problems, replicas: copies, isNew: group.isNew,
+            wanted: wanted, problems: problems, replicas: copies + readCopies, isNew: group.isNew,
             bytes: group.bytes, rate: leader == nil ? 0 : group.rate, isSettled: isSettled,
             toleratesFailure: quorums.allSatisfy {
                 2 * ($0.count(where: inSync.contains) - 1) > $0.count
-            })
+            }, quorums: quorums.map { $0.map { voter($0, replicas, leader: leader) } },
+            isMoving: quorums.count > 1 || !group.target.isEmpty && group.target != voters,
+            mustSurviveRegion: group.mustSurviveRegion)
+    }
+
+    private func voter(_ node: Int, _ replicas: [Int: NodeStatus.Replica], leader: Int?) -> Voter {
+        Voter(
+            name: name(of: node),
+            region: nodes.first { $0.member.number == node }?.member.region ?? "",
+            problem: problem(of: node, replicas, leader: leader))
+    }
+
+    private func readReplica(
+        on node: Int, of group: NodeStatus.Group, _ replicas: [Int: NodeStatus.Replica],
+        leader: Int?
+    ) -> Replica {
+        let obstacle: String? =
+            switch reports[node]?.readers[group.number] {
+            case "suspended": "suspended for lack of memory"
+            case "loading": "loading"
+            default: problem(of: node, replicas, leader: leader)
+            }
+        return Replica(
+            node: name(of: node), role: "reader", lag: Self.lag(of: node, replicas, leader: leader),
+            problem: obstacle)
+    }
+
+    private static func lag(of node: Int, _ replicas: [Int: NodeStatus.Replica], leader: Int?)
+        -> Int?
+    {
+        let lacking = node == leader ? 0 : leader.flatMap { replicas[$0]?.followers[node] }
+        return lacking.flatMap { lacking in replicas[node].map { lacking + $0.unapplied } }
     }
 
     /// The node that leads in the highest term and reaches a majority. A leader that was just partitioned away does not
@@ -245,6 +302,9 @@ public struct ClusterStatus: Sendable {
         guard replica.state.isEmpty else { return replica.state }
         var lag = replica.unapplied
         if let leader, leader != node {
+            if replicas[leader]?.fillsWitness == node {
+                return "lagging so far that the witness's log is filling up"
+            }
             guard replica.leader == leader, let lacking = replicas[leader]?.followers[node] else {
                 return "not replicating"
             }

@@ -20,6 +20,7 @@ extension NodeStatus {
 
     /// What the cluster would lose with a node: copies of its keys, or fault tolerance. Nil if other nodes take its place.
     func risk(ofRemoving node: NodeLine) -> String? {
+        if node.reading > 0, node.groups == 0 { return nil }
         let holders = members.filter { $0.flags.allSatisfy { $0 == "witness" } }
         let rest = holders.filter { $0.number != node.number }
         let before = Redundancy(holders, factor: replicationFactor)

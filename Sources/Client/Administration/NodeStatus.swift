@@ -4,8 +4,8 @@ public struct NodeStatus: Sendable {
     public struct Member: Sendable {
         public let number: Int
         public let name, host: String
-        /// The labels `zone` and `host`; empty if the node has none.
-        public let zone, machine: String
+        /// The labels `region`, `zone` and `host`; empty if the node has none.
+        public let region, zone, machine: String
         /// The client port; 0 if unknown.
         public let port: Int
         /// Any of `witness`, `drained` and `leaving`.
@@ -44,6 +44,10 @@ public struct NodeStatus: Sendable {
         let slots: String
         /// Where it is, and where it should be.
         let voters, target: [Int]
+        let readers: [Int]
+        let mustSurviveRegion: Bool
+        /// Why it is not where its policy wants it.
+        let violation: String?
         let isNew: Bool
         let bytes, rate: Int
     }
@@ -57,6 +61,8 @@ public struct NodeStatus: Sendable {
         let leads: Bool
         /// On a leader: the lag, in entries, of each follower that it reaches and sends entries to.
         let followers: [Int: Int]
+        /// On a leader: the voter whose lag is about to fill a witness's log; otherwise 0.
+        let fillsWitness: Int
     }
 
     public let number: Int
@@ -96,6 +102,12 @@ public struct NodeStatus: Sendable {
     private(set) var archive: [String: String] = [:]
     /// The same for `INFO standby`.
     private(set) var standby: [String: String] = [:]
+    /// The placement policy; empty if no node has a region and no policy is set.
+    private(set) var policy: [String: String] = [:]
+    /// In microseconds, to each region that it reaches.
+    private(set) var roundTrips: [String: Int] = [:]
+    /// By group, the state of its read replicas: `loading`, `serving` or `suspended`.
+    private(set) var readers: [Int: String] = [:]
 
     /// Parses the lines of the reply, with numbers given as text; nil if they are not a SKEIN.STATUS reply.
     public init?(_ lines: [[String: String]]) {
@@ -145,6 +157,7 @@ public struct NodeStatus: Sendable {
             members.append(
                 Member(
                     number: number, name: line.text("name"), host: line.text("host"),
+                    region: line.text("region"),
                     zone: line.text("zone"), machine: line.text("host-label"),
                     port: line.integer("port"), flags: line.words("flags"),
                     isHeard: line.integer("heard") == 1,
@@ -153,7 +166,9 @@ public struct NodeStatus: Sendable {
             groups.append(
                 Group(
                     number: number, slots: line.text("slots"), voters: line.integers("voters"),
-                    target: line.integers("target"), isNew: line.integer("parent") > 0,
+                    target: line.integers("target"), readers: line.integers("readers"),
+                    mustSurviveRegion: line.integer("survive-region") == 1,
+                    violation: line["violation"], isNew: line.integer("parent") > 0,
                     bytes: line.integer("bytes"), rate: line.integer("rate")))
         case "replica":
             var followers: [Int: Int] = [:]
@@ -166,7 +181,10 @@ public struct NodeStatus: Sendable {
                 outgoing: line.integers("outgoing"), term: line.integer("term"),
                 commit: line.integer("commit"), unapplied: line.integer("unapplied"),
                 leader: line.integer("leader"), leads: line.integer("leads") == 1,
-                followers: followers)
+                followers: followers, fillsWitness: line.integer("fills-witness"))
+        case "reader": readers[number] = line.text("state")
+        case "region": roundTrips[line.text("name")] = line.integer("round-trip")
+        case "policy": policy = line
         case "archive": archive = line
         case "standby": standby = line
         case "notice": notices[number] = line.text("text")
@@ -177,10 +195,10 @@ public struct NodeStatus: Sendable {
 }
 
 extension [String: String] {
-    fileprivate func text(_ name: String) -> String { self[name] ?? "" }
-    fileprivate func integer(_ name: String) -> Int { Int(text(name)) ?? 0 }
-    fileprivate func words(_ name: String) -> [String] {
+    func text(_ name: String) -> String { self[name] ?? "" }
+    func integer(_ name: String) -> Int { Int(text(name)) ?? 0 }
+    func words(_ name: String) -> [String] {
         text(name).split(separator: ",").map { String($0) }
     }
-    fileprivate func integers(_ name: String) -> [Int] { words(name).compactMap { Int($0) } }
+    func integers(_ name: String) -> [Int] { words(name).compactMap { Int($0) } }
 }

@@ -85,7 +85,7 @@ struct Config: ParsableCommand {
         private static func isIndividual(_ name: String) -> Bool {
             [
                 "node-name", "bind", "dir", "logfile", "aclfile", "join", "initial-cluster", "zone",
-                "host", "witness", "port", "acl-reset", "backup-dir", "etcd-tenant",
+                "host", "witness", "port", "acl-reset", "backup-dir", "etcd-tenant", "region",
             ].contains(name)
                 || name.hasSuffix("-port") || name.hasSuffix("-file")
                 || name.hasPrefix("cluster-announce-")

@@ -18,20 +18,24 @@ struct Group: ParsableCommand {
 
         func run() throws {
             let report = try member.administer { try await $0.groups() }
+            let extra = OptionalColumns(
+                ["LEADER REGION": "leader_region", "READ REPLICAS": "readers"], of: report["groups"]
+            )
             Output.result(report) {
                 table(
-                    ["GROUP", "SLOTS", "STATE", "LEADER", "NODES", "DOWN"],
+                    ["GROUP", "SLOTS", "STATE", "LEADER", "NODES", "DOWN"] + extra.titles,
                     report["groups"].elements.map { group in
                         let state = group["state"].plain
                         let health = group["health"].plain
                         let isWell = health == "ok" || state == "new" && health == "degraded"
-                        return [
+                        let cells: [String] = [
                             group["number"].plain,
                             "\(group["first_slot"].plain)-\(group["last_slot"].plain)",
                             Style.state(isWell ? state : health), group["leader"].plain,
                             group["nodes"].plain,
                             group["down"].plain,
                         ]
+                        return cells + extra.cells(of: group)
                     })
             }
         }

@@ -125,11 +125,14 @@ struct Node: ParsableCommand {
 
         func run() throws {
             let report = try member.administer { try await $0.nodes() }
+            let extra = OptionalColumns(
+                ["REGION": "region", "READ REPLICAS": "read_replicas"], of: report["nodes"])
             Output.result(report) {
                 table(
-                    ["NODE", "NAME", "ADDRESS", "STATE", "LINK", "VOTES", "LEADS", "LAG", "ID"],
+                    ["NODE", "NAME", "ADDRESS", "STATE", "LINK", "VOTES", "LEADS", "LAG", "ID"]
+                        + extra.titles,
                     report["nodes"].elements.map { node in
-                        [
+                        let cells: [String] = [
                             node["number"].integer == 0 ? "" : node["number"].plain,
                             node["name"].plain,
                             "\(node["host"].plain):\(node["port"].plain)@\(node["cluster_port"].plain)",
@@ -141,6 +144,7 @@ struct Node: ParsableCommand {
                             report["lags_known"].plain == "true" ? node["lag"].plain : "?",
                             node["id"].plain,
                         ]
+                        return cells + extra.cells(of: node)
                     })
             }
         }

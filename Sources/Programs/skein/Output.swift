@@ -210,3 +210,19 @@ extension ClusterChange {
         ]) { [result] }
     }
 }
+
+/// Columns of a table that appear only if some row has a value other than 0 in them.
+struct OptionalColumns {
+    private let used: [(key: String, value: String)]
+
+    /// - Parameter fields: for each title, the field of a row.
+    init(_ fields: KeyValuePairs<String, String>, of rows: JSON) {
+        used = fields.filter { _, field in
+            rows.elements.contains { !$0[field].plain.isEmpty && $0[field].integer != 0 }
+        }
+    }
+
+    var titles: [String] { used.map(\.key) }
+
+    func cells(of row: JSON) -> [String] { used.map { row[$0.value].plain } }
+}

@@ -10,7 +10,8 @@ struct Status: ParsableCommand {
             Asks every node for its own state, and prints a verdict, the nodes, and the groups that need attention. \
             Exits with 0 if the cluster is healthy, with 1 if it is degraded, and with 2 if some group is unavailable \
             or the member cannot be asked. A cluster is also degraded while it refuses writes, or has too few nodes for \
-            its replication-factor.
+            its replication-factor, or does not meet its placement policy. For each region, it says whether the cluster \
+            would survive its loss now.
 
             With --wait the exit code says only whether a node can be stopped safely.
             """)
@@ -108,26 +109,46 @@ struct Status: ParsableCommand {
             + (rest > 0 ? ["and \(rest) more: skein etcd list has them all"] : [])
     }
 
+    private static func regionLines(_ status: ClusterStatus) -> [String] {
+        guard !status.regions.isEmpty else { return [] }
+        let rows: [[String]] = status.regions.map { region in
+            let trips = region.roundTrips.map { "\($0.region) \(latency($0.microseconds))" }
+            return [
+                region.name, "\(region.nodesUp)/\(region.nodes.count)", "\(region.leaders)",
+                trips.joined(separator: ", "),
+                region.reason.map { "\(Style.yellow("no")): \($0)" } ?? Style.green("yes"),
+            ]
+        }
+        return [""] + table(["REGION", "UP", "LEADS", "ROUND TRIPS", "LOSS SURVIVABLE"], rows)
+    }
+
     private static func lines(_ status: ClusterStatus) -> [String] {
         var lines = [headline(status), status.advice, ""]
         let hasLabels = status.nodes.contains {
             !$0.member.zone.isEmpty || !$0.member.machine.isEmpty
         }
         let hasStorage = status.nodes.contains { $0.storage != nil }
+        let hasReaders = status.nodes.contains { $0.readReplicas > 0 }
+        var columns = ["NODE", "ADDRESS", "STATE", "REPLICAS", "LEADS", "COPYSET"]
+        if hasReaders { columns.append("READ REPLICAS") }
+        if hasStorage { columns += ["STORAGE", "COLD", "HIT RATE", "LOAD P99"] }
+        if hasLabels { columns += ["HOST", "ZONE"] }
+        if !status.regions.isEmpty { columns.append("REGION") }
         lines += table(
-            ["NODE", "ADDRESS", "STATE", "REPLICAS", "LEADS", "COPYSET"]
-                + (hasStorage ? ["STORAGE", "COLD", "HIT RATE", "LOAD P99"] : [])
-                + (hasLabels ? ["HOST", "ZONE"] : []),
+            columns,
             status.nodes.map { node in
                 var row: [String] = [
                     node.member.name, node.member.address, state(of: node), "\(node.replicas)",
                     node.state == "unreachable" ? "?" : "\(node.leaders)",
                     node.member.copyset.map { "\($0)" } ?? "",
                 ]
+                if hasReaders { row.append("\(node.readReplicas)") }
                 if hasStorage { row += storage(of: node) }
-                return hasLabels ? row + [node.member.machine, node.member.zone] : row
+                if hasLabels { row += [node.member.machine, node.member.zone] }
+                return status.regions.isEmpty ? row : row + [node.member.region]
             })
         lines.append(status.growth)
+        if let policy = status.policy { lines.append(policy.line) }
         if let archive = status.archive { lines.append(archive.line) }
         if let standby = status.standby { lines.append(standby.line) }
         lines += status.remedies
@@ -142,7 +163,7 @@ struct Status: ParsableCommand {
                 "\(node.member.name): its file differs from the cluster in \(node.fileDiffers.joined(separator: ", ")) (skein config diff)"
             )
         }
-        lines += tenantLines(status)
+        lines += regionLines(status) + tenantLines(status)
         let groups = status.groupsNeedingAttention
         guard !groups.isEmpty else { return lines }
         lines.append("")

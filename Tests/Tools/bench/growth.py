@@ -192,8 +192,9 @@ class Play:
     def report(self):
         ports = self.ports()
         nodes = [node for node in table(self.base, "SKEIN.NODES") if int(node["number"]) in ports]
+        held = [number for group in table(self.base, "SKEIN.GROUPS") for number in group["nodes"].split(",")]
         print("   nodes %s: groups %s, led %s" % (" ".join(node["number"] for node in nodes),
-              spread([int(node["groups"]) - 1 for node in nodes]),
+              spread([held.count(node["number"]) for node in nodes]),
               spread([led(node) for node in nodes])))
         used = [int(info(port, "memory")["used_memory_dataset"]) / 1e6 for port in ports.values()]
         print("   data %s MB, deviation %.1f %%" %

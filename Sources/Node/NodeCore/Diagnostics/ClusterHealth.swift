@@ -27,6 +27,9 @@ public struct ClusterHealth {
         public internal(set) var state: GroupState
         /// Voters without heartbeats.
         public internal(set) var down: [NodeID]
+        /// Voters that are loading, or short of disk space.
+        public let impaired: [NodeID]
+        public let voters: [NodeID]
     }
 
     /// Includes the system group. Empty unless the node belongs to a cluster.
@@ -62,7 +65,9 @@ public struct ClusterHealth {
                 } else {
                     .ok
                 }
-            groups[group] = Group(state: state, down: down)
+            groups[group] = Group(
+                state: state, down: down, impaired: voters.filter(impaired.contains), voters: voters
+            )
         }
     }
 

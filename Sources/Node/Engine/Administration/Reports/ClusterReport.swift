@@ -16,27 +16,40 @@ enum ClusterReport {
         var numbers: [(name: String, value: Int)]
     }
 
-    /// Counts the groups that the node should hold (including the system group), the groups in which it is a settled
-    /// voter, and the groups in which it is at least a member.
-    private static func places(
-        of raft: NodeID, _ engine: borrowing Engine
-    ) -> (groups: Int, voting: Int, known: Int) {
-        var (groups, voting, known) = (0, 0, 0)
+    /// A node's part in the groups, including the system group.
+    private struct Places {
+        /// The groups in which it should vote, those in which it does, and its read replicas.
+        var groups = 0, voting = 0, reading = 0
+        /// Whether it is a member of any group, and whether it has all of its replicas.
+        var isKnown = false, isComplete = true
+    }
+
+    private static func places(of raft: NodeID, systemVoters: [UInt16], _ engine: borrowing Engine)
+        -> Places
+    {
+        var places = Places()
         for group in engine.router.routes.ids {
             if let placement = engine.membership.map?.placement(of: group.raw) {
-                if placement.target.contains(raft.raw) { groups += 1 }
-                guard placement.voters.contains(raft.raw) else { continue }
-                known += 1
-                if placement.target.contains(raft.raw) { voting += 1 }
-                continue
+                let votes = placement.voters.contains(raft.raw)
+                if votes { places.isKnown = true }
+                if placement.readers.contains(raft.raw) { places.reading += 1 }
+                if placement.arrivingReaders.contains(raft.raw) { places.isComplete = false }
+                guard placement.target.contains(raft.raw) else { continue }
+                places.groups += 1
+                if votes { places.voting += 1 } else { places.isComplete = false }
+            } else if engine.groups.replicas.contains(group) {
+                // Every node is in the system group, but only some vote there.
+                let members = engine.groups.replicas[group].core.committedMembers
+                let shouldVote = systemVoters.contains(raft.raw)
+                if members.contains(raft) { places.isKnown = true }
+                if !members.contains(raft) || members.isChanging { places.isComplete = false }
+                if members.isVoter(raft) || shouldVote { places.groups += 1 }
+                if members.isVoter(raft) { places.voting += 1 }
+            } else {
+                places.isComplete = false
             }
-            groups += 1
-            guard engine.groups.replicas.contains(group) else { continue }
-            let members = engine.groups.replicas[group].core.committedMembers
-            if members.contains(raft) { known += 1 }
-            if members.contains(raft), !members.isChanging { voting += 1 }
         }
-        return (groups, voting, known)
+        return places
     }
 
     static func nodeList(_ engine: borrowing Engine, secure: Bool) -> [Line] {
@@ -48,13 +61,14 @@ enum ClusterReport {
         let recipients =
             engine.membership.map.map { PlacementPlanner.recipients($0, conditions) } ?? []
         let copysets = engine.membership.map.map { Copysets($0) }
+        let systemVoters = engine.membership.map?.systemVoters ?? []
         for member in engine.membership.map?.members ?? [] {
             let raft = NodeID(member.id)
             let led = engine.router.routes.ids.filter {
                 engine.groups.replicas.leader(of: $0, engine.context) == raft
                     && health.groups[$0]?.state.isAvailable == true
             }
-            let (groups, voting, known) = places(of: raft, engine)
+            let places = places(of: raft, systemVoters: systemVoters, engine)
             // Known only for groups that this node leads.
             var lag: Int?
             for group in engine.groups.replicas.ids {
@@ -66,7 +80,7 @@ enum ClusterReport {
                     lag = max(lag ?? 0, behind)
                 }
             }
-            let isComplete = voting == groups && !recipients.contains(member.id)
+            let isComplete = places.isComplete && !recipients.contains(member.id)
             let isLoading =
                 raft == engine.membership.id
                 ? engine.groups.snapshots.isLoading
@@ -75,7 +89,7 @@ enum ClusterReport {
                 if member.isLeaving { "leaving" } else if member.isDrained {
                     holdsKeys(member, engine) ? "draining" : "drained"
                 } else if isLoading { "loading" } else {
-                    isComplete ? "member" : known > 0 ? "catching-up" : "joining"
+                    isComplete ? "member" : places.isKnown ? "catching-up" : "joining"
                 }
             lines.append(
                 Line(
@@ -91,14 +105,16 @@ enum ClusterReport {
                         ("lag", lag.map(String.init) ?? ""),
                         ("witness", member.isWitness ? "yes" : "no"),
                         ("zone", member.zone), ("host-label", member.machine),
+                        ("region", member.region),
                     ],
                     numbers: [
                         ("number", Int(member.id)),
                         ("port", engine.context.clientPort(of: member, secure: secure)),
-                        ("cluster-port", Int(member.peerPort)), ("groups", groups),
-                        ("voting", voting), ("leading", led.count),
+                        ("cluster-port", Int(member.peerPort)), ("groups", places.groups),
+                        ("voting", places.voting), ("leading", led.count),
                         ("copyset", copysets?.number(of: member.id) ?? 0),
                         ("cluster-groups", engine.router.routes.ids.count),
+                        ("reading", places.reading),
                     ]))
         }
         for pendingJoin in engine.membership.pendingJoins.all {
@@ -153,6 +169,9 @@ enum ClusterReport {
                 add("split", parent, from: [], to: [], "under-way")
             }
             let placement = group.placement
+            if !placement.arrivingReaders.isEmpty {
+                add("replica", group.id, from: [], to: placement.arrivingReaders, "under-way")
+            }
             guard placement.isMoving else { continue }
             add(
                 "replica", group.id,
@@ -199,6 +218,7 @@ enum ClusterReport {
                     ? "merging"
                     : map.isSplitting(group.id) ? "splitting" : isMoving ? "moving" : "settled"
             let nodes = group.placement.voters
+            let readers = group.placement.readers.map { "\($0)" }.joined(separator: ",")
             let load = engine.context.cluster.loads[group.id]?.load ?? GroupLoad()
             let seen = health.groups[GroupID(group.id)]
             let leader =
@@ -209,6 +229,7 @@ enum ClusterReport {
                     ("state", state), ("nodes", nodes.map { "\($0)" }.joined(separator: ",")),
                     ("health", seen?.state.rawValue ?? "unknown"),
                     ("down", (seen?.down ?? []).map { "\($0.raw)" }.joined(separator: ",")),
+                    ("readers", readers),
                 ],
                 numbers: [
                     ("number", Int(group.id)), ("first-slot", Int(group.slots.first.raw)),

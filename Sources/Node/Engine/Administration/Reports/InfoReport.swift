@@ -24,7 +24,7 @@ enum InfoReport {
     private static let all = [
         "server", "clients", "memory", "persistence", "stats", "replication", "cpu", "modules",
         "commandstats", "errorstats", "latencystats", "cluster", "keyspace", "storage", "once",
-        "etcd", "archive", "standby", "raft", "histograms",
+        "etcd", "archive", "standby", "regions", "raft", "histograms",
     ]
     /// Sections that INFO without arguments omits.
     private static let onRequest = ["commandstats", "latencystats", "histograms"]
@@ -64,6 +64,7 @@ enum InfoReport {
                 case "etcd": etcd(engine)
                 case "archive": archive(engine)
                 case "standby": standby(engine)
+                case "regions": regions(engine)
                 case "histograms": histograms(engine)
                 default: raft(engine)
                 }

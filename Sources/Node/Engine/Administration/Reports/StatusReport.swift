@@ -11,8 +11,8 @@ internal import Replication
 internal import Tiering
 
 /// The reply to SKEIN.STATUS, which `NodeStatus` parses. It works even when no group is available, and separates what
-/// the node knows first-hand (`self`, `replica`, `notice`, `archive` and `tenant` lines) from its possibly stale map (`member` and
-/// `group` lines).
+/// the node knows first-hand (`self`, `replica`, `reader`, `region`, `notice`, `archive` and `tenant` lines) from its possibly
+/// stale map (`member`, `group` and `policy` lines).
 enum StatusReport {
     typealias Line = ClusterReport.Line
 
@@ -32,6 +32,7 @@ enum StatusReport {
                         ("kind", "member"), ("name", member.name), ("host", member.host),
                         ("flags", flags.filter(\.1).map(\.0).joined(separator: ",")),
                         ("zone", member.zone), ("host-label", member.machine),
+                        ("region", member.region),
                     ],
                     numbers: [
                         ("number", Int(member.id)),
@@ -40,16 +41,28 @@ enum StatusReport {
                         ("heard", reached.contains(NodeID(member.id)) ? 1 : 0),
                     ]))
         }
-        lines.append(groupLine(0, slots: "", voters: map.systemVoters, parent: nil))
+        lines.append(groupLine(0, slots: "", voters: map.systemVoters, parent: nil, map))
+        let usesPolicies = map.usesPolicies
         for group in map.groups {
             lines.append(
                 groupLine(
                     group.id, slots: "\(group.slots.first.raw)-\(group.slots.last.raw)",
-                    voters: group.placement.voters, parent: group.parent))
+                    voters: group.placement.voters, parent: group.parent, map))
             let load = engine.context.cluster.loads[group.id]?.load ?? GroupLoad()
             lines[lines.count - 1].texts.append(("target", list(group.placement.target)))
             lines[lines.count - 1].numbers += [("bytes", load.bytes), ("rate", load.rate)]
+            lines[lines.count - 1].texts.append(("readers", list(group.placement.readers)))
+            if usesPolicies, let violation = map.policyViolation(of: group) {
+                lines[lines.count - 1].texts.append(("violation", violation))
+            }
+            if let status = engine.groups.readerStatus(of: GroupID(group.id), engine.context) {
+                lines.append(
+                    Line(
+                        texts: [("kind", "reader"), ("state", status.rawValue)],
+                        numbers: [("number", Int(group.id))]))
+            }
         }
+        if usesPolicies { lines += [policyLine(map)] + regionLines(map, engine.context) }
         for group in engine.groups.replicas.ids {
             lines.append(replicaLine(group, engine, reached: reached))
         }
@@ -126,12 +139,49 @@ enum StatusReport {
             ])
     }
 
-    private static func groupLine(_ id: UInt32, slots: String, voters: [UInt16], parent: UInt32?)
+    private static func policyLine(_ map: ClusterMap) -> Line {
+        let policy = map.policies.base
+        let overrides = map.settings.values["placement-overrides"] ?? []
+        var line = Line(
+            texts: [
+                ("kind", "policy"), ("survive", policy.survive.rawValue),
+                ("leader-region", policy.leaderRegions.joined(separator: ",")),
+                ("read-regions", policy.readRegions.joined(separator: ",")),
+                ("overrides", String(decoding: overrides, as: UTF8.self)),
+            ], numbers: [("read-replicas", policy.readersPerRegion)])
+        if let obstacle = map.policyObstacle { line.texts.append(("obstacle", obstacle)) }
+        return line
+    }
+
+    private static func regionLines(_ map: ClusterMap, _ context: borrowing NodeContext) -> [Line] {
+        map.regions.compactMap { region in
+            RegionReport.roundTripMicroseconds(to: region, context).map {
+                Line(texts: [("kind", "region"), ("name", region)], numbers: [("round-trip", $0)])
+            }
+        }
+    }
+
+    /// The committed entries that a follower lacks, apart from those that are merely in flight to a distant one.
+    static func lag(of follower: FollowerStatus, in group: GroupID, _ engine: borrowing Engine)
+        -> UInt64
+    {
+        let commit = engine.groups.replicas[group].core.commit
+        let inFlight = engine.groups.replicas[group].core.entriesInTransit(
+            to: follower.id, now: engine.context.now.boot, liveness: engine.context.liveness)
+        return commit - min(commit, follower.match + inFlight)
+    }
+
+    private static func groupLine(
+        _ id: UInt32, slots: String, voters: [UInt16], parent: UInt32?, _ map: ClusterMap
+    )
         -> Line
     {
         Line(
             texts: [("kind", "group"), ("slots", slots), ("voters", list(voters))],
-            numbers: [("number", Int(id)), ("parent", Int(parent ?? 0))])
+            numbers: [
+                ("number", Int(id)), ("parent", Int(parent ?? 0)),
+                ("survive-region", map.mustSurviveRegion(id) ? 1 : 0),
+            ])
     }
 
     private static func replicaLine(
@@ -156,7 +206,10 @@ enum StatusReport {
         // For each follower being replicated to: how many committed entries it lacks.
         let followers = engine.groups.replicas[group].core.followers
             .filter { $0.state == .replicate && reached.contains($0.id) }
-            .map { "\($0.id.raw):\(commit - min(commit, $0.match))" }
+            .map { "\($0.id.raw):\(lag(of: $0, in: group, engine))" }
+        let fillsWitness = engine.groups.witnessLag(of: group, engine.context).flatMap {
+            $0.isCritical ? $0.node : nil
+        }
         let unapplied = commit - min(commit, engine.groups.replicas[group].state.applied)
         return Line(
             texts: [
@@ -168,7 +221,7 @@ enum StatusReport {
                 ("number", Int(group.raw)),
                 ("term", Int(clamping: engine.groups.replicas[group].core.term)),
                 ("commit", Int(clamping: commit)), ("unapplied", Int(clamping: unapplied)),
-                ("leads", leads ? 1 : 0),
+                ("leads", leads ? 1 : 0), ("fills-witness", Int(fillsWitness?.raw ?? 0)),
                 ("leader", Int(engine.groups.replicas[group].core.leader?.raw ?? 0)),
             ])
     }
