@@ -201,3 +201,27 @@ tests:
         eval_time: 15m
         exp_samples:
           - {labels: '{alertname="SkeinStandbyLagging",job="skein-a"}', value: 1}
+
+  - name: one cluster depends on a region, and another has distant peers and has lost only read replicas
+    interval: 1m
+    input_series:
+      - {series: 'skein_regions_at_risk{job="skein-a",instance="n1"}', values: "2x40"}
+      - {series: 'skein_regions_at_risk{job="skein-a",instance="n2"}', values: "0x40"}
+      - {series: 'skein_placement_policy_met{job="skein-a",instance="n1"}', values: "0x40"}
+      - {series: 'skein_regions_at_risk{job="skein-b",instance="n1"}', values: "0x40"}
+      - {series: 'skein_placement_policy_met{job="skein-b",instance="n1"}', values: "1x40"}
+      - {series: 'skein_peer_remote{job="skein-b",instance="n1",To="n2"}', values: "1x40"}
+      - {series: 'etcd_network_peer_round_trip_time_seconds_bucket{job="skein-b",instance="n1",To="n2",le="0.4"}', values: "0+10x40"}
+      - {series: 'etcd_network_peer_round_trip_time_seconds_bucket{job="skein-b",instance="n1",To="n2",le="+Inf"}', values: "0+10x40"}
+      - {series: 'up{job="skein-b",instance="n1"}', values: "1x40"}
+      - {series: 'up{job="skein-b",instance="n2"}', values: "0x40"}
+      - {series: 'redis_up{job="skein-b",instance="n1"}', values: "1x40"}
+      - {series: 'skein_unavailable_groups{job="skein-b",instance="n1"}', values: "0x40"}
+      - {series: 'etcd_server_has_leader{job="skein-b",instance="n1",group="0"}', values: "1x40"}
+    promql_expr_test:
+      - expr: 'count by (alertname, job) (ALERTS{alertstate="firing"})'
+        eval_time: 35m
+        exp_samples:
+          - {labels: '{alertname="SkeinRegionLossNotSurvivable",job="skein-a"}', value: 1}
+          - {labels: '{alertname="SkeinPlacementPolicyUnmet",job="skein-a"}', value: 1}
+          - {labels: '{alertname="RedisDown",job="skein-b"}', value: 1}

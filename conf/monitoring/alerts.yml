@@ -69,7 +69,8 @@ groups:
 
   - name: skein-consensus
     rules:
-      # Nodes whose gateway does not reply count as members that are down.
+      # Nodes whose gateway does not reply count as members that are down. They may have only read replicas, so a node that
+      # sees all groups serve overrules the count.
       - alert: etcdInsufficientMembers
         expr: |
           (
@@ -77,6 +78,10 @@ groups:
               or
             0 * sum without (instance) (up{job=~".*skein.*"})
           ) < (count without (instance) (up{job=~".*skein.*"}) + 1) / 2
+            unless
+          min without (instance) (
+            skein_unavailable_groups{job=~".*skein.*"} and on (job, instance) etcd_server_has_leader{group="0"} == 1
+          ) == 0
         for: 3m
         labels: {severity: critical}
         annotations:
@@ -154,6 +159,7 @@ groups:
       - alert: etcdMemberCommunicationSlow
         expr: |
           histogram_quantile(0.99, rate(etcd_network_peer_round_trip_time_seconds_bucket{job=~".*skein.*"}[5m])) > 0.15
+            unless skein_peer_remote{job=~".*skein.*"} == 1
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -167,6 +173,25 @@ groups:
         annotations:
           summary: "{{ $labels.follower }} is {{ $value | humanize }} entries behind in group {{ $labels.group }}"
           description: "It cannot take over, and the cluster has one copy less."
+
+  - name: skein-regions
+    rules:
+      # Only a group's leader knows which voters lag.
+      - alert: SkeinRegionLossNotSurvivable
+        expr: max by (job) (skein_regions_at_risk{job=~".*skein.*"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }} would not survive the loss of a region"
+          description: "Its policy is 'survive region'. 'skein status' names the region and the reason."
+
+      - alert: SkeinPlacementPolicyUnmet
+        expr: min by (job) (skein_placement_policy_met{job=~".*skein.*"}) == 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }} does not meet its placement policy"
+          description: "Nodes are missing, or replicas are still moving. Run 'skein status'."
 
   - name: skein-archive
     rules:

@@ -173,6 +173,14 @@ extension Metrics {
             "raft_degraded_groups", "skein_degraded_groups", "Groups that serve, but lack a replica"
         ),
 
+        Row("read_replicas", "skein_read_replicas", "Read replicas that serve on this node"),
+        Row(
+            "placement_policy_met", "skein_placement_policy_met",
+            "Whether all replicas are where the placement policy wants them"),
+        Row(
+            "regions_at_risk", "skein_regions_at_risk",
+            "Regions whose loss would stop a group under survive region"),
+
         Row("archive_enabled", "skein_archive_enabled", "Whether archive-url is set"),
         Row(
             "archive_lag_ms", "skein_archive_lag_seconds",

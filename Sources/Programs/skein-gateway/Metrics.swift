@@ -58,6 +58,7 @@ struct Metrics {
         addRefusals()
         addGroups()
         addPeers()
+        addRegions()
         addTenants()
         addTimes()
     }
@@ -195,6 +196,7 @@ struct Metrics {
 
     private mutating func addPeers() {
         let name = node["raft_node_name"]
+        let remote = node["remote_peers"].split(separator: ",")
         for (peer, facts) in node.facts("raft_peer_") {
             output.gauge(
                 "etcd_network_active_peers", "Whether the nodes are connected",
@@ -208,6 +210,36 @@ struct Metrics {
             output.gauge(
                 "skein_peer_clock_agrees", "Whether the peer's clock agrees with the cluster's",
                 facts["clock"] == "ok" ? 1 : 0, ["peer": peer])
+            output.gauge(
+                "skein_peer_remote", "Whether the peer is in another region",
+                remote.contains(peer[...]) ? 1 : 0, ["To": peer])
+        }
+    }
+
+    private static let regionCounters = [
+        ("sent_bytes", "Bytes sent to the region"),
+        ("received_bytes", "Bytes received from the region"),
+        ("sent_raw_bytes", "Bytes sent to the region, before compression"),
+        ("received_raw_bytes", "Bytes received from the region, after decompression"),
+    ]
+
+    /// No label is called `region`, because Prometheus configurations often give that one to their targets.
+    private mutating func addRegions() {
+        for (region, facts) in node.facts("region_") {
+            let pair: Exposition.Labels = ["local": node["region"], "remote": region]
+            output.gauge(
+                "skein_region_survivable", "Whether all groups would survive the region's loss",
+                facts.number("survivable"), ["name": region])
+            output.gauge(
+                "skein_region_leaders", "Groups with keys whose leader is in the region",
+                facts.number("leads"), ["name": region])
+            output.gauge(
+                "skein_region_round_trip_seconds",
+                "Smoothed round trip to the region's nearest node",
+                facts.number("round_trip_usec").map { $0 / 1e6 }, pair)
+            for (field, help) in Self.regionCounters {
+                output.counter("skein_region_\(field)_total", help, facts.number(field), pair)
+            }
         }
     }
 

@@ -37,7 +37,7 @@ extension HTTPTests {
             private var processes: [Running] = []
 
             init() throws {
-                cluster = try ExampleCluster()
+                cluster = try ExampleCluster(options: "--region a")
                 let base = Int.random(in: 2300..<2390) * 10
                 ports = [base, base + 1, base + 2]
                 port = base + 3
