@@ -49,14 +49,15 @@ class Gateway:
 
 
 class Site(support.Site):
-    def cluster(self, count, *directives, has_zones=False):
-        """A cluster whose `gateways` serve. Takes each directive as a line of a configuration file."""
+    def cluster(self, count, *directives, has_zones=False, regions=""):
+        """A cluster whose `gateways` serve. Takes each directive as a line of a configuration file, and a letter for each node's region."""
         http_port, binary = nodes.free_base_port(count), None
-        if has_zones:
+        if has_zones or regions:
+            label, letters = ("--region ", regions) if regions else ("--zone eu-west-1", "abcabcabc")
             # scripts/cluster gives all nodes the same directives.
             binary = self.path("server")
             with open(binary, "w") as file:
-                file.write('#!/bin/sh\nexec %s "$@" --zone eu-west-1$(echo "${1##*node}" | cut -c1 | tr 1-9 abcabcabc)\n' % SERVER)
+                file.write('#!/bin/sh\nexec %s "$@" %s$(echo "${1##*node}" | cut -c1 | tr 1-9 %s)\n' % (SERVER, label, letters))
             os.chmod(binary, 0o755)
         lines = [line.split(" ", 1) for line in ("enable-debug-command yes", "http-port %d" % http_port, *directives)]
         cluster = nodes.Skein(count, *[word for name, value in lines for word in ("--" + name, value)], parent=self.dir, binary=binary)

@@ -1,21 +1,21 @@
-// Zones, nodes and replicas as one picture. Each leadership is an element of its own, so that it glides to its next node.
+// Regions, zones, nodes and replicas as one picture. Each leadership is an element of its own, so that it glides to its next node.
 
 import {addNode, drain, merge, operationList, removeNode, split, transfer, undrain} from "./actions.js";
 import {Source, changed, status, tone} from "./api.js";
 import {widthOf} from "./chart.js";
 import {badge, button, card, empty, h, meter, shown, table} from "./dom.js";
 import {latestEvents} from "./events.js";
-import {count, plural, size} from "./format.js";
+import {count, latency, plural, size} from "./format.js";
 
-const CHIP = 26, PITCH = 30, PAD = 12, GAP = 12, HEAD = 54, ZONE_HEAD = 30;
+const CHIP = 26, PITCH = 30, PAD = 12, GAP = 12, HEAD = 54, ZONE_HEAD = 30, REGION = 72;
 const balance = new Source("admin/balance");
 let pointed;
 
 const label = group => group.number ? `group ${group.number}` : "the system group";
 
-// Zones stand side by side where they fit, and the nodes of each in a grid.
+// Zones stand side by side where they fit, ordered by region, and the nodes of each in a grid.
 function layOut(report, width) {
-  const zones = [...Map.groupBy(report.nodes, node => node.zone)].sort(([one], [other]) => one.localeCompare(other));
+  const zones = [...Map.groupBy(report.nodes, node => [node.region, node.zone].filter(Boolean).join(" · "))].sort(([one], [other]) => one.localeCompare(other));
   const hasZones = zones.some(([name]) => name), inset = hasZones ? 8 : 0;
   const across = Math.max(1, Math.min(zones.length, Math.floor((width + GAP) / 230)));
   const zoneWidth = (width - GAP * (across - 1)) / across;
@@ -36,7 +36,7 @@ function layOut(report, width) {
         boxes.chips.set(`${group.number} ${node.name}`, {x: x + PAD + PITCH * (place % perRow), y: y + HEAD + PITCH * Math.floor(place / perRow)}));
     });
     const height = first - top + Math.ceil(nodes.length / columns) * (nodeHeight + GAP) - GAP + inset;
-    if (hasZones) boxes.zones.push({name: name || "No zone", x: left, y: top, width: zoneWidth, height});
+    if (hasZones) boxes.zones.push({name: name || (report.regions.length ? "No region" : "No zone"), x: left, y: top, width: zoneWidth, height});
     boxes.height = Math.max(boxes.height, top + height);
   });
   return boxes;
@@ -58,11 +58,12 @@ function pointing(group) {
 
 function nodeBox({node, x, y, width, height}, selected) {
   const state = [node.state, ...node.flags].join(", ");
+  const work = node.read_replicas && !node.replicas ? plural(node.read_replicas, "read replica") : `leads ${node.leads} of ${node.replicas}`;
   return h("g.node", {key: `node ${node.number}`, "data-node": node.name, tabindex: 0, style: at({x, y}), class: tone(node.state),
     ...selecting("node", node.number, selected === node, `${node.name}, ${state}`)},
   h("rect", {x: 0.5, y: 0.5, width: width - 1, height: height - 1, rx: 10}), h("circle", {cx: PAD + 4, cy: 20, r: 4}),
   h("text.name", {x: PAD + 15, y: 25}, clipped(node.name, Math.floor((width - 130) / 8))),
-  h("text.state", {x: width - PAD, y: 24, "text-anchor": "end"}, state === "up" ? `leads ${node.leads} of ${node.replicas}` : clipped(state, 16)),
+  h("text.state", {x: width - PAD, y: 24, "text-anchor": "end"}, state === "up" ? work : clipped(state, 16)),
   h("text.address", {x: PAD, y: 43}, clipped([node.address, node.host_label].filter(Boolean).join(" · "), Math.floor((width - 2 * PAD) / 6.8))));
 }
 
@@ -112,8 +113,40 @@ function ribbon(report, selected) {
   }));
 }
 
-function key() {
-  return h("div.key", [["leader", "Leader"], ["follower", "Follower"], ["arriving", "Arriving"], ["leaving", "Leaving"], ["warn", "Lagging"], ["bad", "Down"]].map(([kind, text]) =>
+// The regions stand on an ellipse, and the line between two of them has their round trip.
+function regionMap({regions}) {
+  const width = Math.min(Math.max(widthOf("picture"), 350, 160 * (regions.length - 1)), 200 * regions.length), radius = regions.length > 2 ? 26 * regions.length : 0;
+  const places = regions.map((region, place) => {
+    const angle = 2 * Math.PI * place / regions.length - (radius ? 0 : Math.PI / 2);
+    return {region, x: width / 2 + (width / 2 - REGION) * Math.sin(angle), y: 26 + radius * (1 - Math.cos(angle))};
+  });
+  const pairs = places.flatMap((one, place) => places.slice(place + 1).map((other, between) => {
+    const time = [[one, other], [other, one]].map(([from, to]) => from.region.round_trips_usec[to.region.name]).find(Number.isFinite);
+    // Diameters cross in the middle.
+    const share = radius && 2 * (between + 1) === places.length ? 0.3 : 0.5;
+    return h("g.round-trip", {class: time == null ? "bad" : "", "data-between": `${one.region.name} ${other.region.name}`},
+      h("path", {d: `M${one.x},${one.y}L${other.x},${other.y}`}),
+      h("text", {x: one.x + share * (other.x - one.x), y: one.y + share * (other.y - one.y) + 4}, time == null ? "no link" : latency(time)));
+  }));
+  return h("svg.region-map", {width, height: 26 + Math.max(...places.map(({y}) => y)), role: "group", "aria-label": "Regions and their round trips"}, pairs,
+    places.map(({region, ...place}) => h("g.region", {style: at(place), class: !region.nodes_up ? "bad" : region.nodes_up < region.nodes.length ? "warn" : "good"},
+      h("rect", {x: 8 - REGION, y: -24, width: 2 * REGION - 16, height: 48, rx: 10}),
+      h("text.name", {y: -3}, clipped(region.name, 15)), h("text", {y: 14}, `${region.nodes_up} of ${region.nodes.length} up`))));
+}
+
+function regionCard(report) {
+  const {policy, regions} = report;
+  const note = policy && [["survive", policy.survive], ["leaders in", policy.leader_regions.join(", ")], ["read replicas in", policy.read_regions.join(", ")]]
+    .filter(([, value]) => value).map(part => part.join(" ")).join(" · ");
+  return card("Regions", {key: "regions", class: "regions", note}, regions.length > 1 && h("div.scroll", regionMap(report)),
+    table(["Region", "Leads#", "Voters#~", "Read replicas#~", "Loss survivable"], regions.map(region => [region.name, region.leads, region.voters, region.read_replicas,
+      [badge(region.survivable ? "yes" : "no", region.survivable ? "good" : region.at_risk ? "bad" : ""), region.reason && ` ${region.reason}`]])),
+    policy?.overrides ? h("small", `Overrides: ${policy.overrides}`) : null, policy?.unmet && h("small.unmet", `The policy is not met: ${policy.unmet}`));
+}
+
+function key(report) {
+  const readers = report?.nodes.some(node => node.read_replicas) ? [["reader", "Read replica"]] : [];
+  return h("div.key", [["leader", "Leader"], ["follower", "Follower"], ...readers, ["arriving", "Arriving"], ["leaving", "Leaving"], ["warn", "Lagging"], ["bad", "Down"]].map(([kind, text]) =>
     h("span", h("svg", {width: 14, height: 14, "aria-hidden": "true"}, h("g.chip", {class: kind}, h("rect", {x: 0.5, y: 0.5, width: 13, height: 13, rx: 4}))), text)),
   h("span", "sys is the system group"));
 }
@@ -122,8 +155,8 @@ const facts = rows => h("dl", rows.filter(([, value]) => value || value === 0).m
 
 function nodeDetails(node) {
   return card(node.name, {key: "details", tools: badge(node.state, tone(node.state))},
-    facts([["Address", node.address], ["Zone", node.zone], ["Host", node.host_label], ["Flags", node.flags.join(", ")],
-      ["Copyset", node.copyset], ["Replicas", node.replicas], ["Leads", node.leads], ["Relayed to", node.relayed_to.join(", ")], ["File differs in", node.file_differs.join(", ")]]),
+    facts([["Address", node.address], ["Region", node.region], ["Zone", node.zone], ["Host", node.host_label], ["Flags", node.flags.join(", ")],
+      ["Copyset", node.copyset], ["Replicas", node.replicas], ["Read replicas", node.read_replicas || null], ["Leads", node.leads], ["Relayed to", node.relayed_to.join(", ")], ["File differs in", node.file_differs.join(", ")]]),
     h("footer", node.flags.includes("drained") ? button("Use again", () => undrain(node.name)) : button("Drain", () => drain(node.name)),
       button("Remove", () => removeNode(node.name), "danger")));
 }
@@ -142,8 +175,9 @@ function groupDetails(group, {groups}) {
 }
 
 function copysetTable(report) {
+  const voters = group => group.replicas.filter(replica => replica.role !== "reader");
   return table(["Copyset", "Nodes", "Groups#", "Size#"], report.copysets.map((names, place) => {
-    const held = report.groups.slice(1).filter(group => 2 * group.replicas.filter(replica => names.includes(replica.node)).length > group.replicas.length);
+    const held = report.groups.slice(1).filter(group => 2 * voters(group).filter(replica => names.includes(replica.node)).length > voters(group).length);
     return [place + 1, names.join(" "), held.length, size(held.reduce((sum, group) => sum + group.bytes, 0))];
   }));
 }
@@ -170,7 +204,8 @@ export function topology([kind, number]) {
   return h("div.with-side",
     h("div.stack",
       card("Cluster", {note: report && `${plural(report.nodes.length, "node")} · ${plural(report.group_count, "group")}`, tools: button("Add node", addNode, "primary")},
-        h("div", {id: "picture"}, shown(status, () => [ribbon(report, selected), picture(report, selected)])), key()),
+        h("div", {id: "picture"}, shown(status, () => [ribbon(report, selected), picture(report, selected)])), key(report)),
+      report?.regions.length > 0 && regionCard(report),
       report && card("Copysets", {class: "copysets last-if-narrow"}, copysetTable(report), h("small", report.growth)),
       report && card("Groups", {class: "last-if-narrow"}, groupTable(report))),
     h("div.stack",
