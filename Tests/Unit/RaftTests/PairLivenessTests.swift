@@ -162,6 +162,25 @@ import Testing
         #expect(node.ping(to: Self.n2, now: at(1302)) != nil)
     }
 
+    @Test func `a distant peer gets a longer promise once that is allowed`() {
+        let leader = liveness(Self.n1)
+        let follower = liveness(Self.n2)
+        let epoch = follower.followEpoch(for: Self.n1)
+        follower.setRegion("a", of: Self.n1, own: "b")
+        #expect(follower.timeout(for: Self.n3) == .milliseconds(300))
+        #expect(follower.scaled(.seconds(1)) == .milliseconds(1200))
+        exchange(leader, follower, at: 1000)
+        #expect(leader.leaseEnd(by: Self.n2, epoch: epoch) == at(1270))
+        follower.limitPromises(to: .seconds(1))
+        exchange(leader, follower, at: 2000)
+        #expect(leader.leaseEnd(by: Self.n2, epoch: epoch)?.milliseconds == 2450)
+        #expect(follower.limitPromises(to: .milliseconds(300)) == at(2500))
+        exchange(leader, follower, at: 2100)
+        #expect(!follower.release(Self.n1, quoted: epoch, now: at(2499)))
+        follower.setPeers([Self.n3])
+        #expect(follower.scaled(.seconds(1)) == .seconds(1))
+    }
+
     @Test func `a peer's promise counts only for as long as the peer said`() {
         let leader = liveness(Self.n1)
         let follower = PairLiveness(

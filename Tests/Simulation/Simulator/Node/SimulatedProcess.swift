@@ -23,7 +23,7 @@ final class SimulatedProcess {
     /// The most that the keys have taken before the end of a turn, which frees garbage; nil unless a scenario asks.
     var peakKeyBytes: Int?
     private var countedReads = (own: 0, partner: 0, recalled: 0)
-    private let liveness: PairLiveness
+    let liveness: PairLiveness
 
     /// Events for the next turn.
     var inbox: Deque<Inbound> = []
