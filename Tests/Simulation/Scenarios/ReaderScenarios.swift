@@ -282,10 +282,14 @@ extension Scenario {
         try awaitReaders(stage)
         try stage.demand(raiseCounter)
         try stage.call(2, to: reader, ClientCommand("SKEIN.CONSISTENCY", "EVENTUAL"))
-        try reconfigure(stage, "read-regions", "", "read-replicas", "0")
-        try stage.wait("the replica to be dropped", within: .seconds(30)) {
-            stage.reading(reader) == nil
+        // With a bound below the round trip, a read is always waiting at the replica.
+        try stage.call(3, to: reader, ClientCommand("SKEIN.CONSISTENCY", "BOUNDED", "1"))
+        stage.send(1, ClientCommand("CONFIG", "SET", "read-regions", "", "read-replicas", "0"))
+        for _ in 0..<500 where stage.reading(reader) != nil {
+            try stage.expect(try stage.call(3, readCounter).number == 1, "the removal fails a read")
         }
+        try stage.expect(stage.reading(reader) == nil, "the replica is not dropped")
+        _ = try stage.awaitReplies(1)
         try stage.demand(raiseCounter)
         stage.pass(.milliseconds(50))
         try stage.expect(try stage.call(2, readCounter).number == 2, "a removed replica serves")

@@ -5,7 +5,7 @@ public enum ReaderPhase: String, Sendable {
     /// Its state is incomplete, or older than the entry that added it to the group.
     case loading
     case serving
-    /// The map no longer names it, and it is about to be dropped.
+    /// It takes no new reads, and is about to be dropped.
     case leaving
 }
 

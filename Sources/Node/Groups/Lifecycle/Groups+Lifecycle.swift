@@ -187,7 +187,8 @@ extension Groups {
     ///
     /// A read replica needs no report, and is also dropped if memory is full.
     public mutating func takeReplicasToDrop(_ context: inout NodeContext) -> [GroupID] {
-        guard !leaving.isEmpty || readers.isFull, let map = context.map else { return [] }
+        guard !leaving.isEmpty || readers.isFull || readers.victim != nil, let map = context.map
+        else { return [] }
         let gone = leaving.filter { group in
             guard let placement = map.placement(of: group.raw), !placement.names(context.id.raw)
             else {
@@ -200,7 +201,10 @@ extension Groups {
                 && replicas[group].core.isNoMember(asOf: placement.since, term: placement.term)
         }
         var dropped: [GroupID] = []
-        for group in gone where !replaysSplits(of: group, map, context) { dropped.append(group) }
+        for group in gone
+        where !isDraining(group, now: context.now.boot) && !replaysSplits(of: group, map, context) {
+            dropped.append(group)
+        }
         leaving.removeAll { dropped.contains($0) }
         if dropped.isEmpty, let group = suspendReader(map, &context) { return [group] }
         return dropped
@@ -262,7 +266,7 @@ extension Groups {
         memberChanges.remove(group)
         snapshots.remove(group)
         splits.isGone(group)
-        readers.held.removeAll { $0 == group }
+        readers.remove(group)
         merges.retirements[group] = nil
         meters[group] = nil
     }

@@ -12,8 +12,9 @@ struct MemberChange {
     var retryAt = Instant(nanoseconds: .min)
     /// Why the last change was refused or failed, so that each reason is logged once.
     var lastFailure = ""
-    /// The voters that the map requires, and when this node first saw them.
+    /// The voters and read replicas that the map requires, and when this node first saw them.
     var wanted: [NodeID] = []
+    var wantedReaders: [NodeID] = []
     var wantedSince = Instant(nanoseconds: .min)
 }
 
@@ -39,7 +40,10 @@ extension Groups {
         guard replicas[group].isLeader, !map.isDropped(group.raw) else { return false }
         let members = replicas[group].core.members
         let (wanted, learners) = wantedMembers(of: group, map)
-        if memberChanges[group].wanted != wanted {
+        if memberChanges[group].wanted != wanted
+            || group != .system && memberChanges[group].wantedReaders != learners
+        {
+            memberChanges[group].wantedReaders = learners
             memberChanges[group].wanted = wanted
             memberChanges[group].wantedSince = context.now.boot
         }
@@ -77,7 +81,8 @@ extension Groups {
         {
             return true
         }
-        if group != .system, wanted != members.voters,
+        if group != .system,
+            wanted != members.voters || !members.learners.allSatisfy(learners.contains),
             context.now.boot < memberChanges[group].wantedSince
                 + context.liveness.scaled(Self.notice)
         {

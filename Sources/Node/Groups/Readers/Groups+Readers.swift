@@ -8,12 +8,15 @@ internal import Replication
 
 /// Read replicas: learners that stay learners, on the nodes in `Placement.readers`. Nothing in a group waits for them.
 ///
-///     loading --has applied its admission--> serving --not in the map--> leaving --> dropped
-///        ^--the keys fit again-- suspended <--memory is full--'
+///     loading --has applied its admission--> serving --removed, or memory is full--> leaving --> dropped
+///        ^---------------------the keys fit again-------------------- suspended <-------'
 ///
 /// Their keys count neither for eviction nor for -OOM. A node that has no memory for them drops the replica instead, with its
 /// log, which would otherwise pin the WAL. It stays a member, and tells the leader to send nothing (`readerDemand`).
 extension Groups {
+    /// Enough for a long round trip. A full replica keeps growing meanwhile.
+    private static let drainTime = Interval.milliseconds(500)
+
     /// Nil unless the map makes this node a read replica of the group.
     public func readerStatus(of group: GroupID, _ context: borrowing NodeContext) -> ReaderStatus? {
         guard context.map?.placement(of: group.raw)?.onlyReads(context.id) == true else {
@@ -45,17 +48,34 @@ extension Groups {
         let placement = context.map?.placement(of: group.raw)
         // The map may be older than a split.
         if placement?.onlyReads(context.id) ?? replicas[parent ?? group].isReader {
-            guard replicas[group].readerPhase ?? .leaving == .leaving else { return }
+            guard replicas[group].readerPhase ?? .leaving == .leaving, readers.victim != group
+            else { return }
+            readers.drainDeadlines[group] = nil
             // The leader of a new group adds its read replicas only after its election.
             let isServing = parent.map { replicas.keeps($0) } ?? false
             replicas[group].becomeReader(isServing: isServing)
             if !readers.held.contains(group) { readers.held.append(group) }
         } else if replicas[group].isReader {
-            let isPromoted = placement?.names(context.id.raw) == true
-            replicas[group].readerPhase = isPromoted ? nil : .leaving
-            replicas[group].isMoving = true
-            if isPromoted { readers.held.removeAll { $0 == group } }
+            guard placement?.names(context.id.raw) == true else {
+                return drain(group, now: context.now.boot)
+            }
+            replicas[group].readerPhase = nil
+            readers.remove(group)
         }
+    }
+
+    /// Keeps new reads from a read replica. Those that it has when it is dropped fail with -TRYAGAIN.
+    private mutating func drain(_ group: GroupID, now: Instant) {
+        guard replicas[group].readerPhase != .leaving else { return }
+        replicas[group].readerPhase = .leaving
+        replicas[group].isMoving = true
+        readers.drainDeadlines[group] = now + Self.drainTime
+    }
+
+    /// Whether a read replica that is leaving still has reads, and time for them.
+    func isDraining(_ group: GroupID, now: Instant) -> Bool {
+        guard let deadline = readers.drainDeadlines[group], now < deadline else { return false }
+        return replicas[group].reader.hasBacklog || replicas[group].placedReadCount > 0
     }
 
     /// Whether a replica can be dropped without a report from its leader.
@@ -98,26 +118,46 @@ extension Groups {
         readers.freeBytes = context.tier == nil ? min(limit, capacity) - usedBytes : nil
     }
 
-    /// Suspends a read replica if memory is full, and returns it to be dropped: one that does not serve, or else the largest.
+    /// Takes the next step to suspend a read replica if memory is full. Returns it once it is to be dropped.
     mutating func suspendReader(_ map: ClusterMap, _ context: inout NodeContext) -> GroupID? {
-        guard exchange(&readers.isFull, with: false) else { return nil }
-        var victim: (group: GroupID, rank: (Int, Int))?
-        for group in readers.held {
-            let hasKeys = replicas[group].isLoading || replicas[group].state.applied > 0
-            guard hasKeys, map.placement(of: group.raw)?.onlyReads(context.id) == true,
-                isDispensableReader(group), !holdsLogOfVoter(group),
-                !replaysSplits(of: group, map, context)
-            else { continue }
-            let rank = (replicas.keeps(group) ? 0 : 1, replicas[group].state.liveKeyBytes)
-            if rank > victim?.rank ?? (-1, 0) { victim = (group, rank) }
+        guard let group = readers.victim else {
+            if readers.isFull { chooseVictim(map, &context) }
+            return nil
         }
-        guard let victim else { return nil }
-        readers.suspend(victim.group, now: context.now.boot)
+        guard !isDraining(group, now: context.now.boot) else { return nil }
+        readers.victim = nil
+        guard readers.isFull, maySuspend(group, map, context) else {
+            assignReaderPhase(of: group, context)
+            return nil
+        }
+        readers.suspend(group, now: context.now.boot)
         context.log(
             .warning,
-            "reader-suspended group=\(victim.group) bytes=\(victim.rank.1) reason=\"memory is full\" effect=\"other nodes serve its reads\""
+            "reader-suspended group=\(group) bytes=\(replicas[group].state.liveKeyBytes) reason=\"memory is full\" effect=\"other nodes serve its reads\""
         )
-        return victim.group
+        return group
+    }
+
+    /// Drains a read replica that does not serve, or else the largest.
+    private mutating func chooseVictim(_ map: ClusterMap, _ context: inout NodeContext) {
+        var highest = (-1, 0)
+        for group in readers.held where maySuspend(group, map, context) {
+            let rank = (replicas.keeps(group) ? 0 : 1, replicas[group].state.liveKeyBytes)
+            if rank > highest { (readers.victim, highest) = (group, rank) }
+        }
+        guard let group = readers.victim else { return }
+        drain(group, now: context.now.boot)
+        context.hasMoreWork = true
+    }
+
+    private mutating func maySuspend(
+        _ group: GroupID, _ map: ClusterMap, _ context: borrowing NodeContext
+    ) -> Bool {
+        guard replicas[group].isLoading || replicas[group].state.applied > 0,
+            map.placement(of: group.raw)?.onlyReads(context.id) == true,
+            isDispensableReader(group), !holdsLogOfVoter(group)
+        else { return false }
+        return !replaysSplits(of: group, map, context)
     }
 
     /// Whether the group's log is this node's only durable copy of a group that it votes in.

@@ -27,7 +27,18 @@ struct ReadReplicas {
     var isFull = false
     /// The bytes of keys that may still be added, as of this turn; nil if nothing limits them.
     var freeBytes: Int?
+    /// The replica that is leaving in order to be suspended.
+    var victim: GroupID?
+    /// Until when the replicas that are leaving may finish their reads.
+    var drainDeadlines: [GroupID: Instant] = [:]
     private var suspensions: [GroupID: Suspension] = [:]
+
+    /// The node's replica of the group is gone, or is becoming a voter.
+    mutating func remove(_ group: GroupID) {
+        held.removeAll { $0 == group }
+        drainDeadlines[group] = nil
+        if victim == group { victim = nil }
+    }
 
     func isSuspended(_ group: GroupID) -> Bool { suspensions[group]?.isOver == false }
 
