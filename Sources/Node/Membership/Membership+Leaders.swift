@@ -39,7 +39,7 @@ extension Membership {
                 control.replicas.contains(group),
                 let follower = control.replicas[group].core.followers.first(where: { $0.id == next }
                 ),
-                canTakeOver(follower, group, now: context.now.boot, control.replicas, peers),
+                canTakeOver(follower, group, moment, control.replicas, peers),
                 control.transferLeadership(in: group, to: next, moment)
             else { continue }
             handedOver += 1
@@ -53,14 +53,17 @@ extension Membership {
     /// Whether a follower is a voter, is nearly caught up, and has been healthy for long enough under this leader. The
     /// same period acts as the cool-down between transfers.
     func canTakeOver(
-        _ follower: FollowerStatus, _ group: GroupID, now: Instant,
+        _ follower: FollowerStatus, _ group: GroupID, _ moment: Moment,
         _ replicas: borrowing LocalReplicas, _ peers: borrowing Peers
     ) -> Bool {
         guard let since = replicas[group].core.leadsSince, let at = peers.index(of: follower.id),
-            peers.isCalm(at, since: since, now: now)
+            peers.isCalm(at, since: since, now: moment.now)
         else { return false }
+        let inTransit = replicas[group].core.entriesInTransit(
+            to: follower.id, now: moment.now, liveness: moment.liveness)
         return follower.isVoter && follower.state == .replicate
-            && follower.match + EngineLimits.transferLagMax >= replicas[group].core.lastIndex
+            && follower.match + inTransit + EngineLimits.transferLagMax
+                >= replicas[group].core.lastIndex
     }
 
     /// Transfers leadership to members with more space while this node is short of it. Called once
@@ -114,7 +117,7 @@ extension Membership {
         for group in control.replicas.ids where control.replicas[group].isLeader {
             guard
                 let at = preferredPeer(
-                    for: group, now: context.now.boot, control.replicas, peers, context)
+                    for: group, control.replicas, peers, context)
             else { continue }
             guard control.transferLeadership(in: group, to: peers[at].id, moment) else { continue }
             if !handedTo.contains(at) { handedTo.append(at) }
@@ -130,14 +133,14 @@ extension Membership {
     /// among those in an equally good `leader-region` that have been healthy for long enough and are
     /// nearly caught up. nil if this node should continue to lead.
     private func preferredPeer(
-        for group: GroupID, now: Instant, _ replicas: borrowing LocalReplicas,
+        for group: GroupID, _ replicas: borrowing LocalReplicas,
         _ peers: borrowing Peers, _ context: borrowing NodeContext
     ) -> Int? {
         var best: (at: Int, priority: Int)?
         let rank = map?.leaderRank(of: id.raw, in: group.raw)
         for follower in replicas[group].followersWithKeys
         where map?.member(follower.id.raw)?.isDrained != true {
-            guard canTakeOver(follower, group, now: now, replicas, peers),
+            guard canTakeOver(follower, group, context.moment, replicas, peers),
                 map?.leaderRank(of: follower.id.raw, in: group.raw) == rank,
                 let at = peers.index(of: follower.id)
             else { continue }
