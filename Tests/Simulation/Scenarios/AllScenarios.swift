@@ -5,7 +5,7 @@ extension Scenario {
     public static let all: [Scenario] =
         readScenarios + leaseScenarios + forwardingScenarios + largeReplyScenarios
         + clientMemoryScenarios + allocationScenarios + partnerScenarios + regionOutageScenarios
-        + nearReadScenarios
+        + nearReadScenarios + trafficScenarios
         + durabilityScenarios + snapshotScenarios + membershipScenarios + rolledBackScenarios
         + livenessScenarios + electionScenarios + logScenarios + relaxedScenarios
         + overtakingScenarios + turnScenarios + clockScenarios + dateScenarios + graphScenarios
