@@ -53,6 +53,7 @@ SUBCOMMANDS = {
     "hostile --sanitized": ("hostile.sanitized:main", "the hostile scripts under AddressSanitizer"),
     "migration": ("migration.main:main", "import, export, eviction, tracking and newer commands, with real Redis and Valkey"),
     "mutate": ("mutate:main", "deliberate bugs that the simulator must find"),
+    "regions": ("regions.main:main", "clusters over regions whose links are slow, lossy or cut"),
     "resizing": ("resizing.main:main", "clusters that grow, shrink and merge groups under load and kills; their backups and recovery"),
     "s3": ("s3:main", "the S3 client against MinIO: conditional writes, faults, credentials and TLS"),
     "security": ("security.main:main", "attacks on all ports; TLS, users, tokens and encrypted files"),

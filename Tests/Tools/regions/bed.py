@@ -1,0 +1,61 @@
+"""The network does what the other trials rely on."""
+
+import select
+import socket
+import threading
+import time
+
+from .. import nodes
+from ..resp import call, info
+from ..trials import same, trial, wait
+from .support import median_ms
+
+
+def connected_pair(site):
+    """A network, and both ends of a connection from its region a to b."""
+    port = nodes.free_port()
+    network = site.network_type(site.cleanup, {"a": [], "b": [port]})
+    network.shape(50)
+    with network.inside("b"), socket.create_server((network.bind_address("b"), port)) as listener, network.inside("a"):
+        near = socket.create_connection((network.address("b"), port), 60, (network.bind_address("a"), 0))
+        far = listener.accept()[0]
+    far.settimeout(60)
+    return network, site.cleanup.enter_context(near), site.cleanup.enter_context(far)
+
+
+@trial
+def links(site):
+    network, near, far = connected_pair(site)
+    round_trip = median_ms(lambda: (near.send(b"x"), far.send(far.recv(1)), near.recv(1)), 15)
+    assert round_trip >= 50, round_trip
+    site.at_most("a round trip of 50 ms", round_trip, "ms", 60, 100)
+
+    network.cut("b")
+    near.send(b"y")
+    assert not select.select([far], [], [], 0.3)[0], "the cut leaks"
+    network.heal()
+    same(far.recv(1), b"y")
+
+    network.shape(100, megabits=200)
+    size, busy, begun = site.either(150, 50) << 20, nodes.processor_seconds(network.process.pid), time.monotonic()
+    threading.Thread(target=near.sendall, args=[bytes(size)]).start()
+    same(len(far.makefile("rb").read(size)), size)
+    seconds = time.monotonic() - begun
+    assert size * 8e-6 / seconds <= 200, "the bandwidth is not limited"
+    site.at_least("plain TCP at 100 ms and 200 Mbit/s", size * 8e-6 / seconds, "Mbit/s", 150, 30)
+    site.measured("the link takes %.0f %% of a processor" % (100 * (nodes.processor_seconds(network.process.pid) - busy) / seconds))
+
+
+@trial
+def script(site):
+    """scripts/cluster --regions"""
+    cluster = nodes.Skein(3, "--regions", parent=site.dir)
+    site.cleanup.callback(cluster.stop, keep_files=True)
+    a, b, _ = cluster.ports
+    same([info(port, "regions")["region"] for port in cluster.ports], ["a", "b", "c"])
+    wait(lambda: nodes.is_leader(a), "region a leads", 60)
+    assert median_ms(lambda: same(call(a, "SET", "k", 1), b"+OK"), 5) >= 50, "there is no delay"
+    cluster.control("cut", "a")
+    wait(lambda: not nodes.is_leader(a) and call(b, "SET", "k", 2) == b"+OK", "the other regions have taken over")
+    cluster.control("heal")
+    wait(lambda: call(a, "GET", "k") == b"$2", "region a is back")

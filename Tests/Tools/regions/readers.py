@@ -1,0 +1,89 @@
+"""Read replicas, and the reads that they serve."""
+
+import signal
+import statistics
+import time
+
+from ..migration.support import Error
+from ..trials import same, trial, wait
+from .load import Load, writes_per_second
+from .support import Cluster, median_ms, write_ms
+
+
+def read_ms(node, count):
+    """The reads are spaced out, so that they span several bounds."""
+    client, times = node.client("BOUNDED 500 CATCHUP"), []
+    for _ in range(count):
+        times.append(median_ms(lambda: same(client("GET k"), b"v"), 1))
+        time.sleep(0.01)
+    return statistics.median(times)
+
+
+def with_read_region(site):
+    """Region b has two nodes, of which one has a read replica."""
+    cluster = Cluster(site, "a1 a2 a3 b1 b2 c1", "survive zone", "leader-region a", "read-regions b", "read-replicas 1")
+    cluster.settle(leader="a", nodes="aaa", readers="b")
+    cluster.wait_for_readers()
+    return cluster
+
+
+@trial
+def bounded(site):
+    cluster = with_read_region(site)
+    remote, reader = [cluster["b1"], cluster["b2"]], cluster.groups()[0]["readers"][0]
+    same(cluster.first("SET k v"), "OK")
+    load = Load(site, [cluster.first], bounded=remote)
+    for node in remote:
+        site.at_most("BOUNDED 500, median read through a node %s the read replica" % ("with" if node is reader else "beside"),
+                     read_ms(node, site.either(300, 80)), "ms", 2, 25)
+    same(load.errors, [])
+    for cut in site.either(["b", "ab", "b"], ["b"]):
+        cluster.network.cut(*cut)
+        time.sleep(site.either(3, 0.6))
+        if cut == "b":
+            same(reader.client("EVENTUAL")("GET k"), b"v", "an eventual read in a region that is cut off")
+            assert isinstance(reader.client("BOUNDED 500")("GET k"), Error), "a read beyond its bound"
+        cluster.network.heal()
+        cluster.settle()
+        for node in remote:
+            wait(lambda: read_ms(node, 20) < 25, node.name + " reads within its region again", 40)
+    site.measured("BOUNDED 500, also during partitions: " + load.finish(may_fail=True))
+
+
+@trial
+def stopped(site):
+    """SIGSTOP is the harder case: the connections stay open, and fill up."""
+    cluster = with_read_region(site)
+    group, results = cluster.groups()[0], {signal.SIGCONT: [], signal.SIGSTOP: []}
+    for number in list(results) * site.either(5, 1):
+        group["readers"][0].process.send_signal(number)
+        if number == signal.SIGCONT:
+            cluster.wait_for_readers()
+        results[number].append((write_ms(group["leader"][0], site.either(500, 50)),
+                                writes_per_second(group["leader"][0], site.either(200000, 30000), clients=50, pipeline=16)))
+    (latency, rate), (stopped_latency, stopped_rate) = (map(statistics.median, zip(*each)) for each in results.values())
+    site.at_most("read replica stopped, median write (%.2f ms before)" % latency, stopped_latency, "ms", round(1.1 * latency, 2), 49)
+    site.at_least("read replica stopped, %d writes/s (%d before)" % (stopped_rate, rate), stopped_rate / rate, "times", 0.9, 0.1)
+
+
+@trial
+def one_region(site):
+    cluster = Cluster(site, "a1 a2 a3 a4")
+    load = Load(site, cluster.nodes[:1], bounded=cluster.nodes)
+    same(cluster.first("SET k v"), "OK")
+    cluster.configure("read-replicas", 1)
+    cluster.settle(nodes="aaa", readers="a")
+    cluster.wait_for_readers()
+    load.wait_for_writes(load.nodes)
+    site.measured("a read replica is added in one region: " + load.finish())
+    group = cluster.groups()[0]
+    reader = group["readers"][0]
+    reader.kill()
+    same(group["leader"][0]("SET k later"), "OK")
+    reader.start()
+    cluster.wait_for_readers()
+    client = reader.client("EVENTUAL")
+    wait(lambda: client("GET k") == b"later", "the read replica has caught up")
+    for node in group["nodes"]:
+        node.kill()
+    same(client("GET k"), b"later", "a read without any voter")
