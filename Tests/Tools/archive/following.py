@@ -120,8 +120,10 @@ def tenants_users_and_functions_that_change(site):
         os.kill(follower, signal.SIGCONT)
     etcd(writer, "CONFIGURE", "changed", "QUOTA", 1234567)
     same([writer("FUNCTION DELETE old"), writer("ACL DELUSER leaver"), writer("CONFIG SET maxmemory-samples 9")], ["OK", 1, "OK"])
+    same(writer("CONFIG", "SET", "placement-overrides", "0-16383 survive=zone"), "OK")
     catch_up(writer, reader)
     site.run("promote", "-p", standby.port)
+    assert reader("CONFIG GET placement-overrides") != writer("CONFIG GET placement-overrides"), "the policy was copied"
     for command in "SKEIN.ETCD LIST", "FUNCTION LIST", "ACL LIST", "CONFIG GET maxmemory-samples":
         same(sorted(reader(command)), sorted(writer(command)), command)
     for tenant in "changed", "compacted":

@@ -25,7 +25,8 @@ extension Engine {
     /// A new follower must replay the archive, so a node that is only slow keeps its own for this long.
     private static let followerHostSilenceMax = Interval.seconds(3)
     /// The directives that do not come from the primary.
-    private static let ownDirectives = ["standby-of", "archive-url", "import-mode"]
+    private static let ownDirectives =
+        ["standby-of", "archive-url", "import-mode"] + PlacementPolicies.directives
 
     var standbyRecord: StandbyRecord {
         let bytes = membership.map?.settings.values[StandbyRecord.key]
