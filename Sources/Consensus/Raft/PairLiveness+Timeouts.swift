@@ -31,6 +31,13 @@ extension PairLiveness {
         }
     }
 
+    /// How long a connection to `peer` may be silent before it is replaced. That is less than the
+    /// timeout of a distant peer, because a new connection takes several round trips.
+    public func reconnectTimeout(for peer: NodeID) -> Interval {
+        let distance = distance(to: peer) ?? .seconds(0)
+        return max(promise, timeout(for: peer) - min(distance + distance, .seconds(1)))
+    }
+
     /// The greatest `distance` of all peers; zero if all are near. Takes no lock.
     public var longestDistance: Interval {
         Interval(nanoseconds: distanceNanoseconds.load(ordering: .relaxed))

@@ -45,7 +45,7 @@ enum ServerLimits {
     /// The same if another member can be asked to relay the connection. A lost SYN is repeated after a second.
     static let connectTimeWithRelay = Interval.milliseconds(1200)
     /// The first attempt to reconnect to a distant peer may take a round trip and this long. Then a relay is asked.
-    static let directConnectMargin = Interval.milliseconds(75)
+    static let directConnectMargin = Interval.milliseconds(30)
     /// Time between two requests to relay a connection to one peer.
     static let relayAttemptInterval = Interval.milliseconds(500)
     /// Time between two attempts to replace a relayed connection by a direct one.

@@ -5,7 +5,7 @@ internal import Raft
 /// Gives up the link to a distant peer that is silent, long before TCP would. If only the path between two regions has
 /// failed, the next link is relayed through a third one.
 extension Peers {
-    /// Closes the links of distant peers that have been silent for their timeout.
+    /// Closes the links of distant peers that have been silent for `reconnectTimeout`.
     public mutating func closeSilentLinks(_ context: inout NodeContext) {
         guard context.liveness.longestDistance > .seconds(0) else {
             silenceCheckAt = nil
@@ -38,6 +38,6 @@ extension Peers {
         guard liveness.distance(to: peer) != nil, contact > links[index].openedAt else {
             return nil
         }
-        return max(contact, links[index].receivedAt) + liveness.timeout(for: peer)
+        return max(contact, links[index].receivedAt) + liveness.reconnectTimeout(for: peer)
     }
 }

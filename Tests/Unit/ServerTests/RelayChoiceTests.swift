@@ -26,8 +26,8 @@ import Testing
         }
         let relays = (1...6).compactMap { _ in next() }
         #expect(relays.map(\.member.name) == ["n5", "n5", "n5", "n4", "n5", "n2"])
-        #expect(relays.compactMap(\.directLimit) == [.milliseconds(125)])
+        #expect(relays.compactMap(\.directLimit) == [.milliseconds(80)])
         choice.succeeded()
-        #expect(next()?.directLimit == .milliseconds(125))
+        #expect(next()?.directLimit == .milliseconds(80))
     }
 }

@@ -114,7 +114,7 @@ final class LivenessExchange {
     }
 
     private func silence(of peer: NodeID) -> Interval {
-        max(settings.silence, liveness.timeout(for: peer))
+        max(settings.silence, liveness.reconnectTimeout(for: peer))
     }
 
     private func dialIfNeeded(_ at: Int, now: Instant) {

@@ -14,7 +14,7 @@ internal import Raft
 //
 // 1. A ping is sent only when nothing is queued, so a stalled connection accumulates no outdated
 //    pings.
-// 2. A connection that was silent for `LivenessSettings.silence`, and for the pair's timeout, is
+// 2. A connection that was silent for `LivenessSettings.silence`, and for `reconnectTimeout`, is
 //    closed and dialed again at once: after a partition TCP would wait longer and longer
 //    between retransmissions.
 
