@@ -8,7 +8,7 @@ import time
 from .. import nodes
 from ..resp import call, info
 from ..trials import same, trial, wait
-from .support import median_ms
+from .support import times_ms
 
 
 def connected_pair(site):
@@ -26,9 +26,9 @@ def connected_pair(site):
 @trial
 def links(site):
     network, near, far = connected_pair(site)
-    round_trip = median_ms(lambda: (near.send(b"x"), far.send(far.recv(1)), near.recv(1)), 15)
-    assert round_trip >= 50, round_trip
-    site.at_most("a round trip of 50 ms", round_trip, "ms", 60, 100)
+    times = times_ms(lambda: (near.send(b"x"), far.send(far.recv(1)), near.recv(1)), 15)
+    assert min(times) >= 50, times
+    site.latency("a round trip of 50 ms", times, 60, 100)
 
     network.cut("b")
     near.send(b"y")
@@ -54,7 +54,7 @@ def script(site):
     a, b, _ = cluster.ports
     same([info(port, "regions")["region"] for port in cluster.ports], ["a", "b", "c"])
     wait(lambda: nodes.is_leader(a), "region a leads", 60)
-    assert median_ms(lambda: same(call(a, "SET", "k", 1), b"+OK"), 5) >= 50, "there is no delay"
+    assert min(times_ms(lambda: same(call(a, "SET", "k", 1), b"+OK"), 5)) >= 50, "there is no delay"
     cluster.control("cut", "a")
     wait(lambda: not nodes.is_leader(a) and call(b, "SET", "k", 2) == b"+OK", "the other regions have taken over")
     cluster.control("heal")

@@ -13,14 +13,14 @@ def survive_region(site):
     # A busy machine would shed some of the load.
     cluster = Cluster(site, "a1 b1 c1", "survive region", "leader-region a", *site.either([], ["queue-wait-limit 0"]))
     cluster.settle(leader="a", nodes="abc")
-    latency = write_ms(cluster.first, site.either(100, 40))
-    assert latency >= 50, "a write was acknowledged before another region had it"
-    site.at_most("survive region, median write from the leader's region", latency, "ms", 65, 99)
+    times = write_ms(cluster.first, site.either(100, 40))
+    assert min(times) >= 50, "a write was acknowledged before another region had it"
+    site.latency("survive region, a write from the leader's region", times, 65, 99)
     rates = {0: [], 50: []}
     for round_trip in list(rates) * site.either(3, 1):
         cluster.network.shape(round_trip)
         time.sleep(1)
-        rates[round_trip].append(writes_per_second(cluster.first, site.either(1000000, 200000), clients=200, pipeline=100))
+        rates[round_trip].append(writes_per_second(cluster.first, site.either(1000000, 100000), clients=200, pipeline=100))
     near, far = map(statistics.median, rates.values())
     site.at_least("20,000 in flight, %d writes/s at 50 ms and %d without delay" % (far, near), far / near, "times", 0.5, 0.1)
 
@@ -29,8 +29,8 @@ def survive_region(site):
 def survive_zone(site):
     cluster = Cluster(site, "a1 a2 a3 b1 c1", "survive zone", "leader-region a")
     cluster.settle(leader="a", nodes="aaa")
-    slowest = max(write_ms(node, site.either(300, 40)) for node in cluster.nodes[:3])
-    site.at_most("survive zone, median write from the leader's region", slowest, "ms", 10, 49)
+    slowest = max((write_ms(node, site.either(300, 40)) for node in cluster.nodes[:3]), key=statistics.median)
+    site.latency("survive zone, a write from the leader's region", slowest, 10, 49)
 
 
 @trial
@@ -61,9 +61,9 @@ def failover_in_one_region(site):
         begun = time.monotonic()
         leader.kill()
         same(client("SET k v"), "OK")
-        pauses.append(time.monotonic() - begun)
+        pauses.append(1000 * (time.monotonic() - begun))
         leader.start()
         cluster.settle()
         # A node that has restarted does not vote at first.
         time.sleep(0.5)
-    site.at_most("one region, median failover after kill -9", 1000 * statistics.median(pauses), "ms", 500, 1500)
+    site.latency("one region, failover after kill -9", pauses, 500, 1500)

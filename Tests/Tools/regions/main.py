@@ -20,4 +20,4 @@ def main():
     if network_type is Relay:
         print("measured: through a TCP relay instead of network namespaces, so no packet is really lost")
     site = functools.partial(Site, network_type=network_type, is_long=options.long)
-    return trials.main("regions", __doc__, site, jobs=1 if options.long else 3, parents=[parser])
+    return trials.main("regions", __doc__, site, jobs=1 if options.long else 4, parents=[parser])

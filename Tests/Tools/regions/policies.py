@@ -12,7 +12,7 @@ from .support import Cluster, write_ms
 def refused(site):
     cluster = Cluster(site, "a1 a2 b1")
     for name, value, reason in [("survive", "region", "regions"), ("leader-region", "mars", "mars"), ("read-regions", "mars", "mars"),
-                                ("read-replicas", 1, "nodes"), ("placement-overrides", "{a} survive=region", "regions")]:
+                                ("read-replicas", 1, "hosts"), ("placement-overrides", "{a} survive=region", "regions")]:
         before, reply = cluster.first("CONFIG", "GET", name), cluster["b1"]("CONFIG", "SET", name, value)
         assert isinstance(reply, Error) and reason in reply, (name, reply)
         same([node("CONFIG", "GET", name) for node in cluster.nodes], [before] * 3)
@@ -48,7 +48,7 @@ def overridden(site):
     wait(lambda: time.sleep(0.2) or layout() == [("aaa", "a"), ("abc", "b"), ("aaa", "a")], "the tag has a group of its own", 90)
     cluster.settle()
     site.measured("an override is added: " + load.finish())
-    site.at_most("median write of a key outside the override", write_ms(cluster.first, 40), "ms", 10, 49)
+    site.latency("a write of a key outside the override", write_ms(cluster.first, 40), 10, 49)
     same(cluster.first("SET {b}kept 1"), "OK")
     for node in cluster.nodes[:3]:
         node.kill()

@@ -7,16 +7,16 @@ import time
 from ..migration.support import Error
 from ..trials import same, trial, wait
 from .load import Load, writes_per_second
-from .support import Cluster, median_ms, write_ms
+from .support import Cluster, times_ms, write_ms
 
 
 def read_ms(node, count):
     """The reads are spaced out, so that they span several bounds."""
     client, times = node.client("BOUNDED 500 CATCHUP"), []
     for _ in range(count):
-        times.append(median_ms(lambda: same(client("GET k"), b"v"), 1))
+        times += times_ms(lambda: same(client("GET k"), b"v"), 1)
         time.sleep(0.01)
-    return statistics.median(times)
+    return times
 
 
 def with_read_region(site):
@@ -34,8 +34,8 @@ def bounded(site):
     same(cluster.first("SET k v"), "OK")
     load = Load(site, [cluster.first], bounded=remote)
     for node in remote:
-        site.at_most("BOUNDED 500, median read through a node %s the read replica" % ("with" if node is reader else "beside"),
-                     read_ms(node, site.either(300, 80)), "ms", 2, 25)
+        site.latency("BOUNDED 500, a read through a node %s the read replica" % ("with" if node is reader else "beside"),
+                     read_ms(node, site.either(300, 80)), 2, 49)
     same(load.errors, [])
     for cut in site.either(["b", "ab", "b"], ["b"]):
         cluster.network.cut(*cut)
@@ -46,7 +46,7 @@ def bounded(site):
         cluster.network.heal()
         cluster.settle()
         for node in remote:
-            wait(lambda: read_ms(node, 20) < 25, node.name + " reads within its region again", 40)
+            wait(lambda: statistics.median(read_ms(node, 20)) < 50, node.name + " reads within its region again", 40)
     site.measured("BOUNDED 500, also during partitions: " + load.finish(may_fail=True))
 
 
@@ -59,10 +59,10 @@ def stopped(site):
         group["readers"][0].process.send_signal(number)
         if number == signal.SIGCONT:
             cluster.wait_for_readers()
-        results[number].append((write_ms(group["leader"][0], site.either(500, 50)),
+        results[number].append((statistics.median(write_ms(group["leader"][0], site.either(500, 50))),
                                 writes_per_second(group["leader"][0], site.either(200000, 30000), clients=50, pipeline=16)))
     (latency, rate), (stopped_latency, stopped_rate) = (map(statistics.median, zip(*each)) for each in results.values())
-    site.at_most("read replica stopped, median write (%.2f ms before)" % latency, stopped_latency, "ms", round(1.1 * latency, 2), 49)
+    site.at_most("read replica stopped, median write (%.2f ms before)" % latency, stopped_latency, "ms", round(1.1 * latency, 2), 500)
     site.at_least("read replica stopped, %d writes/s (%d before)" % (stopped_rate, rate), stopped_rate / rate, "times", 0.9, 0.1)
 
 

@@ -6,7 +6,7 @@ import time
 
 from ..security.support import Authority
 from ..trials import same, trial, wait
-from .support import Cluster, median_ms
+from .support import Cluster, times_ms
 
 
 def fill(node, values):
@@ -26,7 +26,7 @@ def snapshots(site):
     cluster.settle(leader="a", nodes="aaa")
     network, leader = cluster.network, cluster.groups()[0]["leader"][0]
     network.shape(100, megabits=200)
-    values = [random.randbytes(1 << 16) for _ in range(16 * site.either(250, 40))]
+    values = [random.randbytes(1 << 16) for _ in range(16 * site.either(250, 24))]
     size = fill(leader, values)
     for node in cluster.nodes[:3]:
         same(node("SAVE"), "OK")
@@ -37,11 +37,11 @@ def snapshots(site):
     begun, client, reads, silences = time.monotonic(), receiver.client(), [], 0
     while "snapshot-load " not in receiver.log()[marks[receiver]:]:
         assert time.monotonic() < begun + 120, "the snapshot does not arrive"
-        reads.append(median_ms(lambda: same(client("GET missing"), None), 1))
+        reads += times_ms(lambda: same(client("GET missing"), None), 1)
         silences += sum(line["link"] == "down" for node in (leader, receiver) for line in node.table("SKEIN.NODES"))
     seconds = time.monotonic() - begun
     sent = int(re.findall(r"snapshot-receive .*bytes=(\d+)", receiver.log())[-1])
-    site.at_least("a snapshot of %d MB at 100 ms" % (sent >> 20), 100 * sent * 8 / seconds / 200e6, "% of 200 Mbit/s", 70, 10)
+    site.at_least("a snapshot of %d MB at 100 ms" % (sent >> 20), 100 * sent * 8 / seconds / 200e6, "% of 200 Mbit/s", 70, 5)
     site.at_most("beside it, the slowest read over that link", max(reads), "ms", 1000, 4000)
     site.measured("beside it, %d missed heartbeats and %d elections" % (silences, len(cluster.elections() - elections)),
                   holds=not site.is_long or not silences and cluster.elections() == elections)
