@@ -68,8 +68,8 @@ public struct ClusterRecovery: ~Copyable {
         random seed: UInt64
     ) throws {
         var plan = try Plan(recovered, directory, try directory.interruptedMerges(), nodeName, seed)
-        if !directory.map.groups(readBy: directory.member.id).isEmpty {
-            // A read replica may have been loading or suspended, and must not pass for an empty group.
+        if !directory.map.groups.allSatisfy({ $0.placement.voters.contains(directory.member.id) }) {
+            // A learner may have been loading or suspended, and must not pass for an empty group.
             _ = try ReplicaSelection(from: [directory], by: directory.map).result()
         }
         try plan.findSplitChildren(in: directory)
@@ -213,9 +213,7 @@ extension ClusterRecovery.Plan {
         guard old.staying.count > 1 || log.wasCut || !history.distrusted.isEmpty else {
             throw .alone(member.name)
         }
-        let elsewhere = old.groups.filter {
-            !$0.placement.voters.contains(member.id) && !$0.placement.readers.contains(member.id)
-        }
+        let elsewhere = old.groups.filter { !$0.placement.names(member.id) }
         guard elsewhere.isEmpty else {
             let missing = elsewhere.map { "\(GroupID($0.id))" }.joined(separator: ", ")
             throw .unusable(
