@@ -206,6 +206,14 @@ extension RaftCore {
             setRole(.follower, effects: &effects)
             electionDeadline = now + electionDuration + randomUpTo(2)
         }
+        if isGranted, role == .follower, slack.election.nanoseconds > 0,
+            isBetter(sender, lastIndex, lastTerm), let contact = leaderContact(liveness: liveness)
+        {
+            // The sender waits for distant voters, and would not yield to a campaign begun meanwhile.
+            // The delay counts from the leader's silence, so repeated requests do not prolong it.
+            let due = contact + leaderTimeout(liveness: liveness) + jitter
+            electionDeadline = max(electionDeadline, due + slack.election)
+        }
         // A removed node that does not know of its removal is no reason to check on the leader.
         guard stands, let position else { return }
         if role == .leader {
