@@ -3,7 +3,7 @@
 /// `placement-overrides` is a list of words. A hash tag or a range of slots begins an override, and the words after it
 /// say where it differs from the cluster's policy:
 ///
-///     {eu} survive=zone leader-region=paris,dublin  0-1023 read-regions=
+///     {eu} survive=zone leader-region=paris,dublin  0-1023 read-replicas=0
 ///
 /// Groups split only between blocks of slots, so a hash tag stands for its whole block.
 public struct PlacementPolicies: Equatable, Sendable {
@@ -65,10 +65,17 @@ public struct PlacementPolicies: Equatable, Sendable {
 
     private mutating func readOverrides(_ text: String) throws(PlacementPolicy.SyntaxError) {
         var isBare = false
+        var inheritsReadRegions = true
         for word in text.split(separator: " ") {
             if word.first != "{", !overrides.isEmpty, let sign = word.firstIndex(of: "=") {
-                try overrides[overrides.count - 1].policy.set(
-                    word[..<sign].lowercased(), to: String(word[sign...].dropFirst()))
+                let (name, last) = (word[..<sign].lowercased(), overrides.count - 1)
+                let value = String(word[sign...].dropFirst())
+                try overrides[last].policy.set(name, to: value)
+                if name == "read-regions" { inheritsReadRegions = false }
+                // Each inherited read region would still get one read replica.
+                if name == "read-replicas", Int(value) == 0, inheritsReadRegions {
+                    overrides[last].policy.readRegions = []
+                }
                 isBare = false
                 continue
             }
@@ -81,7 +88,7 @@ public struct PlacementPolicies: Equatable, Sendable {
                 throw .init("at most \(Self.overridesMax) overrides are possible")
             }
             overrides.append(Override(name: String(word), slots: slots, policy: base))
-            isBare = true
+            (isBare, inheritsReadRegions) = (true, true)
         }
         if isBare, let last = overrides.last {
             throw .init("\(last.name) must be followed by a setting, such as survive=region")

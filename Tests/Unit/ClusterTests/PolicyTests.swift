@@ -145,6 +145,30 @@ private func encoded(_ values: [String: String]) -> [String: [UInt8]] {
         #expect(cluster.voters == [[1, 2, 3]])
     }
 
+    @Test func `an override with zero read replicas inherits no read region`() throws {
+        let overrides = [
+            "0-127 read-regions=c read-replicas=0", "128-255 read-replicas=0",
+            "256-383 read-replicas=0 read-regions=c", "384-511 read-replicas=2",
+        ]
+        let values = ["read-regions": "b", "placement-overrides": overrides.joined(separator: " ")]
+        let policies = try PlacementPolicies(parsing: encoded(values)).overrides.map(\.policy)
+        #expect(policies.map(\.readRegions) == [["c"], [], ["c"], ["b"]])
+        #expect(policies.map(\.readersPerRegion) == [1, 0, 1, 2])
+    }
+
+    @Test func `labelling zones as regions under survive region keeps the voters spread`() throws {
+        var cluster = try ModelCluster("-----")
+        let sites = Array(zip(UInt16(1)..., ["a", "a", "a", "b", "c"]))
+        for (id, site) in sites { try cluster.apply(.describe(id, zone: site, region: "")) }
+        try cluster.settle()
+        try cluster.configure(["survive": "region"])
+        for (id, site) in sites {
+            try cluster.apply(.describe(id, zone: site, region: site))
+            try cluster.settle()
+            #expect(cluster.voters.allSatisfy { $0.contains(4) && $0.contains(5) })
+        }
+    }
+
     @Test func `leader-region ranks above leader-priority`() throws {
         var cluster = try ModelCluster("abcc", ["survive": "region", "leader-region": "b"])
         try cluster.apply(.drain(3, true))
