@@ -26,9 +26,10 @@ struct Balance: ParsableCommand {
             var lines: [String] = []
             if health != "healthy" {
                 let unwell = groups.count { $0["health"].plain != "ok" }
-                lines.append(
-                    "the cluster is \(health), and \(unwell) of \(groups.count) groups need attention: see 'skein status'"
-                )
+                // An unmet placement policy, for one, degrades the cluster while all replicas are up.
+                let detail =
+                    unwell == 0 ? "" : ", and \(unwell) of \(groups.count) groups need attention"
+                lines.append("the cluster is \(health)\(detail): see 'skein status'")
             }
             guard !steps.isEmpty else {
                 return lines + [
