@@ -61,7 +61,8 @@ public struct ClusterView {
     public private(set) var slotsEnds: [GroupID: UInt16] = [:]
     /// In a cluster with read replicas, the nodes that vote in no data group.
     public private(set) var nonVoters: Set<NodeID> = []
-    /// Those of `nonVoters` that do not vote in the system group either. No majority of the nodes includes them.
+    /// In a cluster with read replicas or several regions, the nodes that do not vote in the system group. No majority of
+    /// the nodes includes them: a region can have most of the nodes, while the others change the users without it.
     public private(set) var observers: Set<NodeID> = []
     /// The first voters of the system group.
     public var founders: [NodeID] = []
@@ -97,10 +98,14 @@ public struct ClusterView {
             uniqueKeysWithValues: next.groups.map { (GroupID($0.id), $0.slots.last.raw + 1) })
         announcedLeaders = announcedLeaders.filter { !next.isDropped($0.key.raw) }
         (nonVoters, observers) = ([], [])
-        guard next.groups.contains(where: { !$0.placement.readers.isEmpty }) else { return }
+        let hasReaders = next.groups.contains { !$0.placement.readers.isEmpty }
+        if hasReaders || next.members.contains(where: { $0.region != next.members[0].region }) {
+            observers = Set(next.members.map { NodeID($0.id) })
+                .subtracting(next.systemVoters.map { NodeID($0) })
+        }
+        guard hasReaders else { return }
         let voters = Set(next.groups.flatMap { $0.placement.voters + $0.placement.target })
         nonVoters = Set(next.members.filter { !voters.contains($0.id) }.map { NodeID($0.id) })
-        observers = nonVoters.subtracting(next.systemVoters.map { NodeID($0) })
     }
 
     /// The version that the cluster uses; the oldest supported one before there is a cluster.
