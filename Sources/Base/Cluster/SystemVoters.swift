@@ -12,9 +12,26 @@ extension ClusterMap {
             rules.isStrict && rules.home != nil
             && policies.all.dropFirst().allSatisfy { regionRules(for: $0).home == rules.home }
         if rules.hasRegions, !isLocal, let voters = systemVotersAcrossRegions { return voters }
-        let allowed = present.filter { rules.allows($0.region) }
+        var allowed = present.filter { rules.allows($0.region) }
+        // The first node of a region to return must not become the only voter.
+        if 2 * allowed.count < replicationFactor { allowed = [] }
         return inTurns(allowed.isEmpty ? present : allowed).prefix(Self.systemVotersMax).map(\.id)
             .sorted()
+    }
+
+    /// Why the system group could not move to where these values of cluster-wide directives want it; nil if it could, or
+    /// need not.
+    ///
+    /// - Parameter down: the nodes that cannot be reached.
+    public func refusal(ofMovingSystemGroupBy values: [String: [UInt8]], down: [UInt16]) -> String?
+    {
+        let change = ClusterSettings.Change(base: settings.version, token: 0, values: values)
+        guard let voters = applying(.configure(change))?.systemVoters, voters != systemVoters else {
+            return nil
+        }
+        let missing = voters.filter(down.contains).compactMap { member($0)?.name }
+        guard 2 * missing.count >= voters.count else { return nil }
+        return "the system group would have no majority: \(missing.joined(separator: ", ")) down"
     }
 
     /// Voters of which no region has half; nil if there are none. Read regions vote only if that needs them, and then

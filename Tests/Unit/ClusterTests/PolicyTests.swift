@@ -67,6 +67,13 @@ private func encoded(_ values: [String: String]) -> [String: [UInt8]] {
         #expect(cluster.regions(founded[0].placement.voters) == voters)
     }
 
+    @Test func `the system group does not move to the one node of a region that is up`() throws {
+        var cluster = try ModelCluster("aaabbb", ["leader-region": "a"])
+        for node: UInt16 in 5...6 { try cluster.apply(.away(node, true)) }
+        try cluster.configure(["leader-region": "b"])
+        #expect(cluster.regions(cluster.map.systemVoters) == "aaab")
+    }
+
     @Test func `one witness serves all teams of two data regions`() throws {
         let cluster = try ModelCluster("aaabbbC", ["survive": "region"])
         #expect(Set(cluster.voters) == [[1, 4, 7], [2, 5, 7], [3, 6, 7]])

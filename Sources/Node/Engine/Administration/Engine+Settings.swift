@@ -8,6 +8,7 @@ internal import Groups
 internal import Membership
 internal import NodeCore
 internal import RESP
+internal import Raft
 
 /// CONFIG and its subcommands.
 extension Engine {
@@ -166,7 +167,11 @@ extension Engine {
         for directive in relevant {
             values[directive.name] = Array(directive.value(in: changed).utf8)
         }
-        return map.refusal(ofSetting: values, replicationFactor: changed.replicationFactor).map {
+        let down = map.members.map(\.id).filter { !context.reaches(NodeID($0)) }
+        let reason =
+            map.refusal(ofSetting: values, replicationFactor: changed.replicationFactor)
+            ?? map.refusal(ofMovingSystemGroupBy: values, down: down)
+        return reason.map {
             ConfigSetError.failed(directive: first.name, reason: $0).reply
         }
     }

@@ -99,6 +99,14 @@ extension Groups {
                 old.filter { $0 == context.id || peers.isLinked($0) }
                 + old.filter { $0 != context.id && !peers.isLinked($0) }
             target = (target + best.prefix(wanted.count - target.count)).sorted()
+        } else {
+            // A new policy can replace all voters at once. While their successors are down, the leader would vote alone.
+            let old = members.voters.filter {
+                learners.contains($0) && peers.isLinked($0)
+                    && map.member($0.raw)?.isLeaving == false
+                    && !map.sharesMachine($0.raw, with: target.map(\.raw))
+            }
+            target = (target + old.prefix(wanted.count - target.count)).sorted()
         }
         // Without the missing node, witnesses may make up too many of the voters.
         guard group == .system || map.outnumberWitnesses(target.map(\.raw)) else { return true }
