@@ -39,6 +39,19 @@ extension Scenario {
         Scenario(
             "policy-files", "a restart can change a node's region, but adds nothing to the policy",
             options: { policyOptions("abcc", ["survive": "region"]) }, play: restartWithOtherFiles),
+        Scenario(
+            "policy-largest-region-lost",
+            "a region with most nodes serves no revoked user, and the others restart without it",
+            options: { policyOptions("aaabc", ["survive": "region", "leader-region": "b"]) },
+            play: loseLargestRegion),
+        Scenario(
+            "policy-towards-dead-nodes",
+            "the system group keeps three voters if a new policy wants nodes that are down",
+            options: {
+                var options = policyOptions("aaabbb", ["leader-region": "a"])
+                options.replaceAfterSeconds = 900
+                return options
+            }, play: moveTowardsDeadNodes),
     ]
 
     /// - Parameter letters: the region of each node.
@@ -79,6 +92,44 @@ extension Scenario {
         try stage.administer("SKEIN.FORGET", "4")
         try stage.awaitVoters(in: "aab")
         try stage.expect(stage.count("policy-unmet") > 0, "nobody reports the unmet policy")
+    }
+
+    private static func loseLargestRegion(_ stage: Stage) throws(ScenarioError) {
+        let read = ClientCommand("GET", "n")
+        try stage.awaitSystemVoters(in: "abc")
+        try stage.administer("SET", "n", "1")
+        try stage.administer("ACL", "SETUSER", "ann", "on", ">pw", "~n", "+@all")
+        try stage.call(2, to: 1, ClientCommand("AUTH", "ann", "pw"))
+        try stage.call(2, ClientCommand("SKEIN.CONSISTENCY", "EVENTUAL", "CATCHUP"))
+        try stage.expect(try stage.call(2, read).number == 1, "the user cannot read")
+        stage.isolate(region: "a")
+        stage.pass(.seconds(2))
+        try stage.administer("ACL", "SETUSER", "ann", "-get", at: 4)
+        stage.met("revocations by a minority of the nodes")
+        stage.send(2, read)
+        stage.pass(.milliseconds(500))
+        try stage.expect(stage.replies(2).first?.number == nil, "a revoked user reads")
+        try stage.administer("SKEIN.READY", refusal: "majority")
+        for node in 4...5 { stage.kill(node) }
+        for node in 4...5 { stage.start(node) }
+        stage.pass(.seconds(8))
+        try stage.administer("INCR", "n", at: 5)
+        stage.rejoin(region: "a")
+    }
+
+    private static func moveTowardsDeadNodes(_ stage: Stage) throws(ScenarioError) {
+        try stage.awaitSystemVoters(in: "aaa")
+        for node in 5...6 { stage.kill(node) }
+        stage.pass(.seconds(2))
+        try stage.administer("CONFIG", "SET", "leader-region", "b", refusal: "no majority")
+        stage.start(5)
+        stage.pass(.seconds(3))
+        try stage.administer("CONFIG", "SET", "leader-region", "b")
+        stage.pass(.seconds(10))
+        try stage.awaitSystemVoters(in: "abb")
+        stage.start(6)
+        try stage.awaitSystemVoters(in: "bbb")
+        try stage.awaitVoters(in: "bbb")
     }
 
     private static func returnLeaders(_ stage: Stage) throws(ScenarioError) {
@@ -134,6 +185,17 @@ extension Stage {
         guard let map = simulation.map else { return [] }
         return map.groups.map { group in
             Set(group.placement.voters + group.placement.target).map(map.region).sorted().joined()
+        }
+    }
+
+    fileprivate func awaitSystemVoters(in regions: String) throws(ScenarioError) {
+        try wait("the system group to vote in \(regions)", within: .seconds(30)) {
+            guard let leader = leader(of: 0),
+                let voters = simulation.nodes[leader].process?.voters(of: 0)
+            else {
+                return false
+            }
+            return voters.map { region(of: $0) }.sorted().joined() == regions
         }
     }
 
