@@ -21,9 +21,10 @@ struct RegionRules: Sendable {
     /// - Parameters:
     ///   - nodes: those that are neither leaving nor drained.
     ///   - groups: those of the policy. Without a `leader-region`, they stay in the region where most of them are.
+    ///   - staysSpread: `survive zone` does not gather the voters in one region.
     init(
         _ policy: PlacementPolicy, nodes: [ClusterMap.Member], replicationFactor: Int,
-        groups: [ClusterMap.Group] = []
+        groups: [ClusterMap.Group] = [], staysSpread: Bool = false
     ) {
         guard nodes.contains(where: { $0.region != nodes[0].region }) else { return }
         // While a cluster gets its first label in a rolling restart, its data must not flee from the labelled nodes.
@@ -36,6 +37,7 @@ struct RegionRules: Sendable {
             isStrict = Self.votersPossible(on: nodes, perRegion: minority) >= replicationFactor
             return
         }
+        if staysSpread { return }
         let regions = Dictionary(grouping: nodes, by: \.region)
         let needed = min(replicationFactor, ClusterMap.votersPossible(on: nodes))
         let large = regions.filter { ClusterMap.votersPossible(on: $0.value) >= needed }

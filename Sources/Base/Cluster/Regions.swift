@@ -99,7 +99,19 @@ extension ClusterMap {
         guard members.contains(where: { !$0.region.isEmpty }) else { return RegionRules() }
         return RegionRules(
             policy, nodes: assignable, replicationFactor: replicationFactor,
-            groups: policy.leaderRegions.isEmpty ? groups(under: policy) : [])
+            groups: policy.leaderRegions.isEmpty ? groups(under: policy) : [],
+            staysSpread: isSpreadWithoutPolicy)
+    }
+
+    /// Whether no policy was ever set, and a group spans regions of which none is known to be indispensable. New labels or
+    /// new nodes must not take that fault tolerance away.
+    private var isSpreadWithoutPolicy: Bool {
+        PlacementPolicies.directives.allSatisfy { settings.values[$0] == nil }
+            && groups.contains { group in
+                let voters = group.placement.target.compactMap { member($0) }
+                return voters.contains { !$0.region.isEmpty }
+                    && Self.indispensableRegion(of: voters)?.isEmpty != false
+            }
     }
 
     /// A region without which these voters have no majority.

@@ -163,17 +163,21 @@ private func encoded(_ values: [String: String]) -> [String: [UInt8]] {
         #expect(policies.map(\.readersPerRegion) == [1, 0, 1, 2])
     }
 
-    @Test func `labelling zones as regions under survive region keeps the voters spread`() throws {
+    @Test(arguments: [[:], ["survive": "region"]])
+    func `labelling zones as regions keeps the voters spread`(policy: [String: String]) throws {
         var cluster = try ModelCluster("-----")
         let sites = Array(zip(UInt16(1)..., ["a", "a", "a", "b", "c"]))
         for (id, site) in sites { try cluster.apply(.describe(id, zone: site, region: "")) }
         try cluster.settle()
-        try cluster.configure(["survive": "region"])
+        try cluster.configure(policy)
         for (id, site) in sites {
             try cluster.apply(.describe(id, zone: site, region: site))
             try cluster.settle()
             #expect(cluster.voters.allSatisfy { $0.contains(4) && $0.contains(5) })
         }
+        try cluster.configure(["survive": "zone"])
+        try cluster.settle()
+        #expect(cluster.voterRegions == ["aaa"])
     }
 
     @Test func `leader-region ranks above leader-priority`() throws {
