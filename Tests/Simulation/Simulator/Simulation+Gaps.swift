@@ -16,7 +16,7 @@ struct LogGap {
 ///    everything that it had acknowledged was written or synced before that record.
 /// 2. Until it trusts its log again, the node leads no group.
 /// 3. It trusts its log only when it has everything that was committed when it went down, or when a
-///    majority is in the same state.
+///    majority is in the same state. Its read replicas do not count, since no quorum includes them.
 /// 4. Only in the latter case may writes be lost, and only those acknowledged before. The workloads
 ///    then start over with new objects.
 extension Simulation {
@@ -77,7 +77,8 @@ extension Simulation {
         }
         nodes[number].gap = nil
         guard !gap.isOfMajority, !checker.hasLost else { return }
-        for group in gap.committed.keys.sorted() where !isMerged(group) {
+        for group in gap.committed.keys.sorted()
+        where !isMerged(group) && !isReader(number, of: group) {
             let reached = readings.first { $0.group == group }?.commit ?? 0
             let wanted = gap.committed[group] ?? 0
             guard reached < wanted else { continue }

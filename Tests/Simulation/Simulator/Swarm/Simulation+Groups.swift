@@ -16,6 +16,11 @@ extension Simulation {
         return map.isDropped(group) || map.retiredGroup(group) != nil
     }
 
+    /// Whether the newest map makes the node a read replica of the group.
+    func isReader(_ number: Int, of group: UInt32) -> Bool {
+        map?.placement(of: group)?.readers.contains(UInt16(nodes[number].raftID)) == true
+    }
+
     /// Takes a node's map if it is the newest, and counts the splits and merges that it brings.
     func noteMap(_ next: ClusterMap) {
         let last = map ?? next

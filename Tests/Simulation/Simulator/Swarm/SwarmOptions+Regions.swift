@@ -34,6 +34,14 @@ extension SwarmOptions {
             drawLayout(&random)
             directives = randomPolicy(&random).filter { !$0.value.isEmpty }
             disasters.append(.changePolicy)
+        } else if random.happens(0.6) {
+            // Three voters and a read replica, each of which has only one possible place.
+            let spreads = random.happens(0.5)
+            (nodes, replicationFactor) = (4, 3)
+            regions = spreads ? ["a", "b", "c", "d"] : ["a", "a", "a", "d"]
+            directives = [
+                "survive": spreads ? "region" : "zone", "leader-region": "a", "read-regions": "d",
+            ]
         } else {
             nodes = max(nodes, 3)
             regions = (0..<nodes).map { ["a", "b", "c"][$0 % 3] }
