@@ -59,3 +59,6 @@ def script(site):
     wait(lambda: not nodes.is_leader(a) and call(b, "SET", "k", 2) == b"+OK", "the other regions have taken over")
     cluster.control("heal")
     wait(lambda: call(a, "GET", "k") == b"$2", "region a is back")
+    cluster.control("cut", "a", "b")
+    wait(lambda: any("peer-relayed peer=n2 through=n3" in line for line in cluster.log()), "region c relays", 40)
+    wait(lambda: call(a, "SET", "k", 3) == b"+OK" and call(b, "GET", "k") == b"$3", "both regions are served")

@@ -4,7 +4,7 @@ Delays TCP connections on loopback, without privileges. A node of region N liste
 know it as 127.2.N.1, where this program listens. Connections from other addresses, such as an operator's, pass unhindered.
 
 Standard input sets the links, as for delay.c. But handshakes and acknowledgements are not delayed, a loss only stalls the stream
-for the time of a retransmission, and a cut stalls it until it is healed."""
+for the time of a retransmission, and a cut stalls it until it is healed. Connections made during a cut are closed."""
 
 import asyncio
 import collections
@@ -70,7 +70,7 @@ async def connect(region, port, reader, writer):
     with contextlib.closing(writer), contextlib.suppress(OSError):
         # A node redials for as long as a cut lasts, so waiting connections would pile up.
         if links[origin, region].loss == 1:
-            return await asyncio.sleep(0.5)
+            return
         replies, requests = await asyncio.open_connection("127.1.%s.1" % region, port, local_addr=("127.2.%s.1" % origin, 0))
         await asyncio.gather(links[origin, region].carry(reader, requests), links[region, origin].carry(replies, writer))
 

@@ -110,7 +110,7 @@ final class RelayedDial {
         ) {
             [unowned self] result in
             switch result {
-            case .success(let stream): greet(stream, through: nil)
+            case .success(let stream): greet(stream, through: nil, fallback: relay?.member)
             case .failure(let error):
                 if let relay { ask(relay.member, after: error) } else { finish(.failure(error)) }
             }
@@ -144,9 +144,16 @@ final class RelayedDial {
         }
     }
 
-    private func greet(_ stream: TCPStream, through relay: PeerEndpoint?) {
+    private func greet(
+        _ stream: TCPStream, through relay: PeerEndpoint?, fallback: PeerEndpoint? = nil
+    ) {
         self.stream = stream
         stream.greet(for: purpose, security) { [unowned self] error in
+            // A proxy on the way accepts connections even if it cannot reach the peer.
+            if let error, let fallback {
+                self.stream = nil
+                return ask(fallback, after: error)
+            }
             finish(error.map { .failure($0) } ?? .success(Connection(stream: stream, relay: relay)))
         }
     }
