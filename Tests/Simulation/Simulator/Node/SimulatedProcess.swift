@@ -404,7 +404,10 @@ final class SimulatedProcess {
     var hasCriticalWitnessLag: Bool { engine.hasCriticalWitnessLag(in: GroupID(1)) }
     func readerStatus(of group: UInt32) -> String? { engine.readerStatus(of: GroupID(group)) }
     var newestCut: Cut? { engine.newestCut }
-    var mapEpochs: (nodes: UInt64, rest: UInt64) { engine.mapEpochs }
+    /// Changes of the settings count, too: they include the placement policy.
+    var mapEpochs: (nodes: UInt64, rest: UInt64) {
+        (engine.mapEpochs.nodes, engine.mapEpochs.rest + (map?.settings.version ?? 0))
+    }
     var activeGroups: Int { engine.activeGroups }
 
     /// Whether no replica is to move.

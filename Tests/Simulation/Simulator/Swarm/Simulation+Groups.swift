@@ -24,7 +24,11 @@ extension Simulation {
     /// Takes a node's map if it is the newest, and counts the splits and merges that it brings.
     func noteMap(_ next: ClusterMap) {
         let last = map ?? next
-        guard (next.epoch, next.revision) >= (last.epoch, last.revision) else { return }
+        guard
+            (next.epoch, next.revision, next.settings.version) >= (
+                last.epoch, last.revision, last.settings.version
+            )
+        else { return }
         map = next
         if next.policies != last.policies { counts.add(.policyChanged) }
         for group in next.groups where !group.placement.readers.isEmpty {
