@@ -61,8 +61,8 @@ public struct ClusterView {
     public private(set) var slotsEnds: [GroupID: UInt16] = [:]
     /// In a cluster with read replicas, the nodes that vote in no data group.
     public private(set) var nonVoters: Set<NodeID> = []
-    /// In a cluster with read replicas or several regions, the nodes that do not vote in the system group. No majority of
-    /// the nodes includes them: a region can have most of the nodes, while the others change the users without it.
+    /// In a cluster with read replicas, several regions or more than six nodes, those that do not vote in the system group.
+    /// No majority includes them: one side of a partition can have most of the nodes, while the other changes the users.
     public private(set) var observers: Set<NodeID> = []
     /// The first voters of the system group.
     public var founders: [NodeID] = []
@@ -99,7 +99,8 @@ public struct ClusterView {
         announcedLeaders = announcedLeaders.filter { !next.isDropped($0.key.raw) }
         (nonVoters, observers) = ([], [])
         let hasReaders = next.groups.contains { !$0.placement.readers.isEmpty }
-        if hasReaders || next.members.contains(where: { $0.region != next.members[0].region }) {
+        let hasRegions = next.members.contains { $0.region != next.members[0].region }
+        if hasReaders || hasRegions || next.members.count > ClusterMap.systemVotersMax + 1 {
             observers = Set(next.members.map { NodeID($0.id) })
                 .subtracting(next.systemVoters.map { NodeID($0) })
         }

@@ -45,6 +45,14 @@ extension Scenario {
             options: { policyOptions("aaabc", ["survive": "region", "leader-region": "b"]) },
             play: loseLargestRegion),
         Scenario(
+            "revocation-by-three-of-seven",
+            "four nodes without the system group's majority serve no revoked user",
+            options: {
+                var options = policyOptions("aaaaaaa", [:])
+                options.replaceAfterSeconds = 900
+                return options
+            }, play: revokeInSmallerPart),
+        Scenario(
             "policy-towards-dead-nodes",
             "the system group keeps three voters if a new policy wants nodes that are down",
             options: {
@@ -94,21 +102,33 @@ extension Scenario {
         try stage.expect(stage.count("policy-unmet") > 0, "nobody reports the unmet policy")
     }
 
-    private static func loseLargestRegion(_ stage: Stage) throws(ScenarioError) {
+    /// Revokes a permission through node 5 after `cut` has separated it from node 1, where the user reads.
+    private static func revoke(_ stage: Stage, after cut: () -> Void) throws(ScenarioError) {
         let read = ClientCommand("GET", "n")
-        try stage.awaitSystemVoters(in: "abc")
         try stage.administer("SET", "n", "1")
         try stage.administer("ACL", "SETUSER", "ann", "on", ">pw", "~n", "+@all")
         try stage.call(2, to: 1, ClientCommand("AUTH", "ann", "pw"))
         try stage.call(2, ClientCommand("SKEIN.CONSISTENCY", "EVENTUAL", "CATCHUP"))
         try stage.expect(try stage.call(2, read).number == 1, "the user cannot read")
-        stage.isolate(region: "a")
+        cut()
         stage.pass(.seconds(2))
-        try stage.administer("ACL", "SETUSER", "ann", "-get", at: 4)
+        try stage.administer("ACL", "SETUSER", "ann", "-get", at: 5)
         stage.met("revocations by a minority of the nodes")
         stage.send(2, read)
         stage.pass(.milliseconds(500))
         try stage.expect(stage.replies(2).first?.number == nil, "a revoked user reads")
+    }
+
+    private static func revokeInSmallerPart(_ stage: Stage) throws(ScenarioError) {
+        try stage.awaitSystemVoters(in: "aaaaa")
+        let links = [1, 4, 6, 7].flatMap { one in [2, 3, 5].flatMap { [(one, $0), ($0, one)] } }
+        try revoke(stage) { for (from, to) in links { stage.block(from: from, to: to) } }
+        for (from, to) in links { stage.unblock(from: from, to: to) }
+    }
+
+    private static func loseLargestRegion(_ stage: Stage) throws(ScenarioError) {
+        try stage.awaitSystemVoters(in: "abc")
+        try revoke(stage) { stage.isolate(region: "a") }
         try stage.administer("SKEIN.READY", refusal: "majority")
         for node in 4...5 { stage.kill(node) }
         for node in 4...5 { stage.start(node) }
