@@ -72,6 +72,10 @@ extension SwarmOptions {
             jitter: random.pick([0, 0.05, 0.2]), loss: random.pick([0, 0, 0.002, 0.01]),
             bytesPerSecond: random.pick([nil, nil, 25_000_000, 2_000_000]))
         if random.happens(0.2) { directives["region-compression"] = "no" }
+        // Changes of the members must succeed in the end, and each takes several round trips.
+        if spares > 0 {
+            requestTimeout = max(requestTimeout, network.regionLink.roundTrip.scaled(by: 3))
+        }
         // With the smallest limits, a replica catches up by one entry per round trip.
         healing = healing + network.regionLink.roundTrip.scaled(by: 500)
         // Disasters must leave time for elections between them.
