@@ -52,11 +52,15 @@ extension Groups {
         }
         if let wish = members.wish {
             let isVain = wish.voters.contains {
-                !wanted.contains($0)
-                    || !members.voters.contains($0)
-                        && peers.isUnlinked($0, for: Self.catchUpTimeout, context)
+                !members.voters.contains($0)
+                    && (!wanted.contains($0)
+                        || peers.isUnlinked($0, for: Self.catchUpTimeout, context))
             }
-            if isVain { replicas[group].giveUpChange(now: context.now.boot) }
+            // For each successor that is down, the change keeps an old voter: see below.
+            let missing = wanted.count { !wish.voters.contains($0) && !peers.isLinked($0) }
+            if isVain || wish.voters.count(where: { !wanted.contains($0) }) > missing {
+                replicas[group].giveUpChange(now: context.now.boot)
+            }
             return true
         }
         guard !members.isChanging, memberChanges[group].retryAt <= context.now.boot else {
