@@ -47,11 +47,12 @@ import Testing
         #expect(max(early.queue, late.queue) < .milliseconds(150))
     }
 
-    @Test func `the window closes when the link slows down`() {
+    @Test(arguments: 3...12)
+    func `the window closes when the link slows down`(after seconds: Int) {
         var link = Link(bytesPerSecond: 2_500_000)
-        _ = link.run(seconds: 3)
+        _ = link.run(seconds: seconds)
         link.bytesPerSecond = 125_000
-        _ = link.run(seconds: 60)
+        _ = link.run(seconds: 20)
         let slow = link.run(seconds: 60)
         #expect(slow.percent >= 90 && slow.queue < .milliseconds(300))
     }

@@ -24,15 +24,18 @@ struct TransferWindow {
     private static let slack = Interval.milliseconds(10)
     /// The route may change, so an older baseline is measured again.
     private static let baselineLifetime = Interval.seconds(10)
-    /// The best of this many rates counts, so that one stall does not close the window.
-    private static let ratesMax = 4
+    /// The best of this many rates counts, so that a busy disk or thread does not close the window.
+    private static let ratesMax = 8
+    /// When the link slows down, samples become rare. An old rate would keep the queue full, and
+    /// that would then be measured as the baseline.
+    private static let rateLifetime = Interval.seconds(2)
 
     private(set) var bytes = TransferWindow.initialBytes
     private(set) var baseline: Baseline?
-    /// Bytes per second, oldest first.
-    private var rates: [Int] = []
+    /// Oldest first.
+    private var rates: [(bytesPerSecond: Int, at: Instant)] = []
     private var timed: (inFlight: Range<Int>, at: Instant)?
-    /// The window is reduced for one round trip, to measure the baseline without a queue.
+    /// The window is reduced, to measure the baseline without a queue.
     private var isDraining = false
 
     /// - Parameter baseline: that of another transfer to the same node, whose queue this one would
@@ -55,17 +58,22 @@ struct TransferWindow {
         guard let (inFlight, sentAt) = timed, offset >= inFlight.upperBound else { return }
         timed = nil
         let trip = max(now - sentAt, .microseconds(1))
+        // The link may have slowed down just now, so drain until two measurements roughly agree.
+        let known = baseline?.roundTrip ?? trip
+        let isUnsettled =
+            isDraining && 2 * max(trip, known).nanoseconds > 3 * min(trip, known).nanoseconds
         var shortest = Baseline(roundTrip: trip, at: now)
         if let baseline, baseline.roundTrip < trip, !isDraining { shortest = baseline }
         baseline = shortest
         // The first piece travels alone.
         guard inFlight.lowerBound > 0 else { return }
         if rates.count == Self.ratesMax { rates.removeFirst() }
-        rates.append(inFlight.count * 1_000_000 / Int(trip.nanoseconds / 1000))
-        isDraining = now - shortest.at > Self.baselineLifetime
+        rates.removeAll { isUnsettled || now - $0.at > Self.rateLifetime }
+        rates.append((inFlight.count * 1_000_000 / Int(trip.nanoseconds / 1000), now))
+        isDraining = isUnsettled || now - shortest.at > Self.baselineLifetime
         let base = shortest.roundTrip.nanoseconds
         let span = isDraining ? base / 2 : base * 5 / 3 + Self.slack.nanoseconds
-        let wanted = Double(rates.max() ?? 0) * Double(span) / 1e9
+        let wanted = Double(rates.map(\.bytesPerSecond).max() ?? 0) * Double(span) / 1e9
         // What the window gains is sent in one burst.
         let limit = min(2 * bytes, Self.bytesMax)
         bytes = max(Self.bytesMin, Int(min(wanted, Double(limit))))
