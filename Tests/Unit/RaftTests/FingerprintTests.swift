@@ -10,9 +10,9 @@ import Testing
         // then update it here. `witnesses` is left out: no model has any. So is `doubtsLeader`: none sleeps.
         // And `skippedUpTo`: none prefers a snapshot. And `isLoading`: none loads one.
         // And `backlogEnd`, `allowance` and `throttledBytes`: none is throttled. And `commitLimit`: none takes a cut.
-        // And `slack` and `estimate`: none has distant peers.
+        // And `slack`, `estimate` and `windowScale`: none has distant peers.
         #expect(MemoryLayout<RaftCore>.size == 1050)
-        #expect(MemoryLayout<Progress>.size == 264)
+        #expect(MemoryLayout<Progress>.size == 272)
         #expect(MemoryLayout<Durability>.size == 104)
         #expect(MemoryLayout<PairLiveness.Peer>.size == 376)
     }
