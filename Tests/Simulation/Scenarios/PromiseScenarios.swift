@@ -94,8 +94,12 @@ extension Scenario {
             setRoundTrip(1, stage)
             stage.pass(.milliseconds(500))
             try expectPromisesKept(to: leader, lasting: .seconds(2), stage) {
+                // Apart, they make no new promise that would keep their records up.
+                let pair = stage.others(than: leader)
+                for (from, to) in zip(pair, pair.reversed()) { stage.block(from: from, to: to) }
                 powerCycle(followersOf: leader, stage)
                 stage.pass(.milliseconds(pause))
+                for (from, to) in zip(pair, pair.reversed()) { stage.unblock(from: from, to: to) }
                 powerCycle(followersOf: leader, stage)
             }
         }

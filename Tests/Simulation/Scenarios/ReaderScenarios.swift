@@ -23,13 +23,17 @@ extension Scenario {
             options: { withReaders() }, play: readFromReader),
         Scenario(
             "reader-stalled",
-            "a stalled read replica holds back no snapshot, log, split, merge or quiescence",
+            "a stalled read replica holds back no snapshot, log, split or merge",
+            options: { withReaders() }, play: stallReader),
+        Scenario(
+            "reader-frozen", "a group quiesces although a frozen read replica lags",
             options: {
                 var options = withReaders()
                 // The link to a distant node would be closed when that freezes.
                 options.network.regionLink = RegionLink(roundTrip: .milliseconds(1))
+                options.directives = ["region": "one", "read-replicas": "1"]
                 return options
-            }, play: stallReader),
+            }, play: freezeReader),
         Scenario(
             "reader-splits", "a read replica follows splits and merges, or is away for all of them",
             options: { withReaders() }, play: splitWithReader),
@@ -237,15 +241,21 @@ extension Scenario {
         try stage.wait("the merge to end", within: .seconds(30)) {
             stage.simulation.map?.group(merged)?.merge == nil
         }
-        stage.pass(.seconds(20))
-        stage.freeze(reader)
-        try stage.wait("the voters to quiesce", within: .seconds(2)) {
-            (1...3).allSatisfy { stage.simulation.nodes[$0].process?.activeGroups == 0 }
-        }
-        stage.thaw(reader)
         releaseStashes(stage)
         try awaitReaders(stage)
         try stage.countEverywhere(to: 3, through: reader)
+    }
+
+    private static func freezeReader(_ stage: Stage) throws(ScenarioError) {
+        try awaitReaders(stage)
+        stage.freeze(reader)
+        try stage.countEverywhere(to: 1)
+        try stage.wait("the voters to quiesce", within: .seconds(20)) {
+            (1...3).allSatisfy { stage.simulation.nodes[$0].process?.activeGroups == 0 }
+        }
+        stage.met("quiescent groups with a lagging read replica")
+        stage.thaw(reader)
+        try awaitReaders(stage)
     }
 
     private static func splitWithReader(_ stage: Stage) throws(ScenarioError) {
@@ -337,6 +347,15 @@ extension Scenario {
         try stage.expect(stage.count("reader-resumed") == 0, "a replica that cannot fit returns")
         try reconfigure(stage, at: reader, "maxmemory", "0")
         try awaitReaders(stage)
+
+        // Just above its limit it keeps serving, and has time to report an excess.
+        let used = stage.simulation.nodes[reader].process?.keyBytes ?? 0
+        try reconfigure(stage, at: reader, "maxmemory", "\(used / 100 * 95)")
+        stage.pass(.seconds(2))
+        let kept = try stage.demand(ClientCommand(["EXISTS"] + keys))
+        try stage.expect(kept == .integer(80), "\(kept.summary) keys were not evicted")
+        try stage.expect(readerStatus(stage) == "serving", "a replica that nearly fits is dropped")
+        try reconfigure(stage, at: reader, "maxmemory", "0")
 
         // The same for the memory of its process.
         var facts = HostFacts()
