@@ -296,7 +296,7 @@ extension Groups {
     ) {
         let id = summary.id
         let group = id.group
-        guard replicas.contains(group) else { return }
+        guard replicas.contains(group) else { return snapshots.ask(.remove(id)) }
         if snapshots.taking?.id == id {
             snapshotTaken(summary, &peers, &context)
         } else if snapshots.groups[group].receiving?.id == id {
