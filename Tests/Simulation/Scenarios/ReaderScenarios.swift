@@ -334,6 +334,7 @@ extension Scenario {
         let leader = try awaitReaders(stage)
         let keys = (0..<80).map { "large:\($0)" }
         try reconfigure(stage, "maxmemory-policy", "allkeys-lru")
+        try reconfigure(stage, "maxmemory-evict-prefixes", "large:")
         try reconfigure(stage, at: reader, "maxmemory", "600000")
         try stage.connect(1, to: reader)
         try stage.fill(keys, bytes: 10_000)
