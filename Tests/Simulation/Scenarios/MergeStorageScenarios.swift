@@ -30,6 +30,10 @@ extension Scenario {
             "a node has lost a parent that nobody can send: it gets the child's snapshot",
             options: shortLogs, play: mergeWithoutParent),
         Scenario(
+            "merge-parents-lost",
+            "the same, and the node has only entries of the other parent, which was split off the first",
+            options: shortLogs, play: mergeWithoutParents),
+        Scenario(
             "merge-generations",
             "a node misses several splits and merges: dropped groups do not come back, and free the log",
             options: {
@@ -137,6 +141,14 @@ extension Scenario {
         try stage.require(
             stage.count("group-merged", on: node) == 0, "node \(node) has built the child")
         try stage.countEverywhere(to: 2, through: node)
+    }
+
+    private static func mergeWithoutParents(_ stage: Stage) throws(ScenarioError) {
+        _ = try stage.waitForLeader()
+        for node in stage.nodes {
+            stage.simulation.nodes[node].snapshotsStalledUntil = stage.simulation.now + .seconds(1)
+        }
+        try mergeWithoutParent(stage)
     }
 
     /// As in tikv#15919.

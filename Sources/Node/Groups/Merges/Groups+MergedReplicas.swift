@@ -136,16 +136,21 @@ extension Groups {
         _ parent: ClusterMap.Group, besides sibling: UInt32, _ context: borrowing NodeContext
     ) -> Bool {
         let group = GroupID(parent.id)
-        guard replicas.contains(group) else { return recovered.holdsEntries(of: group) }
-        if splits.unsaved.contains(where: { $0.value == group && $0.key.raw != sibling }) {
-            return true
-        }
-        guard !replicas[group].lacksState, let slots = replicas[group].state.slots else {
+        var slots = parent.slotsAtBirth
+        if replicas.contains(group) {
+            if splits.unsaved.contains(where: { $0.value == group && $0.key.raw != sibling }) {
+                return true
+            }
+            guard !replicas[group].lacksState, let current = replicas[group].state.slots else {
+                return false
+            }
+            slots = current
+        } else if !recovered.holdsEntries(of: group) {
             return false
         }
-        // The replica may never get as far as its splits. That matters only for a group whose entries wait for them.
+        // The parent may never get as far as its splits. That matters only for a group whose entries wait for them.
         return (context.map?.allGroups ?? []).contains {
-            $0.id != sibling && slots.contains($0.slots.first)
+            $0.id != sibling && $0.id != parent.id && slots.contains($0.slots.first)
                 && recovered.holdsEntries(of: GroupID($0.id))
         }
     }
