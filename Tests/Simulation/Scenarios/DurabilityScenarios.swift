@@ -110,10 +110,13 @@ extension Scenario {
                 1, ClientCommand("SET", "d\(number)", String(repeating: "v", count: 100)))
         }
         let victim = stage.others(than: leader)[0]
-        stage.kill(victim)
         let simulation = stage.simulation
-        try stage.require(simulation.flip(victim, at: .entries), "nothing to damage")
-        stage.start(victim)
+        // A bit in the unsynced end of the log passes for a torn write.
+        for _ in 0..<3 where simulation.nodes[victim].process?.isUnderRepair == false {
+            stage.kill(victim)
+            try stage.require(simulation.flip(victim, at: .entries), "nothing to damage")
+            stage.start(victim)
+        }
         try stage.expect(simulation.nodes[victim].isUp, "a damaged log keeps a node from its peers")
         try stage.require(
             simulation.nodes[victim].process?.isUnderRepair == true, "the damage met nothing")

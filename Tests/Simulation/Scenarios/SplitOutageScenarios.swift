@@ -179,10 +179,21 @@ extension Scenario {
         try stage.expect(lengths == [.integer(1), .integer(2)], "the list grew to \(lengths)")
     }
 
+    /// One of two groups whose leader does not lead the system group.
+    private static func groupLedElsewhere(_ stage: Stage) throws(ScenarioError) -> UInt32 {
+        guard let system = stage.leader(of: 0), stage.leader(of: 1) == system else { return 1 }
+        if stage.leader(of: 2) == system {
+            let heir = stage.others(than: system)[0]
+            try stage.call(1, ClientCommand("SKEIN.TRANSFER", "2", "\(heir)"))
+            try stage.wait("the transfer") { stage.leader(of: 2) == heir }
+        }
+        return 2
+    }
+
     private static func splitKnownEarly(_ stage: Stage) throws(ScenarioError) {
         try stage.connect(1, to: 1)
         try stage.awaitBalance()
-        let group: UInt32 = stage.leader(of: 1) == stage.leader(of: 0) ? 2 : 1
+        let group = try groupLedElsewhere(stage)
         guard let leader = stage.leader(of: group), let system = stage.leader(of: 0),
             leader != system
         else { throw .precondition("one node leads all groups") }
@@ -223,7 +234,7 @@ extension Scenario {
         try stage.connect(1, to: 1)
         try stage.awaitBalance()
         // Its request must travel, so that it can be lost.
-        let group: UInt32 = stage.leader(of: 1) == stage.leader(of: 0) ? 2 : 1
+        let group = try groupLedElsewhere(stage)
         guard let leader = stage.leader(of: group), let system = stage.leader(of: 0),
             leader != system, let before = stage.reading(leader, group)?.lastIndex
         else { throw .precondition("one node leads all groups") }
