@@ -87,7 +87,7 @@ extension Simulation {
     /// Called when a process has started.
     func noteFindings(of process: SimulatedProcess, on number: Int) {
         let node = nodes[number]
-        counts.add(.snapshotDamaged, process.findings.damagedSnapshots)
+        counts.add(.snapshotDamaged, process.findings.damagedSnapshots.count)
         if node.damage == nil {
             // What it got back after it had dropped it has yet to come from a peer.
             let lacking = process.groupsWithoutState.filter { !node.dropped.contains($0) }

@@ -85,7 +85,7 @@ final class SimulatedProcess {
         /// The damage found in the log.
         var damage: String?
         var cutsLog = false
-        var damagedSnapshots = 0
+        var damagedSnapshots: [SnapshotID] = []
     }
 
     /// Recovers the disk and starts a process on it.
@@ -117,7 +117,7 @@ final class SimulatedProcess {
         let listing = try snapshots.list()
         let findings = Findings(
             damage: recovered.damage.map { "\($0)" }, cutsLog: recovered.repair != nil,
-            damagedSnapshots: listing.damaged.count)
+            damagedSnapshots: listing.damaged.map(\.id))
         var configuration = try Configuration.simulated(
             node: node.number, joins: node.joins, options: options, directives: node.directives)
         let store = SimulatedStore()

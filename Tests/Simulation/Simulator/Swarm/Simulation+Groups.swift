@@ -82,8 +82,10 @@ extension Simulation {
         for number in presentNodes {
             guard let process = nodes[number].process else { continue }
             work += process.readings().map(\.group).filter(isMerged).map { "n\(number) has g\($0)" }
-            work += nodes[number].snapshots.ids.filter { isMerged($0.group.raw) }.map {
-                "n\(number) has \($0.fileName)"
+            // A start leaves damaged files for `skein check`.
+            for id in nodes[number].snapshots.ids
+            where isMerged(id.group.raw) && !process.findings.damagedSnapshots.contains(id) {
+                work.append("n\(number) has \(id.fileName)")
             }
         }
         return work
