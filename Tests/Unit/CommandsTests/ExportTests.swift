@@ -1,8 +1,10 @@
 import Bloom
 import Bytes
 import RESP
+import Simulator
 import Store
 import Testing
+import Tiering
 
 @testable import Commands
 
@@ -217,6 +219,18 @@ private let kinds = ["string", "list", "hash", "set", "zset", "stream"]
         #expect(pieces == 6 && replica.isEqual(to: value))
         value.run("BF.ADD k last")
         #expect(replica.update(from: value).bytes < 100 && replica.isEqual(to: value))
+    }
+
+    @Test func `a scan leaves out a large Bloom filter that is small in the cold tier`() throws {
+        let value = LargeValue("filter", count: 0, seed: 1)
+        let tier = ColdTier(simulated: SimulatedStore(), limits: .spillingEverything)
+        value.runner.context.keyspace.tier = tier
+        value.run("DEL k")
+        value.run("BF.INSERT k CAPACITY 500000 ITEMS a")
+        try #require(tier.valueCount == 1 && tier.storedBytes < Feed.pageBytes)
+        let page = value.ask(Feed.request(.scan, "0", "redis")).elements
+        #expect(page[1].elements.map(\.bytes) == [key] && page[2].bytes == [])
+        #expect(tier.cachedBytes == 0)
     }
 
     @Test func `only the edits of a large document are sent`() {

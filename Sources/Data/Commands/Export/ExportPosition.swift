@@ -1,3 +1,4 @@
+internal import Bloom
 internal import Bytes
 internal import Store
 
@@ -57,9 +58,19 @@ struct ExportPosition {
 }
 
 extension Keyspace {
-    /// About the bytes of a value when it is sent. O(1), and loads nothing.
+    /// About the bytes of a value when it is sent. O(1), except that a cold Bloom filter is loaded: a sparse one is much
+    /// smaller in the cold tier than in a payload.
     func exportBytes(_ handle: KeyHandle) -> Int {
-        kind(of: handle) == .string ? length(ofString: handle) : bytes(of: handle)
+        switch kind(of: handle) {
+        case .string: length(ofString: handle)
+        case .bloom: filter(handle).layout.byteCount
+        default: bytes(of: handle)
+        }
+    }
+
+    /// Whether a value that is sent in one piece would take more than about `bytes`. It may load and print a document.
+    func hasPayload(_ handle: KeyHandle, longerThan bytes: Int) -> Bool {
+        exportBytes(handle) > bytes || hasText(handle, longerThan: bytes)
     }
 
     /// Passes the members of a hash, set or sorted set from a cursor on, each with its value, score and expiry, until `body` has

@@ -25,14 +25,14 @@ extension Feed {
         let most = context.wholeValueBytesMax
         let next = page(context, in: context.database, from: cursor) {
             let name = context.keyspace.key(of: $0).copied
-            let bytes = context.keyspace.exportBytes($0)
             let canBeNamed = name.count <= keyBytesMax
-            if bytes > pageBytes, canBeNamed {
-                later.append(name)
-            } else if bytes > most {
-                isOversized = true
-            } else {
-                context.keyspace.withoutWarming($0) { handle in
+            context.keyspace.withoutWarming($0) { handle in
+                let bytes = context.keyspace.exportBytes(handle)
+                if bytes > pageBytes, canBeNamed {
+                    later.append(name)
+                } else if bytes > most {
+                    isOversized = true
+                } else {
                     context.keyspace.appendRecord(of: handle, dialect, to: &writer, &totals)
                     if dialect == nil, canBeNamed, context.keyspace.hasFieldExpiries(handle) {
                         later.append(name)
@@ -135,8 +135,7 @@ extension Feed {
                 context.reply.null()
                 continue
             }
-            guard context.keyspace.exportBytes(handle) <= min(most, Strings.bytesMax),
-                !context.keyspace.hasText(handle, longerThan: most)
+            guard !context.keyspace.hasPayload(handle, longerThan: min(most, Strings.bytesMax))
             else {
                 context.reply.discard(list)
                 return context.reply.error(

@@ -79,9 +79,7 @@ struct RecordPieces: ~Copyable {
             filter.appendTail(to: &tail)
             position.endOffset = filter.layout.byteCount
         default:
-            guard keyspace.exportBytes(handle) <= elementBytesMax,
-                !keyspace.hasText(handle, longerThan: elementBytesMax)
-            else { throw .oversized }
+            if keyspace.hasPayload(handle, longerThan: elementBytesMax) { throw .oversized }
             composite?.dump(to: &piece, bytesMax: .max)
         }
         try add(handle, keyspace, undoing: [], upTo: Self.endBytes)

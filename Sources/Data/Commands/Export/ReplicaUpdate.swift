@@ -61,10 +61,7 @@ struct ReplicaUpdate: ~Copyable {
         target = key
         hasMoreEdits = false
         guard let handle else { return send("DEL") }
-        // A sparse filter is much smaller in the cold tier than in a payload.
-        let isFilter = keyspace.kind(of: handle) == .bloom
-        let bytes =
-            isFilter ? keyspace.filter(handle).layout.byteCount : keyspace.exportBytes(handle)
+        let bytes = keyspace.exportBytes(handle)
         var position = ExportPosition(log: newLog)
         if bytes > Feed.pageBytes {
             target = temporary
@@ -178,9 +175,7 @@ struct ReplicaUpdate: ~Copyable {
             position.isComplete = position.offset == filter.layout.byteCount
         default:
             // Other composite values are copied in one step.
-            isOversized =
-                keyspace.exportBytes(handle) > elementBytesMax
-                || keyspace.hasText(handle, longerThan: elementBytesMax)
+            isOversized = keyspace.hasPayload(handle, longerThan: elementBytesMax)
             if !isOversized { restore(handle, keyspace, nil) }
             position.isComplete = true
         }
