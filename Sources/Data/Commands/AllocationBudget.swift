@@ -23,30 +23,36 @@ public struct AllocationBudget: Sendable {
         /// From the memory that the smallest node has. Nothing may cross it, and its last `reserveBytes` are kept for
         /// consumers.
         public var hard: Int
+        /// From `maxmemory`, too: how far the keys may cross `soft`, also within a transaction or script. Without it, one
+        /// command could make eviction remove all keys. It does not limit temporary memory or consumers.
+        public var overshoot: Int
 
-        public init(term: UInt64, soft: Int, hard: Int) {
+        public init(term: UInt64, soft: Int, hard: Int, overshoot: Int = .max) {
             self.term = term
             self.soft = soft
             self.hard = hard
+            self.overshoot = overshoot
         }
 
         public func encode(into bytes: inout ByteBuffer) {
             bytes.append(varint: term)
             bytes.append(varint: UInt64(soft))
             bytes.append(varint: UInt64(hard))
+            bytes.append(varint: UInt64(overshoot))
         }
 
-        public init(from reader: inout ByteReader) throws(DecodeError) {
+        public init(from reader: inout ByteReader, hasOvershoot: Bool) throws(DecodeError) {
             term = try reader.readVarint()
             soft = Int(clamping: try reader.readVarint())
             hard = Int(clamping: try reader.readVarint())
+            overshoot = hasOvershoot ? Int(clamping: try reader.readVarint()) : .max
         }
     }
 
-    /// Which ceilings stop a command.
+    /// Which of the soft and hard ceilings stop a command. `overshoot` counts as hard.
     public enum Enforcement: Sendable {
         case both
-        /// Within a transaction or script, which `maxmemory` must not stop halfway.
+        /// Within a transaction or script, which the soft ceiling must not stop halfway.
         case hard
         /// For writes that were admitted earlier: a script's effects, and a commit.
         case none
@@ -54,6 +60,12 @@ public struct AllocationBudget: Sendable {
 
     public static let error: StaticString =
         "OOM command not allowed when used memory > 'maxmemory'."
+
+    fileprivate static let overshootError: StaticString =
+        "OOM command not allowed when it needs more memory than 'maxmemory' can provide."
+
+    /// So much is harmless under any `maxmemory`, and scripts with `allow-oom` rely on it.
+    private static let overshootBytesMin = 1 << 20
 
     /// Lets consumers drain a queue when memory is full, although their scripts and deliveries add a little first.
     private static let reserveBytes = 512 << 10
@@ -74,10 +86,13 @@ public struct AllocationBudget: Sendable {
     }
 
     /// The ceilings that let the count grow by so many bytes from now on.
-    public func ceilings(inTerm term: UInt64, soft: Int, hard: Int) -> Ceilings {
+    public func ceilings(
+        inTerm term: UInt64, soft: Int, hard: Int, overshoot: Int? = nil
+    ) -> Ceilings {
         let base = term == self.term ? count : 0
         return Ceilings(
-            term: term, soft: base + max(0, soft), hard: base + max(0, hard + Self.reserveBytes))
+            term: term, soft: base + max(0, soft), hard: base + max(0, hard + Self.reserveBytes),
+            overshoot: overshoot.map { base + max($0, Self.overshootBytesMin) } ?? .max)
     }
 
     public mutating func beginEntry(with ceilings: Ceilings?) {
@@ -102,14 +117,17 @@ public struct AllocationBudget: Sendable {
         return max(0, ceilings.hard - reserve - count)
     }
 
-    /// Counts an allocation that takes the place of `replaced` bytes, or refuses it.
-    fileprivate mutating func admit(_ bytes: Int, replacing replaced: Int) -> Bool {
+    /// Counts an allocation that takes the place of `replaced` bytes. Returns the error if it is refused.
+    fileprivate mutating func admit(_ bytes: Int, replacing replaced: Int) -> StaticString? {
         let growth = max(0, bytes - replaced)
         guard bytes <= available, growth == 0 || enforcement != .both || !isBeyondSoftCeiling else {
-            return false
+            return Self.error
+        }
+        if let ceilings, enforcement != .none, growth > max(0, ceilings.overshoot - count) {
+            return Self.overshootError
         }
         count += growth
-        return true
+        return nil
     }
 }
 
@@ -121,8 +139,8 @@ extension CommandContext {
     /// reply, and the command must end without having changed anything. Handles stay valid.
     mutating func mayAllocate(_ bytes: Int, replacing replaced: Int = 0) -> Bool {
         guard bytes > 0, allocation.ceilings != nil else { return true }
-        guard allocation.admit(bytes, replacing: replaced) else {
-            refuseAllocation()
+        if let error = allocation.admit(bytes, replacing: replaced) {
+            refuseAllocation(error)
             return false
         }
         keyspace.reclaim(bytes: bytes)
@@ -201,9 +219,9 @@ extension CommandContext {
         mode == .apply ? scratchBytesMax : max(reply.bytesLeft / 4, 16 << 20)
     }
 
-    public mutating func refuseAllocation() {
+    public mutating func refuseAllocation(_ error: StaticString = AllocationBudget.error) {
         allocation.hasRefused = true
-        reply.error(AllocationBudget.error)
+        reply.error(error)
     }
 }
 

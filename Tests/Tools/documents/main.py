@@ -5,10 +5,10 @@ import fnmatch
 import functools
 
 from .. import trials
-from . import agreement, costs, hostile, operating, redis_py
+from . import agreement, costs, hostile, memory, operating, redis_py
 from .support import Site
 
-MODULES = agreement, costs, hostile, operating, redis_py  # they register the trials
+MODULES = agreement, costs, hostile, memory, operating, redis_py  # they register the trials
 
 
 def main():
@@ -20,4 +20,4 @@ def main():
     if options.long:
         return trials.main("documents", __doc__, site, jobs=1, parents=[parser])
     return trials.main("documents", __doc__, site, jobs=3, parents=[parser], alone=fnmatch.filter(trials.TRIALS, "costs.*"),
-                       default=("agreement.*", "operating.*", "redis_py.*", "hostile.refused_*", "costs.one_field", "costs.memory"))
+                       default=("agreement.*", "memory.*", "operating.*", "redis_py.*", "hostile.refused_*", "costs.one_field", "costs.memory"))

@@ -103,7 +103,8 @@ extension ReplicatedState {
         guard let share = moment.memory else { return nil }
         let reserved = transactions.parts.values.reduce(0) { $0 + $1.reservedBytes }
         return context.allocation.ceilings(
-            inTerm: term, soft: share.soft - reserved, hard: share.hard - reserved)
+            inTerm: term, soft: share.soft - reserved, hard: share.hard - reserved,
+            overshoot: share.overshoot.map { $0 - reserved })
     }
 
     /// Replies to a command that the leader refused.

@@ -31,6 +31,10 @@ public struct MemoryShare: Equatable, Sendable {
 
     public let soft: Int
     public let hard: Int
+    /// Not divided among the groups, so that each can hold a large value. Nil if no node has a `maxmemory`.
+    public let overshoot: Int?
 
-    public init(soft: Int, hard: Int) { (self.soft, self.hard) = (soft, hard) }
+    public init(soft: Int, hard: Int, overshoot: Int? = nil) {
+        (self.soft, self.hard, self.overshoot) = (soft, hard, overshoot)
+    }
 }

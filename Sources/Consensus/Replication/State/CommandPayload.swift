@@ -5,8 +5,8 @@ internal import Store
 
 /// The payload of an entry of kind `commands`, and of a forward frame.
 ///
-///     payload:  u8 format version (3 or 4) | log time (`LogTime`) | u64 seed | [ceilings] | run ...
-///     ceilings: term | soft | hard                                   (`AllocationBudget`; only in version 4)
+///     payload:  u8 format version (3 to 5) | log time (`LogTime`) | u64 seed | [ceilings] | run ...
+///     ceilings: term | soft | hard | [overshoot]       (`AllocationBudget`; from version 4 on, overshoot from 5 on)
 ///     run:      origin node | origin boot | replied | first number | count | command ...
 ///     replied:  floor | count of ranges | (gap | length) ...         (`NumberSet`)
 ///     command:  u8 kind | u8 flags | u8 database | [user] | [import] | slots | after | length | arguments
@@ -45,12 +45,13 @@ internal import Store
 enum CommandPayload {
     static let version: UInt8 = 3
     private static let versionWithCeilings: UInt8 = 4
+    private static let versionWithOvershoot: UInt8 = 5
 
     static func appendHeader(
         time: LogTime, seed: UInt64, ceilings: AllocationBudget.Ceilings? = nil,
         to bytes: inout ByteBuffer
     ) {
-        bytes.append(ceilings == nil ? version : versionWithCeilings)
+        bytes.append(ceilings == nil ? version : versionWithOvershoot)
         time.encode(into: &bytes)
         bytes.append(littleEndian: seed)
         ceilings?.encode(into: &bytes)
@@ -60,11 +61,15 @@ enum CommandPayload {
         from reader: inout ByteReader
     ) throws(DecodeError) -> (time: LogTime, seed: UInt64, ceilings: AllocationBudget.Ceilings?) {
         var rest = reader
-        let hasCeilings = try rest.read(UInt8.self) == versionWithCeilings
+        let format = try rest.read(UInt8.self)
+        let hasOvershoot = format == versionWithOvershoot
+        let hasCeilings = hasOvershoot || format == versionWithCeilings
         if hasCeilings { _ = try reader.read(UInt8.self) } else { try reader.expectVersion() }
         let time = try LogTime(from: &reader)
         let seed: UInt64 = try reader.read()
-        return (time, seed, hasCeilings ? try AllocationBudget.Ceilings(from: &reader) : nil)
+        guard hasCeilings else { return (time, seed, nil) }
+        let ceilings = try AllocationBudget.Ceilings(from: &reader, hasOvershoot: hasOvershoot)
+        return (time, seed, ceilings)
     }
 
     /// The generator of a command: `ordinal` is its place in an entry with this seed, from 1 on.

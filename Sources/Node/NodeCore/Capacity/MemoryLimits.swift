@@ -32,6 +32,8 @@ public struct MemoryLimits {
     /// The bytes that are free on the fullest node so far; nil if none has a known size.
     private var freeBytes: Int?
     private var smallestProcessBytes = Int.max
+    /// The lowest `maxmemory` so far; nil if no node has one.
+    private var smallestMaxMemory: Int?
     private var keyBytes = 0
     private var coldBytes = 0
     private var pendingBytes = 0
@@ -55,6 +57,7 @@ public struct MemoryLimits {
         self.keyBytes = keyBytes
         self.pendingBytes = pendingBytes
         own = node
+        if node.maxMemory > 0 { smallestMaxMemory = node.maxMemory }
         add(Node(processBytes: node.processBytes, maxMemory: 0))
         self.coldBytes = coldBytes
     }
@@ -67,6 +70,7 @@ public struct MemoryLimits {
     public mutating func add(_ node: Node, sharedBytes: @autoclosure () -> Int = 0) {
         guard node.processBytes > 0 else { return }
         smallestProcessBytes = min(smallestProcessBytes, node.processBytes)
+        if node.maxMemory > 0 { smallestMaxMemory = min(smallestMaxMemory ?? .max, node.maxMemory) }
         var held = keyBytes + coldBytes
         if node.maxMemory > 0, held > node.maxMemory {
             held = min(held, max(node.maxMemory, sharedBytes()))
@@ -89,7 +93,14 @@ public struct MemoryLimits {
         // key, or during a script's speculative execution.
         share = MemoryShare(
             soft: belowMaxMemory.map { $0 / groups } ?? MemoryShare.unlimited,
-            hard: freeBytes.map { $0 / 2 / groups } ?? MemoryShare.unlimited)
+            hard: freeBytes.map { $0 / 2 / groups } ?? MemoryShare.unlimited,
+            overshoot: overshootBytes)
+    }
+
+    /// What one command or transaction may add: the memory that is free before tiering or eviction begins, or else half
+    /// of `maxmemory`, so that a full cache takes a large value and still keeps other keys.
+    private var overshootBytes: Int? {
+        smallestMaxMemory.map { min(max($0 / 10 * 9 - keyBytes, $0 / 2), MemoryShare.unlimited) }
     }
 
     /// Bytes of large commands that this node may have in flight, and of one reply to its coordinator. A sixth of the
